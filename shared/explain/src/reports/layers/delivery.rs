@@ -9,7 +9,7 @@ use super::nack::{self, Culprit};
 use super::rollout;
 use crate::reports::direct::presence;
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::evidence::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts};
+use crate::reports::facts::evidence::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
 use crate::reports::facts::provenance::{GeneratedResources, Provenance};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
@@ -32,6 +32,20 @@ struct Nack<'p> {
     finding: Finding,
 }
 
+/// What the proxies of all fleets have done with an object's resources.
+#[derive(Default)]
+struct DeliveryState<'p> {
+    /// The findings for proxies that aren't connected.
+    findings: Vec<Finding>,
+    nacks: Vec<Nack<'p>>,
+    /// Why the delivery isn't complete yet.
+    waiting: Vec<String>,
+    /// What to say about each fleet if nothing is wrong.
+    summaries: Vec<String>,
+    /// How many proxies are connected.
+    connected: usize,
+}
+
 /// The delivery layer for the resources generated from `subject`. It passes only if every proxy that gets traffic has
 /// the latest snapshot.
 pub(in crate::reports) fn layer(
@@ -42,73 +56,116 @@ pub(in crate::reports) fn layer(
     if context.cluster_read().is_some() {
         return presence::layer(context, subject, provenance);
     }
-    let mut findings = Vec::new();
-    let mut nacks = Vec::new();
-    let mut summaries = Vec::new();
-    let mut waiting = Vec::new();
-    let mut all = 0;
+
+    let mut state = DeliveryState::default();
     for (ir_key, generated) in provenance {
         let (proxies, table) = match (proxies(context, ir_key), context.table(ir_key)) {
             (Ok(proxies), Ok(table)) => (proxies, table),
             (Err(reason), _) | (_, Err(reason)) => return context.undecided_layer(LayerName::Delivery, &reason),
         };
+        state.add_fleet(context, subject, ir_key, generated, proxies, table);
+    }
+    state.into_layer()
+}
+
+impl<'p> DeliveryState<'p> {
+    /// Records what the `proxies` of one fleet have done with the `generated` resources of its `table`.
+    fn add_fleet(
+        &mut self,
+        context: &ExplainContext<'_>,
+        subject: &ReportedObject,
+        ir_key: &str,
+        generated: &GeneratedResources,
+        proxies: &'p [ProxyFacts],
+        table: &XdsResources,
+    ) {
         let (connected, absent): (Vec<&ProxyFacts>, Vec<_>) = proxies.iter().partition(|proxy| proxy.connected);
         if connected.is_empty() {
-            findings.push(no_proxy(context, ir_key, subject));
-            continue;
+            self.findings.push(no_proxy(context, ir_key, subject));
+            return;
         }
         if !absent.is_empty() {
             let finding = not_connected(context, subject, connected.len(), &absent);
-            waiting.push(finding.cause.clone());
-            findings.push(finding);
+            self.waiting.push(finding.cause.clone());
+            self.findings.push(finding);
         }
-        let rejections = rejections(context, ir_key, generated, &connected, subject);
-        // After a NACK there is no ACK to wait for.
-        let is_late = |proxy: &&&ProxyFacts| {
-            rejections.iter().all(|nack| nack.node != proxy.node) && !has_acked_all(proxy, table, generated)
-        };
-        let late: Vec<&&ProxyFacts> = connected.iter().filter(is_late).collect();
-        if !late.is_empty() {
-            let held = late
-                .iter()
-                .flat_map(|proxy| &proxy.deliveries)
-                .find_map(|row| why_pending(row, generated));
-            waiting.push(held.unwrap_or_else(|| {
-                let latest = connected.len() - late.len();
-                let all = words::proxies(connected.len());
-                match latest {
-                    0 => "no proxy has the latest version yet".to_owned(),
-                    1 => format!("only 1 of {all} has the latest version so far"),
-                    _ => format!("only {latest} of {all} have the latest version so far"),
-                }
-            }));
-        }
-        waiting.extend(why_unpublished(context, ir_key));
-        waiting.extend(connected.iter().find_map(|proxy| still_replacing(proxy, generated)));
-        summaries.push(format!("{} acknowledged it", words::proxies(connected.len())));
-        all += connected.len();
-        nacks.extend(rejections);
+
+        let nacks = rejections(context, ir_key, generated, &connected, subject);
+        self.waiting
+            .extend(why_unacknowledged(&connected, &nacks, table, generated));
+        self.waiting.extend(why_unpublished(context, ir_key));
+        self.waiting
+            .extend(connected.iter().find_map(|proxy| still_replacing(proxy, generated)));
+
+        self.summaries
+            .push(format!("{} acknowledged it", words::proxies(connected.len())));
+        self.connected += connected.len();
+        self.nacks.extend(nacks);
     }
-    findings.extend(nacks.iter().map(|nack| nack.finding.clone()));
-    findings.sort_by_key(|finding| finding.severity);
-    let layer = match (findings.first(), waiting.first()) {
-        (Some(worst), _) if worst.severity == Severity::Error => {
-            Layer::no(LayerName::Delivery, summary_of(worst, &nacks, all), Vec::new())
+
+    /// The verdict. An error takes precedence over an incomplete delivery, and that over a warning.
+    fn into_layer(self) -> Layer {
+        let Self {
+            mut findings,
+            nacks,
+            waiting,
+            summaries,
+            connected,
+        } = self;
+        findings.extend(nacks.iter().map(|nack| nack.finding.clone()));
+        findings.sort_by_key(|finding| finding.severity);
+
+        let layer = match (findings.first(), waiting.first()) {
+            (Some(worst), _) if worst.severity == Severity::Error => {
+                Layer::no(LayerName::Delivery, summary_of(worst, &nacks, connected), Vec::new())
+            }
+            (_, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
+            (Some(warning), None) => {
+                let summary = summary_of(warning, &nacks, connected);
+                Layer::yes(
+                    LayerName::Delivery,
+                    format!("{summary}; the previous configuration is still served"),
+                )
+            }
+            (None, None) if summaries.is_empty() => {
+                Layer::unknown(LayerName::Delivery, "there is no configuration to deliver")
+            }
+            (None, None) => Layer::yes(LayerName::Delivery, summaries.join("; ")),
+        };
+        Layer { findings, ..layer }
+    }
+}
+
+/// Why some of the `connected` proxies haven't acknowledged the latest version; `None` if all have responded.
+fn why_unacknowledged(
+    connected: &[&ProxyFacts],
+    nacks: &[Nack<'_>],
+    table: &XdsResources,
+    generated: &GeneratedResources,
+) -> Option<String> {
+    let mut late = Vec::new();
+    for proxy in connected {
+        // After a NACK there is no ACK to wait for.
+        let has_rejected = nacks.iter().any(|nack| nack.node == proxy.node);
+        if !has_rejected && !has_acked_all(proxy, table, generated) {
+            late.push(*proxy);
         }
-        (_, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
-        (Some(worst), None) => {
-            let summary = summary_of(worst, &nacks, all);
-            Layer::yes(
-                LayerName::Delivery,
-                format!("{summary}; the previous configuration is still served"),
-            )
-        }
-        (None, None) if summaries.is_empty() => {
-            Layer::unknown(LayerName::Delivery, "there is no configuration to deliver")
-        }
-        (None, None) => Layer::yes(LayerName::Delivery, summaries.join("; ")),
-    };
-    Layer { findings, ..layer }
+    }
+    if late.is_empty() {
+        return None;
+    }
+
+    let mut deliveries = late.iter().flat_map(|proxy| &proxy.deliveries);
+    if let Some(reason) = deliveries.find_map(|delivery| why_pending(delivery, generated)) {
+        return Some(reason);
+    }
+
+    let total = words::proxies(connected.len());
+    Some(match connected.len() - late.len() {
+        0 => "no proxy has the latest version yet".to_owned(),
+        1 => format!("only 1 of {total} has the latest version so far"),
+        up_to_date => format!("only {up_to_date} of {total} have the latest version so far"),
+    })
 }
 
 /// The finding that the `absent` proxies get traffic, and aren't connected.
@@ -118,27 +175,29 @@ fn not_connected(
     connected: usize,
     absent: &[&ProxyFacts],
 ) -> Finding {
-    let all = connected + absent.len();
-    let is = if connected == 1 { "is" } else { "are" };
-    let cause = format!("only {connected} of {all} proxies {is} connected to an agent replica that responds");
+    let total = connected + absent.len();
+    let verb = if connected == 1 { "is" } else { "are" };
+    let cause = format!("only {connected} of {total} proxies {verb} connected to an agent replica that responds");
     let mut finding = catalogue::PROXY_NOT_CONNECTED.found(subject.clone(), cause);
+
     for proxy in absent.iter().filter(|proxy| !proxy.node.is_empty()) {
-        finding = finding.fact(
-            "proxy",
-            format!("{} is ready, and serves the configuration that it had last", proxy.node),
-        );
+        let state = format!("{} is ready, and serves the configuration that it had last", proxy.node);
+        finding = finding.fact("proxy", state);
     }
-    let gaps = context.live.into_iter().flat_map(|live| &live.request_gaps);
-    gaps.fold(finding, |finding, gap| finding.fact("agent", gap))
-        .fix(catalogue::PROXY_NOT_CONNECTED.fix)
+    if let Some(live) = context.live {
+        for gap in &live.request_gaps {
+            finding = finding.fact("agent", gap);
+        }
+    }
+    finding.fix(catalogue::PROXY_NOT_CONNECTED.fix)
 }
 
 /// Why the proxies of a fleet aren't sent the last translation yet.
-fn why_unpublished(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
-    let question = context.outcome.snapshots.get(ir_key)?.open.first()?;
+pub(super) fn why_unpublished(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
+    let request = context.outcome.snapshots.get(ir_key)?.open.first()?;
     Some(format!(
         "extension server {} hasn't responded yet for {}",
-        question.server, question.about
+        request.server, request.about
     ))
 }
 
@@ -157,44 +216,54 @@ fn still_replacing(proxy: &ProxyFacts, generated: &GeneratedResources) -> Option
 
 /// The finding that no proxy of the fleet is connected, with the infrastructure's error if there is one.
 fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Finding {
-    let infra = context.infra(ir_key);
-    let remedy = infra.and_then(|infra| infra.remedy.as_ref()).map(Fix::command);
-    let cause = match infra.and_then(|infra| infra.trouble.as_ref()) {
-        Some(trouble) => format!("no proxy of {ir_key} is connected to the agent: {trouble}"),
-        None => format!("no proxy of {ir_key} is connected to the agent"),
+    let cause = format!("no proxy of {ir_key} is connected to the agent");
+    let mut finding = catalogue::NO_PROXY.found(subject.clone(), cause);
+    let Some(infra) = context.infra(ir_key) else {
+        return finding.fix(catalogue::NO_PROXY.fix);
     };
-    let finding = catalogue::NO_PROXY.found(subject.clone(), cause).fixes(remedy);
-    match infra.and_then(|infra| infra.rollout.as_ref()) {
+
+    if let Some(trouble) = &infra.trouble {
+        finding.cause = format!("{}: {trouble}", finding.cause);
+    }
+    if let Some(remedy) = &infra.remedy {
+        finding = finding.fix(Fix::command(remedy));
+    }
+    match &infra.rollout {
         Some(failure) => rollout::with_failure(context, ir_key, finding, failure),
         None => finding.fix(catalogue::NO_PROXY.fix),
     }
 }
 
 /// Why one of `generated` isn't sent yet.
-fn why_pending(row: &Delivery, generated: &GeneratedResources) -> Option<String> {
-    let PendingUpdate { name, because } = row.held.iter().find(|held| generated.contains(row.kind, &held.name))?;
+fn why_pending(delivery: &Delivery, generated: &GeneratedResources) -> Option<String> {
+    let kind = delivery.kind;
+    let PendingUpdate { name, because } = delivery.held.iter().find(|held| generated.contains(kind, &held.name))?;
     Some(format!(
         "the {} {} is pending: {because}",
-        row.kind.label(),
+        kind.label(),
         plain_name(name)
     ))
 }
 
-/// One line for a layer whose worst finding is `worst`, with `all` proxies connected.
-fn summary_of(worst: &Finding, nacks: &[Nack<'_>], all: usize) -> String {
-    let first = nacks
-        .iter()
-        .find(|nack| nack.finding == *worst && worst.code == catalogue::REJECTED.code());
-    let Some(Nack { kind, .. }) = first else {
+/// One line for a layer whose worst finding is `worst`, with `connected` proxies.
+fn summary_of(worst: &Finding, nacks: &[Nack<'_>], connected: usize) -> String {
+    if worst.code != catalogue::REJECTED.code() {
+        return worst.cause.clone();
+    }
+    let Some(worst_nack) = nacks.iter().find(|nack| nack.finding == *worst) else {
         return worst.cause.clone();
     };
-    let alike = nacks.iter().filter(|nack| nack.finding.severity == worst.severity);
-    let refusing: BTreeSet<&str> = alike.map(|nack| nack.node).collect();
+
+    let rejecting_proxies: BTreeSet<&str> = nacks
+        .iter()
+        .filter(|nack| nack.finding.severity == worst.severity)
+        .map(|nack| nack.node)
+        .collect();
     format!(
         "{} of {} rejected the {}",
-        refusing.len(),
-        words::proxies(all),
-        kind.label()
+        rejecting_proxies.len(),
+        words::proxies(connected),
+        worst_nack.kind.label()
     )
 }
 
@@ -208,34 +277,52 @@ pub(in crate::reports) fn proxies<'a>(context: &ExplainContext<'a>, ir_key: &str
 
 /// Whether a proxy acknowledged the current version of every type that has resources.
 fn has_acked_all(proxy: &ProxyFacts, table: &XdsResources, generated: &GeneratedResources) -> bool {
-    // A NACK keeps updates incomplete until its cause is corrected, which may be another object.
-    let is_rejecting = proxy.deliveries.iter().any(|row| row.rejected.is_some());
     TYPES
         .into_iter()
         .filter(|kind| !table.of(*kind).is_empty())
-        .all(|kind| {
-            match proxy.deliveries.iter().find(|row| row.kind == kind) {
-                // A proxy requests only the secrets that it uses, and each is applied by itself.
-                None => kind == ResourceType::Secret,
-                Some(row) if kind == ResourceType::Secret && row.rejected.is_some() => true,
-                Some(row) => {
-                    row.acked == Some(table.of(kind).version_info())
-                        && why_pending(row, generated).is_none()
-                        && (is_rejecting || !proxy.unsettled.contains(&kind))
-                }
-            }
-        })
+        .all(|kind| has_acked(proxy, kind, table, generated))
+}
+
+/// Whether a proxy acknowledged the current version of the resources of `kind`.
+fn has_acked(proxy: &ProxyFacts, kind: ResourceType, table: &XdsResources, generated: &GeneratedResources) -> bool {
+    // A proxy requests only the secrets that it uses, and applies each by itself.
+    let Some(delivery) = proxy.deliveries.iter().find(|delivery| delivery.kind == kind) else {
+        return kind == ResourceType::Secret;
+    };
+    if kind == ResourceType::Secret && delivery.rejected.is_some() {
+        return true;
+    }
+
+    // A NACK keeps updates incomplete until its cause is corrected, which may be another object.
+    let is_rejecting = proxy.deliveries.iter().any(|other| other.rejected.is_some());
+    let is_settled = is_rejecting || !proxy.unsettled.contains(&kind);
+    let has_current_version = delivery.acked == Some(table.of(kind).version_info());
+    has_current_version && is_settled && why_pending(delivery, generated).is_none()
 }
 
 /// Whether the secret `name` is made from `subject`, or is used by a listener or cluster among `generated`.
 fn uses_secret(table: &XdsResources, generated: &GeneratedResources, subject: &ReportedObject, name: &str) -> bool {
-    let users = generated.resources().filter(|(kind, _)| *kind != ResourceType::Route);
-    let mut users = users.filter_map(|(kind, user)| table.of(kind).get(user));
-    name == subject.key() || users.any(|user| user.body.windows(name.len().max(1)).any(|part| part == name.as_bytes()))
+    if name == subject.key() {
+        return true;
+    }
+    for (kind, resource_name) in generated.resources() {
+        if kind != ResourceType::Route
+            && let Some(resource) = table.of(kind).get(resource_name)
+            && contains_text(&resource.body, name)
+        {
+            return true;
+        }
+    }
+    false
 }
 
-/// A finding for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit isn't
-/// used, or if nothing is served; a warning if the object is still served as before.
+/// Whether `text` occurs in an `encoded` resource.
+fn contains_text(encoded: &[u8], text: &str) -> bool {
+    encoded.windows(text.len().max(1)).any(|part| part == text.as_bytes())
+}
+
+/// A finding for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
+/// isn't used, or if nothing is served; a warning if the object is still served as before.
 fn rejections<'p>(
     context: &ExplainContext<'_>,
     ir_key: &str,
@@ -243,67 +330,77 @@ fn rejections<'p>(
     proxies: &[&'p ProxyFacts],
     subject: &ReportedObject,
 ) -> Vec<Nack<'p>> {
-    let is_ours = |kind: ResourceType, name: &str| match kind {
+    let mut nacks = Vec::new();
+    for proxy in proxies {
+        for delivery in &proxy.deliveries {
+            let Some(rejection) = &delivery.rejected else { continue };
+            for error in relevant_errors(context, ir_key, generated, subject, delivery.kind, rejection) {
+                let rejected = RejectedUpdate {
+                    node: &proxy.node,
+                    kind: delivery.kind,
+                    error: &error,
+                    seconds_ago: rejection.seconds_ago,
+                    has_previous_version: delivery.acked.is_some(),
+                };
+                nacks.push(Nack {
+                    node: &proxy.node,
+                    kind: delivery.kind,
+                    finding: rejected_finding(context, ir_key, subject, &rejected),
+                });
+            }
+        }
+    }
+    nacks
+}
+
+/// The errors in a `rejection` of resources of `kind` that concern `generated`.
+fn relevant_errors(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    generated: &GeneratedResources,
+    subject: &ReportedObject,
+    kind: ResourceType,
+    rejection: &ProxyRejection,
+) -> Vec<String> {
+    let is_relevant = |name: &str| match kind {
         ResourceType::Secret => context
             .table(ir_key)
             .is_ok_and(|table| uses_secret(table, generated, subject, name)),
         _ => generated.contains(kind, name),
     };
-    let mut findings = Vec::new();
-    for proxy in proxies {
-        for row in &proxy.deliveries {
-            let Delivery {
-                kind, acked, rejected, ..
-            } = row;
-            let Some(rejection) = rejected else { continue };
-            let keeps = acked.is_some();
-            let to_nack = |error: &str| {
-                let rest = if keeps {
-                    "it keeps its previous configuration"
-                } else {
-                    "it has no previous configuration"
-                };
-                let words = format!("{}, {} ago; {rest}", proxy.node, age(rejection.seconds_ago));
-                let finding = rejected_finding(context, ir_key, *kind, (&words, keeps), error, subject);
-                Nack {
-                    node: &proxy.node,
-                    kind: *kind,
-                    finding,
-                }
-            };
-            let ours = rejection
-                .resources
-                .iter()
-                .filter(|resource| is_ours(*kind, &resource.name));
-            findings.extend(ours.map(|resource| to_nack(&error_for_resource(&resource.name, &resource.error))));
-            if rejection.resources.is_empty() {
-                let named = resources_in_error(context, ir_key, *kind, &rejection.error);
-                if named.is_empty() || named.iter().any(|name| is_ours(*kind, name)) {
-                    findings.push(to_nack(&rejection.error));
-                }
-            }
+
+    let mut errors = Vec::new();
+    for resource in &rejection.resources {
+        if is_relevant(&resource.name) {
+            errors.push(error_for_resource(&resource.name, &resource.error));
         }
     }
-    findings
+    if rejection.resources.is_empty() {
+        // An error that names no resource may concern any.
+        let names = resources_in_error(context, ir_key, kind, &rejection.error);
+        if names.is_empty() || names.iter().any(|name| is_relevant(name)) {
+            errors.push(rejection.error.clone());
+        }
+    }
+    errors
 }
 
 /// Extracts the part about `name` from an Envoy error that may list several listeners.
 fn error_for_resource(name: &str, error: &str) -> String {
     let heading = format!("{name}: ");
-    let begins_another = |line: &&str| {
-        line.split_once(": ")
-            .is_some_and(|(head, _)| head.contains('/') && !head.contains(' '))
-    };
     let mut lines = error.lines().skip_while(|line| !line.contains(&heading));
     let Some(first) = lines.next() else {
         return without_debug_markers(error);
     };
-    without_debug_markers(
-        &std::iter::once(first)
-            .chain(lines.take_while(|line| !begins_another(line)))
-            .collect::<Vec<_>>()
-            .join(" "),
-    )
+    let mut part = vec![first];
+    part.extend(lines.take_while(|line| !starts_with_resource_name(line)));
+    without_debug_markers(&part.join(" "))
+}
+
+/// Whether a line of an Envoy error begins like `infra/edge/http: `.
+fn starts_with_resource_name(line: &str) -> bool {
+    line.split_once(": ")
+        .is_some_and(|(head, _)| head.contains('/') && !head.contains(' '))
 }
 
 /// Strips the markers that protobuf inserts into an Envoy error to discourage parsing.
@@ -323,66 +420,105 @@ fn resources_in_error(context: &ExplainContext<'_>, ir_key: &str, kind: Resource
         .of(kind)
         .iter()
         .filter(|resource| error.contains(&*resource.name))
-        .map(|r| r.name.to_string())
+        .map(|resource| resource.name.to_string())
         .collect()
 }
 
-/// The finding for one NACK; `keeps` is whether the proxy still has an earlier version.
+/// One error with which one proxy rejected an update.
+struct RejectedUpdate<'a> {
+    node: &'a str,
+    kind: ResourceType,
+    error: &'a str,
+    seconds_ago: u64,
+    /// Whether the proxy still has an earlier version of the resources.
+    has_previous_version: bool,
+}
+
+impl RejectedUpdate<'_> {
+    /// Adds to `finding` what was rejected, by which proxy, and Envoy's error.
+    fn with_evidence(&self, finding: Finding) -> Finding {
+        let consequence = if self.has_previous_version {
+            "it keeps its previous configuration"
+        } else {
+            "it has no previous configuration"
+        };
+        finding
+            .fact("rejected", format!("the {}", self.kind.label()))
+            .fact(
+                "proxy",
+                format!("{}, {} ago; {consequence}", self.node, age(self.seconds_ago)),
+            )
+            .fact("Envoy", self.error)
+    }
+}
+
+/// The finding for one NACK.
 fn rejected_finding(
     context: &ExplainContext<'_>,
     ir_key: &str,
-    kind: ResourceType,
-    (proxy, keeps): (&str, bool),
-    error: &str,
     subject: &ReportedObject,
+    rejected: &RejectedUpdate<'_>,
 ) -> Finding {
-    let with_facts = |finding: Finding| {
-        finding
-            .fact("rejected", format!("the {}", kind.label()))
-            .fact("proxy", proxy)
-            .fact("Envoy", error)
-    };
-    if let Some(address) = nack::taken_address(error) {
+    if let Some(address) = nack::taken_address(rejected.error) {
         let cause =
             format!("{address} is in use by another process on the proxy's host; the proxy retries automatically");
-        return with_facts(catalogue::PORT_TAKEN.found(subject.clone(), cause)).fix(catalogue::PORT_TAKEN.fix);
+        let finding = catalogue::PORT_TAKEN
+            .found(subject.clone(), cause)
+            .fix(catalogue::PORT_TAKEN.fix);
+        return rejected.with_evidence(finding);
     }
-    match nack::culprit(context, ir_key, error) {
-        Some(Culprit { object, path, proven }) => {
-            let certainty = if proven { "proven" } else { "likely" };
-            let cause = match path.as_deref() {
-                Some(path) => format!("{path} of {object} ({certainty})"),
-                None => format!("{object} ({certainty})"),
-            };
-            let fix = match path.as_deref() {
-                Some(path) => format!("correct `{path}` of {object}; see the NACK message above"),
-                None => format!("correct {object}; see the NACK message above"),
-            };
-            let mut finding = with_facts(catalogue::REJECTED.found(object.clone(), cause)).fix(fix);
-            finding.path = path;
-            if (&object.kind, object.key()) == (&subject.kind, subject.key()) {
+
+    let finding = match nack::culprit(context, ir_key, rejected.error) {
+        Some(culprit) => {
+            let is_subject = culprit.object.kind == subject.kind && culprit.object.key() == subject.key();
+            let mut finding = rejected.with_evidence(culprit_finding(culprit));
+            if is_subject {
+                // The object's last edit isn't used, so this stays an error.
                 return finding;
             }
-            finding.cause = format!("{}, which shares the {} with {subject}", finding.cause, kind.label());
-            if keeps {
-                downgrade_to_warning(finding, kind)
-            } else {
-                finding
-            }
+            finding.cause = format!(
+                "{}, which shares the {} with {subject}",
+                finding.cause,
+                rejected.kind.label()
+            );
+            finding
         }
-        None => {
-            let cause = "the object that caused the rejection couldn't be identified".to_owned();
-            let finding = with_facts(catalogue::REJECTED.found(subject.clone(), cause)).fix(format!(
-                "compare the NACK message with the resources that `{}` lists",
-                subject.explain_command().words("--all -o wide")
-            ));
-            if keeps {
-                downgrade_to_warning(finding, kind)
-            } else {
-                finding
-            }
-        }
+        None => rejected.with_evidence(unknown_culprit_finding(subject)),
+    };
+
+    if rejected.has_previous_version {
+        downgrade_to_warning(finding, rejected.kind)
+    } else {
+        finding
     }
+}
+
+/// The finding on the object that caused a NACK.
+fn culprit_finding(culprit: Culprit) -> Finding {
+    let Culprit { object, path, proven } = culprit;
+    let certainty = if proven { "proven" } else { "likely" };
+    match path {
+        Some(path) => catalogue::REJECTED
+            .found(object.clone(), format!("{path} of {object} ({certainty})"))
+            .fix(format!("correct `{path}` of {object}; see the NACK message above"))
+            .at(path),
+        None => catalogue::REJECTED
+            .found(object.clone(), format!("{object} ({certainty})"))
+            .fix(format!("correct {object}; see the NACK message above")),
+    }
+}
+
+/// The finding for a NACK that can't be traced to an object.
+fn unknown_culprit_finding(subject: &ReportedObject) -> Finding {
+    let command = subject.explain_command().words("--all -o wide");
+    catalogue::REJECTED
+        .found(
+            subject.clone(),
+            "the object that caused the rejection couldn't be identified",
+        )
+        .fix(format!(
+            "compare the NACK message with the resources that `{command}` lists"
+        ))
 }
 
 /// Downgrades the finding to a warning: the object is still served, and only updates are blocked.
@@ -406,9 +542,7 @@ mod tests {
     use gateway_xds::table::Resource;
 
     use super::*;
-    use crate::reports::facts::evidence::{
-        AdminFacts, FleetEvidence, LiveEvidence, ProxyRejection, RejectedResource, SnapshotFacts,
-    };
+    use crate::reports::facts::evidence::{AdminFacts, FleetEvidence, LiveEvidence, RejectedResource, SnapshotFacts};
     use crate::reports::facts::sources::Sources;
     use crate::reports::report::{Verdict, checkout_route as subject};
     use gateway_pipeline::PipelineOutput;
@@ -545,7 +679,9 @@ mod tests {
             "a",
             Some((ResourceType::Route, "infra/edge/http", "missing closing ): a(")),
         );
-        new.deliveries.iter_mut().for_each(|row| row.acked = None);
+        for row in &mut new.deliveries {
+            row.acked = None;
+        }
         let layer = delivery_layer(MaybeKnown::Is(vec![new, proxy("b", None)]));
         assert_eq!(layer.verdict, Verdict::No);
         assert_eq!(layer.summary, "1 of 2 proxies rejected the route configuration");
@@ -553,7 +689,7 @@ mod tests {
             layer
                 .findings
                 .iter()
-                .flat_map(|it| &it.evidence)
+                .flat_map(|finding| &finding.evidence)
                 .all(|fact| fact.label != "risk")
         );
     }

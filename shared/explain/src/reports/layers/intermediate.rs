@@ -8,7 +8,7 @@ use gateway_api::backend::Backend;
 use gateway_api::diagnostic::{Diagnostic, Origin};
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::kubernetes::secret::TLS_SECRET_TYPE;
-use gateway_ir::destination::{BackendCluster, DestinationSetting, RouteDestination};
+use gateway_ir::destination::{DestinationSetting, RouteDestination};
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_translate::backends::backend;
 use gateway_translate::decision::{
@@ -17,14 +17,14 @@ use gateway_translate::decision::{
 use gateway_translate::fleets::fleet::ListenerContext;
 use serde_json::Value;
 
-use super::attachment::{is_conflict, listener_owner};
-use super::remedy::create_grant;
+use super::attachment::{conflict_finding, is_conflict, listener_owner};
+use super::remedy::{GrantSide, create_grant};
 use super::{reference_fault, shadow, weights};
 use crate::reports::certificate::{covers, in_pem};
 use crate::reports::checks;
 use crate::reports::facts::localities::panic_threshold_in;
 use crate::reports::facts::provenance::destinations;
-use crate::reports::facts::{ExplainContext, value_at};
+use crate::reports::facts::{ExplainContext, reference_at, value_at};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::{Fix, candidates};
 use crate::reports::report::{Fact, Finding, Layer, LayerName, REFERS_TO, ReportedObject, Severity};
@@ -41,28 +41,109 @@ struct IrCounts<'a> {
     endpoints: BTreeSet<(&'a str, u32, Option<&'a str>)>,
 }
 
+impl<'a> IrCounts<'a> {
+    /// Counts a destination and its ready endpoints, unless it is already counted.
+    fn add_destination(&mut self, listener: &'a ListenerDecision, destination: &'a RouteDestination) {
+        if !self.destinations.insert(&destination.name) {
+            return;
+        }
+        for endpoint in settings(listener, destination).flat_map(|setting| &setting.endpoints) {
+            if !endpoint.draining {
+                self.endpoints
+                    .insert((endpoint.host.as_str(), endpoint.port, endpoint.path.as_deref()));
+            }
+        }
+    }
+}
+
 /// The IR layer for `parents` of `route`.
 pub(in crate::reports) fn layer(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[&ParentDecision],
 ) -> Layer {
-    let mut fleets: BTreeMap<&Arc<str>, IrCounts<'_>> = BTreeMap::new();
+    let mut findings = route_findings(context, route, parents);
+    let fleets = count_by_fleet(parents);
+    let descriptions: Vec<String> = fleets
+        .iter()
+        .map(|(ir_key, counts)| describe_counts(ir_key, counts))
+        .collect();
+
+    let has_error = findings.iter().any(|finding| finding.severity == Severity::Error);
+    if !has_error {
+        if let Some(pending) = findings
+            .iter()
+            .find(|finding| finding.code == catalogue::NOT_ASKED.code())
+        {
+            let layer = Layer::unknown(LayerName::Ir, &pending.cause);
+            return Layer { findings, ..layer };
+        }
+        if fleets.values().any(|counts| counts.routes > 0) {
+            let layer = Layer::yes(LayerName::Ir, descriptions.join("; "));
+            return Layer { findings, ..layer };
+        }
+        findings.insert(0, no_routes_finding(context, route));
+    }
+
+    let mut layer = Layer::no(LayerName::Ir, summary(&findings), findings);
+    for description in descriptions {
+        layer.evidence.push(Fact::new("became", description));
+    }
+    layer
+}
+
+/// The findings of this layer for `parents` of `route`, the most severe first.
+fn route_findings(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Finding> {
     let mut findings = Vec::new();
+    let mut has_served_parent = false;
     for parent in parents {
         let ParentOutcome::Ours {
             parent: _,
             gateway,
-            ir_key,
+            ir_key: _,
             listeners,
         } = &parent.outcome
         else {
             continue;
         };
+        has_served_parent = true;
+
         findings.extend(policy::fail_closed_findings(context, parent));
         for listener in listeners {
+            // A Route that works on one port is still reported as broken on another that isn't ready.
+            if let ListenerOutcome::Attached {
+                listener_ready: false, ..
+            } = listener.outcome
+            {
+                findings.extend(listener_findings(context, gateway, &listener.ir_name));
+            }
+        }
+        findings.extend(without_ready_endpoints(context, route, parent));
+        findings.extend(without_effect(context, parent));
+        findings.extend(checks::route_findings(context, route, parent));
+        findings.extend(unencrypted_datagrams(context, route, parent));
+        findings.extend(reference_fault::others(context, route, parent));
+    }
+    if has_served_parent {
+        findings.extend(weights::rules_without_traffic(context, route));
+        findings.extend(shadow::findings(context, route, parents));
+    }
+
+    findings.dedup();
+    findings.sort_by_key(|finding| finding.severity);
+    findings
+}
+
+/// Counts the IR that `parents` generated on ready listeners, for each fleet.
+fn count_by_fleet<'a>(parents: &[&'a ParentDecision]) -> BTreeMap<&'a Arc<str>, IrCounts<'a>> {
+    let mut fleets: BTreeMap<&Arc<str>, IrCounts<'_>> = BTreeMap::new();
+    for &parent in parents {
+        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
+            continue;
+        };
+        for listener in listeners {
             let ListenerOutcome::Attached {
-                listener_ready,
+                listener_ready: true,
                 routes,
                 layer4,
                 hostnames: _,
@@ -70,76 +151,38 @@ pub(in crate::reports) fn layer(
             else {
                 continue;
             };
-            if !listener_ready {
-                // A Route that works on one port is still reported as broken on another that isn't ready.
-                findings.extend(listener_findings(context, gateway, &listener.ir_name));
-                continue;
+            let counts = fleets.entry(ir_key).or_default();
+            counts.routes += routes.len() + usize::from(layer4.is_some());
+            for destination in routes.iter().flat_map(|route| destinations(route)) {
+                counts.add_destination(listener, destination);
             }
-            let tally = fleets.entry(ir_key).or_default();
-            tally.routes += routes.len() + usize::from(layer4.is_some());
-            let below_http = layer4.as_ref().and_then(Layer4Route::destination);
-            for destination in routes.iter().flat_map(|route| destinations(route)).chain(below_http) {
-                if tally.destinations.insert(&destination.name) {
-                    let all = settings(listener, destination).flat_map(|setting| &setting.endpoints);
-                    let ready = all.filter(|endpoint| !endpoint.draining);
-                    tally
-                        .endpoints
-                        .extend(ready.map(|it| (it.host.as_str(), it.port, it.path.as_deref())));
-                }
+            if let Some(destination) = layer4.as_ref().and_then(Layer4Route::destination) {
+                counts.add_destination(listener, destination);
             }
         }
-        findings.extend(without_ready_endpoints(context, route, parent));
-        findings.extend(without_effect(context, parent));
-        findings.extend(checks::of_route(context, route, parent));
-        findings.extend(unencrypted_datagrams(context, route, parent));
-        findings.extend(reference_fault::others(context, route, parent));
     }
-    if parents
-        .iter()
-        .any(|parent| matches!(parent.outcome, ParentOutcome::Ours { .. }))
-    {
-        findings.extend(weights::rules_without_traffic(context, route));
-        findings.extend(shadow::findings(context, route, parents));
-    }
-    findings.dedup();
-    findings.sort_by_key(|finding| finding.severity);
-    let became: Vec<String> = fleets
-        .iter()
-        .map(|(ir_key, tally)| describe_counts(ir_key, tally))
-        .collect();
-    let broken = findings.iter().any(|finding| finding.severity == Severity::Error);
-    if !broken
-        && let Some(open) = findings
-            .iter()
-            .find(|finding| finding.code == catalogue::NOT_ASKED.code())
-    {
-        let reason = open.cause.clone();
-        return Layer {
-            findings,
-            ..Layer::unknown(LayerName::Ir, &reason)
-        };
-    }
-    if !broken && fleets.values().any(|tally| tally.routes > 0) {
-        let mut layer = Layer::yes(LayerName::Ir, became.join("; "));
-        layer.findings = findings;
-        return layer;
-    }
-    if !broken {
-        let finding = catalogue::NO_ROUTES
-            .found(
-                context.subject(route.kind.kind(), &route.key),
-                "no rule of the Route is programmed on any listener",
-            )
-            .at("spec.rules")
-            .fix(catalogue::NO_ROUTES.fix);
-        findings.insert(0, finding);
-    }
-    let summary = summary(&findings);
-    let mut layer = Layer::no(LayerName::Ir, summary, findings);
-    layer
-        .evidence
-        .extend(became.into_iter().map(|text| Fact::new("became", text)));
-    layer
+    fleets
+}
+
+/// The finding for a Route that has no error, and still generated no IR route.
+fn no_routes_finding(context: &ExplainContext<'_>, route: &RouteFragment) -> Finding {
+    let subject = context.subject(route.kind.kind(), &route.key);
+    catalogue::NO_ROUTES
+        .found(subject, "no rule of the Route is programmed on any listener")
+        .at("spec.rules")
+        .fix(catalogue::NO_ROUTES.fix)
+}
+
+/// Every destination of a Route under `parent`, with its listener.
+fn listener_destinations(parent: &ParentDecision) -> impl Iterator<Item = (&ListenerDecision, &RouteDestination)> {
+    let http = parent.attachments().flat_map(|(listener, _, routes)| {
+        let destinations = routes.iter().flat_map(|route| destinations(route));
+        destinations.map(move |destination| (listener, destination))
+    });
+    let layer4 = parent
+        .layer4_routes()
+        .filter_map(|(listener, route)| Some((listener, route.destination()?)));
+    http.chain(layer4)
 }
 
 /// The backends of a destination on a listener, including those in shared clusters.
@@ -147,17 +190,13 @@ fn settings<'d>(
     listener: &'d ListenerDecision,
     destination: &'d RouteDestination,
 ) -> impl Iterator<Item = &'d DestinationSetting> {
-    let is_used = |cluster: &BackendCluster| {
-        destination
-            .backend_cluster_refs
-            .iter()
-            .any(|it| it.name == cluster.name)
-    };
-    let shared = listener.clusters.iter().filter(move |cluster| is_used(cluster));
-    destination
-        .settings
+    let references = &destination.backend_cluster_refs;
+    let shared = listener
+        .clusters
         .iter()
-        .chain(shared.filter_map(|cluster| cluster.setting.as_ref()))
+        .filter(move |cluster| references.iter().any(|reference| reference.name == cluster.name))
+        .filter_map(|cluster| cluster.setting.as_ref());
+    destination.settings.iter().chain(shared)
 }
 
 /// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
@@ -166,64 +205,26 @@ fn without_ready_endpoints(
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let subject = || context.subject(route.kind.kind(), &route.key);
-    let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
-    let mut findings = Vec::new();
     let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
-        return findings;
+        return Vec::new();
     };
-    let threshold_of = |cluster: &str| panic_threshold_in(context.table(ir_key).ok()?, cluster);
-    let routes = parent
-        .attachments()
-        .flat_map(|(listener, _, routes)| routes.iter().map(move |it| (listener, it)));
-    let below_http = parent
-        .layer4_routes()
-        .filter_map(|(listener, route)| Some((listener, route.destination()?)));
-    let of_routes = routes.flat_map(|(listener, route)| destinations(route).map(move |it| (listener, it)));
-    for (listener, destination) in of_routes.chain(below_http) {
-        let idle = |setting: &&DestinationSetting| {
-            !setting.endpoints.is_empty() && setting.endpoints.iter().all(|endpoint| endpoint.draining)
-        };
-        let is_partly_served =
-            settings(listener, destination).any(|setting| !setting.endpoints.is_empty() && !idle(&setting));
-        for setting in settings(listener, destination).filter(idle) {
-            let name = setting.metadata.as_ref().map_or_else(
-                || setting.name.to_string(),
-                |metadata| format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name),
-            );
-            let total = setting.endpoints.len();
-            let shared = listener.clusters.iter().find(|it| it.setting.as_ref() == Some(setting));
-            let own = shared.map_or_else(|| threshold_of(&setting.name), |it| threshold_of(&it.name));
-            let effect = match own.or_else(|| threshold_of(&destination.name)) {
-                None => String::new(),
-                Some(_) if own.is_none() && is_partly_served => ", so the other backends get its traffic".to_owned(),
-                Some(threshold) if threshold > 0.0 => format!(
-                    "; Envoy is in panic mode and still sends traffic there (`healthCheck.panicThreshold` is {threshold})"
-                ),
-                Some(_) => {
-                    "; its traffic fails, because `healthCheck.panicThreshold: 0` or `failTrafficOnPanic` is set"
-                        .to_owned()
-                }
-            };
-            let cause = match total {
-                1 => format!("the only endpoint of {name} isn't ready{effect}"),
-                _ => format!("none of the {total} endpoints of {name} is ready{effect}"),
-            };
-            let finding = catalogue::NO_READY_ENDPOINTS.found(subject(), cause);
-            let finding = Finding {
-                path: setting.metadata.as_ref().and_then(|it| reference_to(&manifest, it)),
-                ..finding
+    let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
+
+    let mut findings = Vec::new();
+    for (listener, destination) in listener_destinations(parent) {
+        let is_partly_served = settings(listener, destination).any(has_ready_endpoint);
+        for setting in settings(listener, destination) {
+            if setting.endpoints.is_empty() || has_ready_endpoint(setting) {
+                continue;
             }
-            .fact(REFERS_TO, name.clone())
-            .fix(format!("check why no pod of {name} is ready"));
-            let finding = if is_partly_served {
-                Finding {
-                    severity: Severity::Warning,
-                    ..finding
-                }
-            } else {
-                finding
-            };
+            let effect = unready_backend_effect(context, ir_key, listener, destination, setting, is_partly_served);
+            let mut finding = unready_backend_finding(context, route, setting, &effect);
+            if let Some(metadata) = &setting.metadata {
+                finding.path = reference_to(&manifest, metadata);
+            }
+            if is_partly_served {
+                finding.severity = Severity::Warning;
+            }
             if !findings.contains(&finding) {
                 findings.push(finding);
             }
@@ -232,131 +233,207 @@ fn without_ready_endpoints(
     findings
 }
 
+fn has_ready_endpoint(setting: &DestinationSetting) -> bool {
+    setting.endpoints.iter().any(|endpoint| !endpoint.draining)
+}
+
+/// What happens to the traffic of a backend without a ready endpoint, worded to end a sentence. `is_partly_served`
+/// means that another backend of the destination has one.
+fn unready_backend_effect(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &ListenerDecision,
+    destination: &RouteDestination,
+    setting: &DestinationSetting,
+    is_partly_served: bool,
+) -> String {
+    let Ok(table) = context.table(ir_key) else {
+        return String::new();
+    };
+
+    // The backend has a cluster of its own, which other routes may share, or it is in the cluster of its destination.
+    let shared = listener
+        .clusters
+        .iter()
+        .find(|cluster| cluster.setting.as_ref() == Some(setting));
+    let backend_cluster = shared.map_or(&setting.name, |cluster| &cluster.name);
+    let threshold = match panic_threshold_in(table, backend_cluster) {
+        Some(threshold) => threshold,
+        None => match panic_threshold_in(table, &destination.name) {
+            Some(_) if is_partly_served => return ", so the other backends get its traffic".to_owned(),
+            Some(threshold) => threshold,
+            None => return String::new(),
+        },
+    };
+
+    if threshold > 0.0 {
+        format!("; Envoy is in panic mode and still sends traffic there (`healthCheck.panicThreshold` is {threshold})")
+    } else {
+        "; its traffic fails, because `healthCheck.panicThreshold: 0` or `failTrafficOnPanic` is set".to_owned()
+    }
+}
+
+/// The finding for a backend without a ready endpoint. Its cause ends with `effect`.
+fn unready_backend_finding(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    setting: &DestinationSetting,
+    effect: &str,
+) -> Finding {
+    let name = match &setting.metadata {
+        Some(metadata) => format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name),
+        None => setting.name.to_string(),
+    };
+    let cause = match setting.endpoints.len() {
+        1 => format!("the only endpoint of {name} isn't ready{effect}"),
+        total => format!("none of the {total} endpoints of {name} is ready{effect}"),
+    };
+    catalogue::NO_READY_ENDPOINTS
+        .found(context.subject(route.kind.kind(), &route.key), cause)
+        .fix(format!("check why no pod of {name} is ready"))
+        .fact(REFERS_TO, name)
+}
+
 /// Findings for settings that have no effect on the Backends that a Route sends to.
 fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
-    let routes = parent.attachments().flat_map(|(_, _, routes)| routes);
-    let below_http = parent.layer4_routes().filter_map(|(_, route)| route.destination());
-    let settings = routes
-        .flat_map(|route| destinations(route))
-        .chain(below_http)
-        .flat_map(|it| &it.settings);
-    let of_backends = settings
-        .filter_map(|it| it.metadata.as_ref())
-        .filter(|it| &*it.kind == Backend::KIND);
-    let keys: BTreeSet<ObjectKey> = of_backends.map(|it| ObjectKey::new(&it.namespace, &it.name)).collect();
-    let backends = keys
-        .iter()
-        .filter_map(|key| context.outcome.resources.backends().get(key));
-    let found = |backend: &Arc<Backend>| {
-        let subject = context.subject(Backend::KIND, &backend.key());
-        let path = format!("spec.{}", backend::without_effect(&backend.spec)?);
-        let finding = catalogue::NO_EFFECT_YET.found(subject, format!("{path} has no effect"));
-        Some(
-            finding
+    let mut keys = BTreeSet::new();
+    for (_, destination) in listener_destinations(parent) {
+        for setting in &destination.settings {
+            if let Some(metadata) = &setting.metadata
+                && metadata.kind == Backend::KIND
+            {
+                keys.insert(ObjectKey::new(&metadata.namespace, &metadata.name));
+            }
+        }
+    }
+
+    let mut findings = Vec::new();
+    for key in &keys {
+        if let Some(backend) = context.outcome.resources.backends().get(key)
+            && let Some(field) = backend::without_effect(&backend.spec)
+        {
+            let path = format!("spec.{field}");
+            let finding = catalogue::NO_EFFECT_YET
+                .found(
+                    context.subject(Backend::KIND, &backend.key()),
+                    format!("{path} has no effect"),
+                )
                 .at(path)
-                .fix("no action is needed unless you rely on this setting"),
-        )
-    };
-    backends.filter_map(found).collect()
+                .fix("no action is needed unless you rely on this setting");
+            findings.push(finding);
+        }
+    }
+    findings
 }
 
 /// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
 fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
-    let of_udp = parent
-        .layer4_routes()
-        .filter(|(_, it)| matches!(it, Layer4Route::Udp(_)));
-    let backends = of_udp
-        .filter_map(|(listener, it)| Some(settings(listener, it.destination()?)))
-        .flatten();
-    let found = |backend: &ResourceMetadata| {
-        let ResourceMetadata {
-            kind, namespace, name, ..
-        } = backend;
-        let cause =
-            format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
-        let finding = catalogue::NO_EFFECT_YET.found(context.subject(route.kind.kind(), &route.key), cause);
-        let path = reference_to(&context.route_manifest(route.kind, &route.key), backend);
-        Finding { path, ..finding }
-            .fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
-    };
-    backends
-        .filter(|it| it.tls.is_some())
-        .filter_map(|it| it.metadata.as_deref())
-        .map(found)
-        .collect()
+    let mut findings = Vec::new();
+    for (listener, layer4_route) in parent.layer4_routes() {
+        if !matches!(layer4_route, Layer4Route::Udp(_)) {
+            continue;
+        }
+        let Some(destination) = layer4_route.destination() else {
+            continue;
+        };
+        for setting in settings(listener, destination) {
+            if setting.tls.is_some()
+                && let Some(backend) = &setting.metadata
+            {
+                findings.push(unencrypted_backend_finding(context, route, backend));
+            }
+        }
+    }
+    findings
+}
+
+fn unencrypted_backend_finding(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    backend: &ResourceMetadata,
+) -> Finding {
+    let ResourceMetadata {
+        kind, namespace, name, ..
+    } = backend;
+    let cause = format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
+    let mut finding = catalogue::NO_EFFECT_YET.found(context.subject(route.kind.kind(), &route.key), cause);
+    finding.path = reference_to(&context.route_manifest(route.kind, &route.key), backend);
+    finding.fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
 }
 
 /// The field path of the backendRef in a Route's manifest that matches `metadata`.
 fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String> {
-    let own = value_at(manifest, "metadata.namespace")
+    let route_namespace = value_at(manifest, "metadata.namespace")
         .and_then(Value::as_str)
         .unwrap_or("default");
-    let is_it = |reference: &Value| {
-        let text = |field: &str| reference.get(field).and_then(Value::as_str);
-        text("name") == Some(&*metadata.name)
-            && text("namespace").unwrap_or(own) == &*metadata.namespace
-            && text("kind").unwrap_or("Service") == &*metadata.kind
-            && (metadata.section_name.is_empty()
-                || reference.get("port").and_then(Value::as_i64) == metadata.section_name.parse().ok())
-    };
-    let rules = value_at(manifest, "spec.rules").and_then(Value::as_array)?;
-    rules.iter().enumerate().find_map(|(rule, it)| {
-        let backend = it
-            .get("backendRefs")
-            .and_then(Value::as_array)?
+    let rules = value_at(manifest, "spec.rules")?.as_array()?;
+    for (rule_index, rule) in rules.iter().enumerate() {
+        let Some(references) = rule.get("backendRefs").and_then(Value::as_array) else {
+            continue;
+        };
+        let position = references
             .iter()
-            .position(is_it)?;
-        Some(format!("spec.rules[{rule}].backendRefs[{backend}].name"))
-    })
+            .position(|reference| refers_to(reference, route_namespace, metadata));
+        if let Some(index) = position {
+            return Some(format!("spec.rules[{rule_index}].backendRefs[{index}].name"));
+        }
+    }
+    None
+}
+
+/// Whether a backendRef of a Route in `route_namespace` names the object and port of `backend`.
+fn refers_to(reference: &Value, route_namespace: &str, backend: &ResourceMetadata) -> bool {
+    let string = |field: &str| reference.get(field).and_then(Value::as_str);
+    let port = reference.get("port").and_then(Value::as_i64);
+    string("name") == Some(backend.name.as_str())
+        && string("namespace").unwrap_or(route_namespace) == backend.namespace
+        && string("kind").unwrap_or("Service") == backend.kind
+        && (backend.section_name.is_empty() || port == backend.section_name.parse().ok())
 }
 
 /// `infra/edge: 2 routes to 1 destination with 3 endpoints`.
-fn describe_counts(ir_key: &str, tally: &IrCounts<'_>) -> String {
+fn describe_counts(ir_key: &str, counts: &IrCounts<'_>) -> String {
     let IrCounts {
         routes,
         destinations,
         endpoints,
-    } = tally;
+    } = counts;
     if *routes == 0 {
         return format!("{ir_key}: no route");
     }
     let routes = count(*routes, "route");
-    match destinations.len() {
-        0 => format!("{ir_key}: {routes} without a destination"),
-        number => {
-            format!(
-                "{ir_key}: {routes} to {} with {}",
-                count(number, "destination"),
-                count(endpoints.len(), "endpoint")
-            )
-        }
+    if destinations.is_empty() {
+        return format!("{ir_key}: {routes} without a destination");
     }
+    let destinations = count(destinations.len(), "destination");
+    let endpoints = count(endpoints.len(), "endpoint");
+    format!("{ir_key}: {routes} to {destinations} with {endpoints}")
 }
 
 /// The first finding in a few words.
 fn summary(findings: &[Finding]) -> String {
-    let Some(first) = findings.first() else {
+    let Some((first, others)) = findings.split_first() else {
         return String::new();
     };
-    let refers = first.evidence.iter().find(|fact| fact.label == REFERS_TO);
-    let what = catalogue::CATALOGUE
+    let definition = catalogue::CATALOGUE
         .iter()
         .find(|definition| definition.code() == first.code);
-    let title = what.map_or("unknown error", |definition| definition.title);
-    let more = match findings.len() {
-        1 => String::new(),
-        number => format!(", and {} more", number - 1),
+    let title = lowercase_first(definition.map_or("unknown error", |definition| definition.title));
+    let more = match others.len() {
+        0 => String::new(),
+        number => format!(", and {number} more"),
     };
-    let mut title_words = title.chars();
-    let title: String = title_words
-        .next()
-        .into_iter()
-        .flat_map(char::to_lowercase)
-        .chain(title_words)
-        .collect();
-    match refers {
-        Some(fact) => format!("{title}: {}{more}", fact.text),
+    match first.evidence.iter().find(|fact| fact.label == REFERS_TO) {
+        Some(reference) => format!("{title}: {}{more}", reference.text),
         None => format!("{title}{more}"),
+    }
+}
+
+fn lowercase_first(text: &str) -> String {
+    let mut letters = text.chars();
+    match letters.next() {
+        Some(first) => format!("{}{}", first.to_lowercase(), letters.as_str()),
+        None => String::new(),
     }
 }
 
@@ -367,36 +444,32 @@ pub(in crate::reports) fn listener_findings(
     ir_name: &str,
 ) -> Vec<Finding> {
     let gateway_context = context.outcome.translation.gateway(gateway);
-    let Some(listener) =
-        gateway_context.and_then(|gateway_context| gateway_context.listeners.iter().find(|l| &*l.ir_name == ir_name))
-    else {
+    let Some(listener) = gateway_context.and_then(|gateway_context| gateway_context.listener(ir_name)) else {
         return Vec::new();
     };
-    let name = &listener.listener.name;
-    let faults: Vec<&Diagnostic> = listener
-        .faults
-        .iter()
-        .filter(|fault| !is_conflict(fault.reason))
-        .collect();
-    if faults.is_empty() && !listener.ready {
-        return vec![
-            super::attachment::conflict_finding(context, gateway, listener).map_or_else(
-                || {
-                    catalogue::LISTENER_NOT_READY
-                        .found(
-                            listener_owner(context, listener),
-                            format!("listener {name} isn't ready"),
-                        )
-                        .fix(ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name).to_string())
-                },
-                |(_, finding)| finding,
-            ),
-        ];
+
+    let mut findings = Vec::new();
+    for fault in &listener.faults {
+        if !is_conflict(fault.reason) {
+            findings.push(listener_fault(context, gateway, listener, fault));
+        }
     }
-    faults
-        .into_iter()
-        .map(|fault| listener_fault(context, gateway, listener, fault))
-        .collect()
+    if findings.is_empty() && !listener.ready {
+        findings.push(not_ready_finding(context, gateway, listener));
+    }
+    findings
+}
+
+/// The finding on a listener that isn't ready, and has no fault other than a conflict.
+fn not_ready_finding(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Finding {
+    if let Some((_, finding)) = conflict_finding(context, gateway, listener) {
+        return finding;
+    }
+    let cause = format!("listener {} isn't ready", listener.listener.name);
+    let explain_gateway = ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name);
+    catalogue::LISTENER_NOT_READY
+        .found(listener_owner(context, listener), cause)
+        .fix(explain_gateway.to_string())
 }
 
 /// The finding on one fault of a listener.
@@ -407,111 +480,124 @@ fn listener_fault(
     fault: &Diagnostic,
 ) -> Finding {
     let name = &listener.listener.name;
+    let owner = listener_owner(context, listener);
     let path = fault.path.to_string();
-    let found = |definition: catalogue::FindingType| {
-        definition
-            .found(
-                listener_owner(context, listener),
-                format!("listener {name}: {}", fault.message),
-            )
-            .at(path.clone())
-    };
-    let on_parent = listener_owner(context, listener);
-    let Some(secret) = certificate_secret(context, &on_parent, &path) else {
-        let fix = match path.strip_suffix(".kind").or_else(|| path.strip_suffix(".group")) {
-            Some(kind) if kind.contains(".allowedRoutes.kinds[") => Fix::remove(&on_parent, kind),
-            _ => format!("correct `{path}`").into(),
-        };
-        return found(catalogue::LISTENER_NOT_READY)
+    let cause = format!("listener {name}: {}", fault.message);
+
+    let Some(secret) = certificate_secret(context, &owner, &path) else {
+        let fix = listener_field_fix(&owner, &path);
+        return catalogue::LISTENER_NOT_READY
+            .found(owner, cause)
+            .at(path)
             .fact("reason", fault.reason)
             .fix(fix);
     };
-    let finding = match fault.origin.as_deref() {
-        Some(Origin { kind, key, path }) => {
-            let subject = context.subject(kind, key);
-            let cause = format!("listener {name} of {gateway}: {}", fault.message);
-            let finding = catalogue::CERTIFICATE_INVALID.found(subject.clone(), cause);
-            if path.is_root() {
-                finding.fix(format!(
-                    "replace tls.crt and tls.key of Secret {key} with a matching pair that hasn't expired"
-                ))
-            } else {
-                let set = Fix::set(&subject, &path.to_string(), TLS_SECRET_TYPE);
-                finding
-                    .at(path.to_string())
-                    .fix(set.with("by recreating the Secret if it is in a cluster (its type is immutable)"))
-            }
-        }
-        None if fault.reason == "RefNotPermitted" => found(catalogue::CERTIFICATE_NOT_PERMITTED).fix(create_grant(
-            &secret.namespace,
-            ("gateway.networking.k8s.io", &on_parent.kind, &on_parent.namespace),
-            ("", "Secret", &secret.name),
-        )),
-        None => {
-            let ObjectKey { namespace, name } = &secret;
-            let create = ShellCommand::new("kubectl create secret tls")
-                .argument(name)
-                .namespace(namespace);
-            let create = Fix::from(create.words("--cert=FILE --key=FILE").to_string());
-            found(catalogue::NO_SUCH_CERTIFICATE).fixes(certificate_fixes(context, listener, &path, &secret, create))
-        }
+
+    let finding = if let Some(origin) = &fault.origin {
+        let cause = format!("listener {name} of {gateway}: {}", fault.message);
+        invalid_certificate_finding(context, origin, cause)
+    } else if fault.reason == "RefNotPermitted" {
+        let grant = certificate_grant(&owner, &secret);
+        catalogue::CERTIFICATE_NOT_PERMITTED
+            .found(owner, cause)
+            .at(path)
+            .fix(grant)
+    } else {
+        let fixes = missing_certificate_fixes(context, listener, &path, &secret);
+        catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).at(path).fixes(fixes)
     };
     finding.fact(REFERS_TO, format!("Secret {secret}"))
 }
 
-/// The fixes for the `missing` Secret at `path`: `create`, and Secrets with a similar name. One whose certificate isn't
-/// valid for the listener's hostnames is no candidate, and one that can't be read comes after `create`.
-fn certificate_fixes(
+/// The fix for the field at `path` of a listener. An entry of `allowedRoutes.kinds` is removed as a whole.
+fn listener_field_fix(owner: &ReportedObject, path: &str) -> Fix {
+    match path.strip_suffix(".kind").or_else(|| path.strip_suffix(".group")) {
+        Some(entry) if entry.contains(".allowedRoutes.kinds[") => Fix::remove(owner, entry),
+        _ => format!("correct `{path}`").into(),
+    }
+}
+
+/// The finding on a listener's Secret that exists and can't be used.
+fn invalid_certificate_finding(context: &ExplainContext<'_>, origin: &Origin, cause: String) -> Finding {
+    let Origin { kind, key, path } = origin;
+    let secret = context.subject(kind, key);
+    if path.is_root() {
+        let fix = format!("replace tls.crt and tls.key of Secret {key} with a matching pair that hasn't expired");
+        return catalogue::CERTIFICATE_INVALID.found(secret, cause).fix(fix);
+    }
+
+    // The only field with a fault of its own is the Secret's type.
+    let path = path.to_string();
+    let fix = Fix::set(&secret, &path, TLS_SECRET_TYPE)
+        .with("by recreating the Secret if it is in a cluster (its type is immutable)");
+    catalogue::CERTIFICATE_INVALID.found(secret, cause).at(path).fix(fix)
+}
+
+/// The fix that permits a Gateway or ListenerSet to use a Secret in another namespace.
+fn certificate_grant(owner: &ReportedObject, secret: &ObjectKey) -> Fix {
+    let from = GrantSide {
+        group: "gateway.networking.k8s.io",
+        kind: &owner.kind,
+    };
+    let to = GrantSide {
+        group: "",
+        kind: "Secret",
+    };
+    create_grant(from, &owner.namespace, to, secret)
+}
+
+/// The fixes for the `missing` Secret at `path`: create it, or use a Secret with a similar name. One whose certificate
+/// isn't valid for the listener's hostnames is no candidate, and one that can't be read comes after creating it.
+fn missing_certificate_fixes(
     context: &ExplainContext<'_>,
     listener: &ListenerContext,
     path: &str,
     missing: &ObjectKey,
-    create: Fix,
 ) -> Vec<Fix> {
     let hostnames = hostnames_of(context, listener);
-    let is_valid = |name: &str| {
-        let secret = context
-            .outcome
-            .resources
-            .secrets()
-            .get(&ObjectKey::new(&missing.namespace, name))?;
-        let leaf = in_pem(secret.value("tls.crt")?).into_iter().next()?;
-        Some(
-            hostnames
-                .iter()
-                .all(|hostname| leaf.names.iter().any(|name| covers(name, hostname))),
-        )
-    };
-    let all = context.names_in("Secret", &missing.namespace);
-    let mut names = candidates::similar_names(&missing.name, all.iter().map(String::as_str));
+    let is_valid = |name: &str| is_certificate_for(context, &ObjectKey::new(&missing.namespace, name), &hostnames);
+    let existing = context.names_in("Secret", &missing.namespace);
+    let mut names = candidates::similar_names(&missing.name, existing.iter().map(String::as_str));
     names.retain(|name| is_valid(name) != Some(false));
     let verified = names.iter().take_while(|name| is_valid(name) == Some(true)).count();
+
     let owner = listener_owner(context, listener);
-    let set = |name: &str| Fix::set(&owner, &format!("{path}.name"), name).did_you_mean(&format!("Secret {name}"));
+    let use_secret =
+        |name: &str| Fix::set(&owner, &format!("{path}.name"), name).did_you_mean(&format!("Secret {name}"));
     let mut fixes = match names.as_slice() {
         // Its certificate shows that it is meant.
-        [only] if verified == 1 && hostnames.iter().any(|hostname| *hostname != "*") => vec![set(only)],
-        _ => candidates::for_misspelled(&missing.name, names.iter().copied(), set),
+        [only] if verified == 1 && hostnames.iter().any(|hostname| *hostname != "*") => vec![use_secret(only)],
+        _ => candidates::for_misspelled(&missing.name, names.iter().copied(), use_secret),
     };
-    fixes.insert(verified.min(fixes.len()), create);
+
+    let create = ShellCommand::new("kubectl create secret tls")
+        .argument(&missing.name)
+        .namespace(&missing.namespace)
+        .words("--cert=FILE --key=FILE");
+    fixes.insert(verified.min(fixes.len()), Fix::from(create.to_string()));
     fixes
+}
+
+/// Whether the certificate in `secret` is valid for all `hostnames`; `None` if it can't be read.
+fn is_certificate_for(context: &ExplainContext<'_>, secret: &ObjectKey, hostnames: &BTreeSet<&str>) -> Option<bool> {
+    let secret = context.outcome.resources.secrets().get(secret)?;
+    let chain = in_pem(secret.value("tls.crt")?);
+    let leaf = chain.first()?;
+    let is_covered = |hostname: &&str| leaf.names.iter().any(|name| covers(name, hostname));
+    Some(hostnames.iter().all(is_covered))
 }
 
 /// The hostnames that the Routes of `listener` serve there, and its own.
 fn hostnames_of<'a>(context: &'a ExplainContext<'_>, listener: &'a ListenerContext) -> BTreeSet<&'a str> {
-    let mut hostnames: BTreeSet<&str> = listener.listener.hostname.as_deref().into_iter().collect();
-    for parent in context
-        .outcome
-        .translation
-        .routes
-        .values()
-        .flat_map(|route| &route.parents)
-    {
-        for (_, names, _) in parent
-            .attachments()
-            .filter(|(decision, ..)| decision.ir_name == listener.ir_name)
-        {
-            hostnames.extend(names.iter().map(String::as_str));
+    let mut hostnames = BTreeSet::new();
+    if let Some(hostname) = &listener.listener.hostname {
+        hostnames.insert(hostname.as_str());
+    }
+    for route in context.outcome.translation.routes.values() {
+        for (decision, names, _) in route.parents.iter().flat_map(ParentDecision::attachments) {
+            if decision.ir_name == listener.ir_name {
+                hostnames.extend(names.iter().map(String::as_str));
+            }
         }
     }
     hostnames
@@ -522,33 +608,29 @@ fn certificate_secret(context: &ExplainContext<'_>, parent: &ReportedObject, pat
     if !path.contains("tls") {
         return None;
     }
-    let key = parent.object_key();
-    let manifest = context.outcome.resources.get(&parent.kind, &key)?.manifest().ok()?;
-    let (_, reference) = crate::reports::facts::reference_at(&manifest, path)?;
-    let text = |field: &str| reference.get(field).and_then(Value::as_str);
-    Some(ObjectKey::new(
-        text("namespace").unwrap_or(&parent.namespace),
-        text("name")?,
-    ))
+    let object = context.outcome.resources.get(&parent.kind, &parent.object_key())?;
+    let manifest = object.manifest().ok()?;
+    let (_, reference) = reference_at(&manifest, path)?;
+    let name = reference.get("name")?.as_str()?;
+    let namespace = reference.get("namespace").and_then(Value::as_str);
+    Some(ObjectKey::new(namespace.unwrap_or(&parent.namespace), name))
 }
 
 /// Summarizes the IR of whole fleets: the number of listeners and routes.
 pub(in crate::reports) fn describe_fleets(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> String {
-    let words = ir_keys
-        .iter()
-        .map(|key| match context.outcome.translation.xds.get(key) {
-            Some(ir) => {
-                let listeners = ir.http.len() + ir.tcp.len() + ir.udp.len();
-                let routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();
-                let below_http = ir.tcp.iter().map(|listener| listener.routes.len()).sum::<usize>();
-                let routes = routes + below_http + ir.udp.iter().filter(|listener| listener.route.is_some()).count();
-                format!(
-                    "{key}: {} with {}",
-                    count(listeners, "listener"),
-                    count(routes, "route")
-                )
-            }
-            None => format!("{key}: nothing"),
-        });
-    list(words, "and")
+    list(ir_keys.iter().map(|ir_key| describe_fleet(context, ir_key)), "and")
+}
+
+/// `infra/edge: 2 listeners with 5 routes`.
+fn describe_fleet(context: &ExplainContext<'_>, ir_key: &str) -> String {
+    let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+        return format!("{ir_key}: nothing");
+    };
+    let http_routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();
+    let tcp_routes: usize = ir.tcp.iter().map(|listener| listener.routes.len()).sum();
+    let udp_routes = ir.udp.iter().filter(|listener| listener.route.is_some()).count();
+
+    let listeners = count(ir.http.len() + ir.tcp.len() + ir.udp.len(), "listener");
+    let routes = count(http_routes + tcp_routes + udp_routes, "route");
+    format!("{ir_key}: {listeners} with {routes}")
 }

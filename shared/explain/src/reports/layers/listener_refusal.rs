@@ -29,6 +29,15 @@ pub(super) struct AttachmentRefusal {
     pub(in crate::reports) findings: Vec<Finding>,
 }
 
+impl AttachmentRefusal {
+    pub(super) fn new(summary: String, finding: Finding) -> Self {
+        Self {
+            summary,
+            findings: vec![finding],
+        }
+    }
+}
+
 /// A Route, and the Gateway or ListenerSet that one of its parentRefs names.
 struct AttachmentContext<'a> {
     context: &'a ExplainContext<'a>,
@@ -60,78 +69,80 @@ enum Obstacle {
     Protocol,
 }
 
-/// Why no listener accepts the Route: one finding, for the listener that is closest to accepting it. `place` is the
-/// parentRef's target and its Gateway.
+/// Why one listener doesn't accept a Route.
+struct ListenerRefusal {
+    obstacle: Obstacle,
+    summary: String,
+    finding: Finding,
+}
+
+/// Why no listener accepts the Route: one finding, for the listener that is closest to accepting it. `target` is what
+/// the parentRef names, and `gateway` is its Gateway.
 pub(super) fn no_listener(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parent: &ParentDecision,
-    place: (&Parent, &ObjectKey),
-    decisions: &[ListenerDecision],
+    target: &Parent,
+    gateway: &ObjectKey,
     subject: &ReportedObject,
 ) -> AttachmentRefusal {
-    let attachment = AttachmentContext::new(context, route, parent, place, subject);
-    let mut found: Vec<(Obstacle, String, Finding)> = Vec::new();
-    for (index, decision) in decisions.iter().enumerate() {
+    let attachment = AttachmentContext::new(context, route, parent, target, gateway, subject);
+    let mut refusals = Vec::new();
+    for (index, decision) in parent.listeners().iter().enumerate() {
         let (summary, finding) = match &decision.outcome {
             ListenerOutcome::Attached { .. } | ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => continue,
-            ListenerOutcome::NotOneRule { rules } => {
-                let summary = format!("a {} must have exactly one rule, but has {rules}", route.kind.kind());
-                let finding = catalogue::RULE_NOT_USED
-                    .found(subject.clone(), summary.clone())
-                    .at("spec.rules")
-                    .fix("create one Route for each rule, and attach each to its own listener");
-                // The fault is in the Route, so it is the same for every listener.
-                return AttachmentRefusal {
-                    summary,
-                    findings: vec![finding],
-                };
-            }
-            ListenerOutcome::NoUsableRule => {
-                let summary = "none of its rules can be used".to_owned();
-                return AttachmentRefusal {
-                    summary,
-                    findings: reference_fault::others(context, route, parent),
-                };
-            }
-            ListenerOutcome::NoHostname {
-                listener: _,
-                left_to: Some(closer),
-            } => attachment.hostname_taken_by(closer),
-            ListenerOutcome::NoHostname {
-                listener,
-                left_to: None,
-            } => attachment.no_hostname(index, decision, listener.as_deref()),
+            // These two faults are in the Route, so they are the same for every listener.
+            ListenerOutcome::NotOneRule { rules } => return attachment.not_one_rule(*rules),
+            ListenerOutcome::NoUsableRule => return attachment.no_usable_rule(),
+            ListenerOutcome::NoHostname { listener, left_to } => match left_to {
+                Some(closer) => attachment.hostname_taken_by(closer),
+                None => attachment.no_hostname(index, decision, listener.as_deref()),
+            },
             ListenerOutcome::NamespaceNotAllowed { allowed } => {
                 attachment.namespace_not_allowed(index, decision, allowed)
             }
             ListenerOutcome::KindNotAllowed { allowed } => attachment.kind_not_allowed(index, decision, allowed),
         };
-        found.push((attachment.obstacle(index, decision), summary, finding));
+        let obstacle = attachment.obstacle(index, decision);
+        refusals.push(ListenerRefusal {
+            obstacle,
+            summary,
+            finding,
+        });
     }
-    found.sort_by_key(|(obstacle, _, _)| *obstacle);
-    let mut found = found.into_iter();
-    let Some((smallest, summary, mut finding)) = found.next() else {
-        return attachment.no_such_listener(decisions);
-    };
-    // Listeners that are equally close are candidates, unless one change serves them all.
-    let rivals = found
-        .filter(|(obstacle, _, _)| *obstacle == smallest)
-        .filter_map(|(_, _, it)| it.fix.into_iter().next());
-    let rivals: Vec<Fix> = rivals.filter(|fix| finding.fix.first() != Some(fix)).collect();
-    if !rivals.is_empty() || smallest == Obstacle::AllowedRoutesAndHostname {
-        let mut own = std::mem::take(&mut finding.fix).into_iter().map(Fix::by_hand);
-        let first: Vec<Fix> = own
-            .next()
-            .into_iter()
-            .chain(rivals.into_iter().map(Fix::by_hand))
-            .collect();
-        finding.fix = candidates::one_of(first.into_iter().chain(own));
-    }
-    AttachmentRefusal {
+    closest_refusal(refusals).unwrap_or_else(|| attachment.no_such_listener())
+}
+
+/// The refusal with the smallest obstacle, which also offers the first fix of each listener that is equally close.
+fn closest_refusal(mut refusals: Vec<ListenerRefusal>) -> Option<AttachmentRefusal> {
+    refusals.sort_by_key(|refusal| refusal.obstacle);
+    let mut refusals = refusals.into_iter();
+    let ListenerRefusal {
+        obstacle,
         summary,
-        findings: vec![finding],
+        mut finding,
+    } = refusals.next()?;
+
+    // An equal fix means that one change serves both listeners.
+    let mut rival_fixes = Vec::new();
+    for rival in refusals {
+        if rival.obstacle == obstacle
+            && let Some(fix) = rival.finding.fix.into_iter().next()
+            && finding.fix.first() != Some(&fix)
+        {
+            rival_fixes.push(fix);
+        }
     }
+
+    // The user has to choose a listener, or to make a second change, so no fix can be applied.
+    if !rival_fixes.is_empty() || obstacle == Obstacle::AllowedRoutesAndHostname {
+        let mut fixes = std::mem::take(&mut finding.fix);
+        let later_fixes = fixes.split_off(fixes.len().min(1));
+        fixes.extend(rival_fixes);
+        fixes.extend(later_fixes);
+        finding.fix = candidates::one_of(fixes.into_iter().map(Fix::by_hand));
+    }
+    Some(AttachmentRefusal::new(summary, finding))
 }
 
 /// For a Route that some of the parentRef's listeners accept: the others that reject it only for its namespace. These
@@ -143,7 +154,7 @@ pub(super) fn refused_elsewhere(
     subject: &ReportedObject,
 ) -> Vec<Fact> {
     let ParentOutcome::Ours {
-        parent: named,
+        parent: target,
         gateway,
         ir_key: _,
         listeners,
@@ -151,22 +162,22 @@ pub(super) fn refused_elsewhere(
     else {
         return Vec::new();
     };
-    let attachment = AttachmentContext::new(context, route, parent, (named, gateway), subject);
-    let refusing = listeners.iter().enumerate().filter(|(index, decision)| {
-        matches!(decision.outcome, ListenerOutcome::NamespaceNotAllowed { .. })
-            && attachment.has_common_hostnames(*index)
-    });
-    let fact = |(_, ListenerDecision { listener, port, .. }): (usize, &ListenerDecision)| {
-        let namespace = &route.key.namespace;
-        Fact::new(
-            "skipped",
-            format!(
+    let attachment = AttachmentContext::new(context, route, parent, target, gateway, subject);
+    let namespace = &route.key.namespace;
+
+    let mut facts = Vec::new();
+    for (index, decision) in listeners.iter().enumerate() {
+        let is_closed = matches!(decision.outcome, ListenerOutcome::NamespaceNotAllowed { .. });
+        if is_closed && attachment.has_common_hostnames(index) {
+            let ListenerDecision { listener, port, .. } = decision;
+            let text = format!(
                 "listener {listener} ({port}) of {} is closed to namespace {namespace}",
-                named.key
-            ),
-        )
-    };
-    refusing.map(fact).collect()
+                target.key
+            );
+            facts.push(Fact::new("skipped", text));
+        }
+    }
+    facts
 }
 
 impl<'a> AttachmentContext<'a> {
@@ -174,45 +185,53 @@ impl<'a> AttachmentContext<'a> {
         context: &'a ExplainContext<'a>,
         route: &'a RouteFragment,
         parent: &'a ParentDecision,
-        (target, gateway): (&'a Parent, &ObjectKey),
+        target: &'a Parent,
+        gateway: &ObjectKey,
         subject: &'a ReportedObject,
     ) -> Self {
-        let gateway_context = context.outcome.translation.gateway(gateway);
-        let listeners = gateway_context
-            .map(|gateway_context| gateway_context.listeners_of(target))
-            .unwrap_or_default();
-        let gateway_listeners = gateway_context
-            .map(|gateway_context| gateway_context.listeners.as_slice())
-            .unwrap_or_default();
-        let neighbours = gateway_context
-            .map(|gateway_context| gateway_context.neighbours.as_slice())
-            .unwrap_or_default();
-        let path = format!("spec.parentRefs[{}]", parent.index);
-        Self {
+        let mut attachment = Self {
             context,
             route,
             parent,
             target,
-            listeners,
-            gateway_listeners,
-            neighbours,
+            listeners: &[],
+            gateway_listeners: &[],
+            neighbours: &[],
             subject,
-            path,
+            path: format!("spec.parentRefs[{}]", parent.index),
+        };
+        if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
+            attachment.listeners = gateway_context.listeners_of(target);
+            attachment.gateway_listeners = &gateway_context.listeners;
+            attachment.neighbours = &gateway_context.neighbours;
         }
+        attachment
     }
 
     /// Whether the Route's hostnames intersect those of the listener at `index`.
     fn has_common_hostnames(&self, index: usize) -> bool {
-        let own = self.listeners.get(index).map(|listener| &listener.ir_name);
-        let index = self
+        let Some(listener) = self.listeners.get(index) else {
+            return false;
+        };
+        let position = self
             .gateway_listeners
             .iter()
-            .position(|listener| Some(&listener.ir_name) == own);
-        index.is_some_and(|index| {
-            !hostnames::intersect(self.hostnames(), self.gateway_listeners, index, self.neighbours)
-                .names
-                .is_empty()
-        })
+            .position(|other| other.ir_name == listener.ir_name);
+        let Some(index_in_gateway) = position else {
+            return false;
+        };
+        let common = hostnames::intersect(
+            self.hostnames(),
+            self.gateway_listeners,
+            index_in_gateway,
+            self.neighbours,
+        );
+        !common.names.is_empty()
+    }
+
+    /// Whether the protocol of `listener` can carry the Route's kind.
+    fn has_fitting_protocol(&self, listener: &Listener) -> bool {
+        kinds::supported_route_kinds(listener).is_some_and(|supported| supported.contains(&self.route.kind.kind()))
     }
 
     fn obstacle(&self, index: usize, decision: &ListenerDecision) -> Obstacle {
@@ -221,9 +240,7 @@ impl<'a> AttachmentContext<'a> {
         };
         let has_protocol = match &listener.listener.protocol {
             ProtocolType::Other(word) => !candidates::similar_names(word, PROTOCOLS).is_empty(),
-            _ => {
-                kinds::supported_route_kinds(&listener.listener).is_some_and(|it| it.contains(&self.route.kind.kind()))
-            }
+            _ => self.has_fitting_protocol(&listener.listener),
         };
         if !has_protocol {
             Obstacle::Protocol
@@ -239,7 +256,7 @@ impl<'a> AttachmentContext<'a> {
     }
 
     /// The parentRef's target, as reports name it.
-    fn named_subject(&self) -> ReportedObject {
+    fn target_subject(&self) -> ReportedObject {
         self.context.subject(self.target.kind.kind(), &self.target.key)
     }
 
@@ -249,45 +266,48 @@ impl<'a> AttachmentContext<'a> {
             return false;
         };
         let namespace = &self.route.key.namespace;
-        let labels = self
+        let namespace_object = self
             .context
             .outcome
             .resources
             .namespaces()
             .get(&ObjectKey::new("", namespace));
-        let labels = labels.map(|namespace| namespace.labels());
+        let labels = namespace_object.map(|object| object.labels());
+        let allows_namespace = listener
+            .namespaces
+            .allow(&self.target.key.namespace, namespace, labels.as_deref());
         listener.ready
             && kinds::allows_kind(listener, self.route.kind)
-            && listener
-                .namespaces
-                .allow(&self.target.key.namespace, namespace, labels.as_deref())
+            && allows_namespace
             && self.has_common_hostnames(index)
     }
 
     /// The listeners that accept the Route and can replace the one that the parentRef names, the nearest name first.
     fn replacements(&self) -> Vec<&'a ListenerContext> {
         // Without a `sectionName`, every listener was already tried.
-        let Some(name) = &self.parent.parent.section_name else {
+        let Some(section) = &self.parent.parent.section_name else {
             return Vec::new();
         };
-        let named = self
-            .listeners
-            .iter()
-            .chain(self.gateway_listeners)
-            .find(|it| it.listener.name == *name);
-        let mut others = Vec::new();
-        for (index, other) in self.listeners.iter().enumerate() {
-            if self.would_accept(index) && named.is_none_or(|named| is_as_protected(self.context, other, named)) {
-                others.push(other);
+        let mut known_listeners = self.listeners.iter().chain(self.gateway_listeners);
+        let current = known_listeners.find(|known| known.listener.name == *section);
+
+        let mut replacements = Vec::new();
+        for (index, candidate) in self.listeners.iter().enumerate() {
+            if self.would_accept(index) {
+                replacements.push(candidate);
             }
         }
-        let has_protocol =
-            |other: &&ListenerContext| named.is_some_and(|it| it.listener.protocol == other.listener.protocol);
-        if others.iter().any(has_protocol) {
-            others.retain(has_protocol);
+        if let Some(current) = current {
+            replacements.retain(|candidate| is_as_protected(self.context, candidate, current));
+            // Prefer those with the same protocol.
+            let has_same_protocol =
+                |candidate: &&ListenerContext| candidate.listener.protocol == current.listener.protocol;
+            if replacements.iter().any(has_same_protocol) {
+                replacements.retain(has_same_protocol);
+            }
         }
-        others.sort_by_key(|other| candidates::distance(name, &other.listener.name));
-        others
+        replacements.sort_by_key(|candidate| candidates::distance(section, &candidate.listener.name));
+        replacements
     }
 
     /// Fixes that point the parentRef at another listener that accepts the Route.
@@ -297,33 +317,42 @@ impl<'a> AttachmentContext<'a> {
 
     /// The fixes for a `sectionName` that no listener has.
     fn section_fixes(&self, section: &str) -> Vec<Fix> {
-        let names = self.listeners.iter().map(|it| it.listener.name.as_str());
         let asks_for_tls = ["https", "tls", "ssl", "secure", "443"]
             .iter()
             .any(|word| section.contains(word));
-        let is_downgrade = |it: &ListenerContext| asks_for_tls && tls_mode(it).is_none();
-        let near = candidates::similar_names(section, names);
-        if let [name] = near.as_slice()
+        let is_downgrade = |listener: &ListenerContext| asks_for_tls && tls_mode(listener).is_none();
+        let names = self.listeners.iter().map(|listener| listener.listener.name.as_str());
+        let similar = candidates::similar_names(section, names);
+
+        // The correction of a typo can be applied, unless it gives up TLS.
+        if let [name] = similar.as_slice()
             && candidates::is_typo(section, name)
-            && !self
-                .listeners
-                .iter()
-                .any(|it| it.listener.name == *name && is_downgrade(it))
         {
-            return vec![Fix::set(self.subject, &format!("{}.sectionName", self.path), *name).did_you_mean(name)];
+            let mut namesakes = self.listeners.iter().filter(|listener| listener.listener.name == *name);
+            if !namesakes.any(is_downgrade) {
+                let path = format!("{}.sectionName", self.path);
+                return vec![Fix::set(self.subject, &path, *name).did_you_mean(name)];
+            }
         }
-        let mut others = self.replacements();
+
         // The listener that was meant may have a similar name, and be closed to the Route.
-        let is_open = |name: &&str| others.iter().any(|it| it.listener.name == *name);
-        let closed: Vec<&str> = near.iter().copied().filter(|name| !is_open(name)).collect();
-        others.extend(
-            self.listeners
-                .iter()
-                .filter(|it| closed.contains(&it.listener.name.as_str())),
-        );
-        others.sort_by_key(|it| (is_downgrade(it), candidates::distance(section, &it.listener.name)));
+        let mut choices = self.replacements();
+        let open_names: Vec<&str> = choices.iter().map(|listener| listener.listener.name.as_str()).collect();
+        for listener in self.listeners {
+            let name = listener.listener.name.as_str();
+            if similar.contains(&name) && !open_names.contains(&name) {
+                choices.push(listener);
+            }
+        }
+        choices.sort_by_key(|listener| {
+            (
+                is_downgrade(listener),
+                candidates::distance(section, &listener.listener.name),
+            )
+        });
+
         // Another listener may be reachable for other clients, so even the only one is a guess.
-        candidates::one_of(others.into_iter().map(|listener| self.attach_to(listener).by_hand()))
+        candidates::one_of(choices.into_iter().map(|listener| self.attach_to(listener).by_hand()))
     }
 
     /// A fix that points the parentRef at `listener`, also changing its port if that differs.
@@ -341,21 +370,32 @@ impl<'a> AttachmentContext<'a> {
         let resources = &self.context.outcome.resources;
         let key = &self.route.key;
         let hostnames = match self.route.kind {
-            RouteKind::Http => resources
-                .http_routes()
-                .get(key)
-                .map(|object| object.spec.hostnames.as_slice()),
-            RouteKind::Grpc => resources
-                .grpc_routes()
-                .get(key)
-                .map(|object| object.spec.hostnames.as_slice()),
-            RouteKind::Tls => resources
-                .tls_routes()
-                .get(key)
-                .map(|object| object.spec.hostnames.as_slice()),
+            RouteKind::Http => resources.http_routes().get(key).map(|route| &route.spec.hostnames),
+            RouteKind::Grpc => resources.grpc_routes().get(key).map(|route| &route.spec.hostnames),
+            RouteKind::Tls => resources.tls_routes().get(key).map(|route| &route.spec.hostnames),
             RouteKind::Tcp | RouteKind::Udp => None,
         };
-        hostnames.unwrap_or_default()
+        hostnames.map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The refusal of a Route whose kind allows only one rule, and that has `rules`.
+    fn not_one_rule(&self, rules: usize) -> AttachmentRefusal {
+        let summary = format!(
+            "a {} must have exactly one rule, but has {rules}",
+            self.route.kind.kind()
+        );
+        let finding = catalogue::RULE_NOT_USED
+            .found(self.subject.clone(), summary.clone())
+            .at("spec.rules")
+            .fix("create one Route for each rule, and attach each to its own listener");
+        AttachmentRefusal::new(summary, finding)
+    }
+
+    fn no_usable_rule(&self) -> AttachmentRefusal {
+        AttachmentRefusal {
+            summary: "none of its rules can be used".to_owned(),
+            findings: reference_fault::others(self.context, self.route, self.parent),
+        }
     }
 
     /// The summary and finding for when the more specific listener `closer` takes the hostnames that the Route shares
@@ -373,296 +413,337 @@ impl<'a> AttachmentContext<'a> {
         (format!("listener {closer} takes precedence for its hostnames"), finding)
     }
 
+    /// The summary and finding for when the listener at `index`, which is for `hostname`, has none of the Route's.
     fn no_hostname(&self, index: usize, decision: &ListenerDecision, hostname: Option<&str>) -> (String, Finding) {
-        let Self { target, subject, .. } = self;
-        let gateway = &target.key;
+        let target = self.target;
         let name = &decision.listener;
-        let place = format!("spec.listeners[{index}]");
+        let path = format!("spec.listeners[{index}].hostname");
         let wanted = match self.hostnames() {
             [] => "every hostname".to_owned(),
             hostnames => list(hostnames, "and"),
         };
-        let summary = match hostname {
-            Some(hostname) => format!("no hostname in common with {hostname}"),
-            None => "another listener takes precedence for all its hostnames".to_owned(),
-        };
-        let asked = hostname.unwrap_or("every hostname that no other listener claims");
+        let allowed = hostname.unwrap_or("every hostname that no other listener claims");
+
+        let cause = format!(
+            "the Route is for {wanted}, but listener {name} of {} is for {allowed}",
+            target.key
+        );
         let finding = catalogue::NO_COMMON_HOSTNAME
-            .found(
-                (*subject).clone(),
-                format!("the Route is for {wanted}, but listener {name} of {gateway} is for {asked}"),
-            )
+            .found(self.subject.clone(), cause)
             .at("spec.hostnames")
-            .fact("allowed", format!("{asked} ({place}.hostname of {target})"))
+            .fact("allowed", format!("{allowed} ({path} of {target})"))
             .fact("asked", wanted)
             .fixes(self.other_listeners());
-        let finding = match hostname {
-            Some(hostname) => {
-                let mut names = Vec::new();
-                let mut is_guess = false;
-                for written in self.hostnames() {
-                    let closest = closest_hostname_within(written, hostname);
-                    is_guess |= !is_hostname_slip(written, &closest);
-                    names.push(closest);
-                }
-                let rename = Fix::set(subject, "spec.hostnames", names);
-                let every = Fix::remove(&self.named_subject(), &format!("{place}.hostname"));
-                with_alternatives(finding, [if is_guess { rename.by_hand() } else { rename }])
-                    .fix(every.with("to accept every hostname").by_hand())
-            }
-            None => finding,
+        let Some(hostname) = hostname else {
+            return (
+                "another listener takes precedence for all its hostnames".to_owned(),
+                finding,
+            );
         };
-        (summary, finding)
+
+        let accept_all = Fix::remove(&self.target_subject(), &path)
+            .with("to accept every hostname")
+            .by_hand();
+        let finding = with_alternatives(finding, [self.move_hostnames_into(hostname)]).fix(accept_all);
+        (format!("no hostname in common with {hostname}"), finding)
     }
 
+    /// The fix that replaces each hostname of the Route with the closest one that `listener_hostname` matches.
+    fn move_hostnames_into(&self, listener_hostname: &str) -> Fix {
+        let mut names = Vec::new();
+        let mut is_guess = false;
+        for written in self.hostnames() {
+            let closest = closest_hostname_within(written, listener_hostname);
+            is_guess |= !is_hostname_slip(written, &closest);
+            names.push(closest);
+        }
+        let fix = Fix::set(self.subject, "spec.hostnames", names);
+        if is_guess { fix.by_hand() } else { fix }
+    }
+
+    /// The summary and finding for when the listener at `index` allows only the namespaces `allowed`.
     fn namespace_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &str) -> (String, Finding) {
-        let Self { context, route, .. } = self;
         let gateway = &self.target.key;
         let name = &decision.listener;
-        let namespace = &route.key.namespace;
+        let namespace = &self.route.key.namespace;
         let path = format!("spec.listeners[{index}].allowedRoutes.namespaces");
-        let allows = match allowed {
+        let allowed = match allowed {
             "Same" => format!("only its own namespace, {}", gateway.namespace),
             "None" => "none".to_owned(),
             selector => format!("only namespaces with {selector}"),
         };
+
         let summary = format!("listener {name} of {gateway} doesn't allow Routes from namespace {namespace}");
+        let fixes = self.allow_namespace_fixes(index, &path);
         let finding = catalogue::NAMESPACE_NOT_ALLOWED
-            .found(self.named_subject(), summary.clone())
-            .at(path.clone())
-            .fact("allowed", allows)
+            .found(self.target_subject(), summary.clone())
+            .at(path)
+            .fact("allowed", allowed)
             .fact("asked", format!("namespace {namespace}"))
             .fixes(self.other_listeners());
-        let owner = self.named_subject();
-        let fixes = match self.listeners.get(index).map(|listener| &listener.namespaces) {
-            Some(AllowedNamespaces::Selector(selector)) => {
-                select_namespace(context, (&owner, &path), selector, namespace, "Route")
-            }
-            others => {
-                let keeps_own = matches!(others, Some(AllowedNamespaces::Same));
-                let names = if keeps_own {
-                    vec![&*gateway.namespace, namespace]
-                } else {
-                    vec![&**namespace]
-                };
-                let every = Fix::set(&owner, &path, json!({"from": "All"})).with("to allow every namespace");
-                vec![
-                    allow_only(context, &names, |value| Fix::set(&owner, &path, value)),
-                    every.by_hand(),
-                ]
-            }
-        };
         (summary, with_alternatives(finding, fixes))
     }
 
+    /// Fixes that open the listener at `index` to the Route's namespace. `path` is its `allowedRoutes.namespaces`.
+    fn allow_namespace_fixes(&self, index: usize, path: &str) -> Vec<Fix> {
+        let owner = self.target_subject();
+        let namespace: &str = &self.route.key.namespace;
+        let namespaces: Vec<&str> = match self.listeners.get(index).map(|listener| &listener.namespaces) {
+            Some(AllowedNamespaces::Selector(selector)) => {
+                return select_namespace(self.context, &owner, path, selector, namespace, "Route");
+            }
+            // The Routes in the listener's own namespace have to stay attached.
+            Some(AllowedNamespaces::Same) => vec![&*self.target.key.namespace, namespace],
+            _ => vec![namespace],
+        };
+        let allow_these = allow_only(self.context, &namespaces, |value| Fix::set(&owner, path, value));
+        let allow_all = Fix::set(&owner, path, json!({"from": "All"})).with("to allow every namespace");
+        vec![allow_these, allow_all.by_hand()]
+    }
+
+    /// The summary and finding for when the listener at `index` allows only the Route kinds `allowed`.
     fn kind_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &[String]) -> (String, Finding) {
         let name = &decision.listener;
-        let kind = self.route.kind.kind();
-        let on_gateway = self.named_subject();
-        let place = format!("spec.listeners[{index}]");
-        let listener = self.listeners.get(index).map(|listener| &listener.listener);
-        if let Some(ProtocolType::Other(word)) = listener.map(|listener| &listener.protocol) {
-            let summary = format!("listener {name} of {} has the unknown protocol {word}", self.target.key);
-            let path = format!("{place}.protocol");
-            let finding = catalogue::LISTENER_INVALID
-                .found(on_gateway.clone(), summary.clone())
-                .at(path.clone())
-                .fact("allowed", PROTOCOLS.join(", "));
-            let set = |protocol: &str| Fix::set(&on_gateway, &path, protocol);
-            let mut near = candidates::similar_names(word, PROTOCOLS);
-            // A listener with certificates is meant for TLS, and one without can't terminate it.
-            let has_tls = listener.is_some_and(|listener| listener.tls.is_some());
-            if !has_tls && let Some(protocol) = encrypted_protocol_like(word) {
-                return (
-                    summary,
-                    finding.fix(set(protocol).with("and add `tls` to the listener").by_hand()),
-                );
-            }
-            near.retain(|protocol| matches!(*protocol, "HTTPS" | "TLS") == has_tls);
-            if near.iter().any(|protocol| candidates::is_typo(word, protocol)) {
-                near.retain(|protocol| candidates::is_typo(word, protocol));
-            }
-            let mut fixes = candidates::for_misspelled(word, near, |protocol| set(protocol).did_you_mean(protocol));
-            if fixes.is_empty() {
-                fixes.push(
-                    set(if has_tls && self.route.kind.is_http() {
-                        "HTTPS"
-                    } else {
-                        protocol_for(self.route.kind)
-                    })
-                    .by_hand(),
-                );
-            }
-            let finding = finding.fixes(fixes);
-            return (summary, finding);
+        if let Some(ListenerContext { listener, .. }) = self.listeners.get(index)
+            && let ProtocolType::Other(protocol) = &listener.protocol
+        {
+            return self.unknown_protocol(index, name, protocol, listener.tls.is_some());
         }
-        let allows = if allowed.is_empty() {
+
+        let kind = self.route.kind.kind();
+        let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
+        let moves = self.other_listeners();
+        let finding = if moves.is_empty() {
+            self.listener_lacks_kind(index, summary.clone())
+        } else {
+            // Another listener accepts this kind, so the Route names the wrong one. Which one was meant is a guess.
+            catalogue::KIND_NOT_ALLOWED
+                .found(self.subject.clone(), summary.clone())
+                .at(format!("{}.sectionName", self.path))
+                .fixes(moves.into_iter().map(Fix::by_hand))
+        };
+
+        let allowed = if allowed.is_empty() {
             "no kind".to_owned()
         } else {
             list(allowed, "and")
         };
-        let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
-        let allows = Fact::new("allowed", allows);
-        let asked = Fact::new("asked", kind);
-        let others = self.other_listeners();
-        if !others.is_empty() {
-            // Another listener accepts this kind, so the Route names the wrong one. Which one was meant is a guess.
-            let finding = catalogue::KIND_NOT_ALLOWED
-                .found(self.subject.clone(), summary.clone())
-                .at(format!("{}.sectionName", self.path))
-                .fixes(others.into_iter().map(Fix::by_hand));
-            return (
-                summary,
-                Finding {
-                    evidence: vec![allows, asked],
-                    ..finding
-                },
-            );
+        (summary, finding.fact("allowed", allowed).fact("asked", kind))
+    }
+
+    /// The finding on the listener at `index`, which doesn't allow the Route's kind and has no replacement.
+    fn listener_lacks_kind(&self, index: usize, cause: String) -> Finding {
+        let owner = self.target_subject();
+        let finding = catalogue::KIND_NOT_ALLOWED.found(owner.clone(), cause);
+        if let Some(ListenerContext { listener, .. }) = self.listeners.get(index)
+            && let Some(allowed_routes) = &listener.allowed_routes
+            && !allowed_routes.kinds.is_empty()
+            && self.has_fitting_protocol(listener)
+        {
+            let path = format!("spec.listeners[{index}].allowedRoutes.kinds");
+            let add_kind = fix::append(&path, json!({"kind": self.route.kind.kind()}));
+            return finding.at(path).fix(Fix::patch(&owner, vec![add_kind]));
         }
-        let finding = catalogue::KIND_NOT_ALLOWED.found(on_gateway.clone(), summary.clone());
-        let finding = Finding {
-            evidence: vec![allows, asked],
-            ..finding
-        };
-        let lists = |listener: &Listener| {
-            listener
-                .allowed_routes
-                .as_ref()
-                .is_some_and(|routes| !routes.kinds.is_empty())
-        };
-        let serves =
-            |listener: &Listener| kinds::supported_route_kinds(listener).is_some_and(|served| served.contains(&kind));
-        let finding = if listener.is_some_and(|listener| lists(listener) && serves(listener)) {
-            let path = format!("{place}.allowedRoutes.kinds");
-            let change = fix::append(&path, json!({"kind": kind}));
-            finding.at(path).fix(Fix::patch(&on_gateway, vec![change]))
-        } else {
-            // Listing the kind there would only detach the listener's existing Routes.
-            let fitting = self.listeners.iter().filter(|it| serves(&it.listener));
-            let mut fixes: Vec<Fix> = fitting.map(|it| self.attach_to(it).by_hand()).collect();
-            if fixes.is_empty() {
-                fixes.extend(self.new_listener());
+
+        // Listing the kind there would only detach the listener's existing Routes.
+        let mut fixes = Vec::new();
+        for other in self.listeners {
+            if self.has_fitting_protocol(&other.listener) {
+                fixes.push(self.attach_to(other).by_hand());
             }
-            finding.at(format!("{place}.protocol")).fixes(fixes)
-        };
+        }
+        if fixes.is_empty() {
+            fixes.extend(self.new_listener());
+        }
+        finding.at(format!("spec.listeners[{index}].protocol")).fixes(fixes)
+    }
+
+    /// The summary and finding for the listener `name` at `index`, whose `protocol` is unknown.
+    fn unknown_protocol(&self, index: usize, name: &str, protocol: &str, has_tls: bool) -> (String, Finding) {
+        let summary = format!(
+            "listener {name} of {} has the unknown protocol {protocol}",
+            self.target.key
+        );
+        let path = format!("spec.listeners[{index}].protocol");
+        let finding = catalogue::LISTENER_INVALID
+            .found(self.target_subject(), summary.clone())
+            .fixes(self.protocol_fixes(&path, protocol, has_tls))
+            .at(path)
+            .fact("allowed", PROTOCOLS.join(", "));
         (summary, finding)
+    }
+
+    /// The fixes for the unknown protocol `written` at `path`. `has_tls` means that the listener has TLS settings.
+    fn protocol_fixes(&self, path: &str, written: &str, has_tls: bool) -> Vec<Fix> {
+        let owner = self.target_subject();
+        let set_protocol = |protocol: &str| Fix::set(&owner, path, protocol);
+
+        // A listener with certificates is meant for TLS, and one without can't terminate it.
+        if !has_tls && let Some(protocol) = encrypted_protocol_like(written) {
+            return vec![set_protocol(protocol).with("and add `tls` to the listener").by_hand()];
+        }
+        let mut similar = candidates::similar_names(written, PROTOCOLS);
+        similar.retain(|protocol| ENCRYPTED_PROTOCOLS.contains(protocol) == has_tls);
+        if similar.iter().any(|protocol| candidates::is_typo(written, protocol)) {
+            similar.retain(|protocol| candidates::is_typo(written, protocol));
+        }
+        let corrections = candidates::for_misspelled(written, similar, |protocol| {
+            set_protocol(protocol).did_you_mean(protocol)
+        });
+        if !corrections.is_empty() {
+            return corrections;
+        }
+
+        let guess = if has_tls && self.route.kind.is_http() {
+            "HTTPS"
+        } else {
+            protocol_for(self.route.kind)
+        };
+        vec![set_protocol(guess).by_hand()]
     }
 
     /// A fix that adds a listener for the Route's kind to the Gateway or ListenerSet. It opens a port, so the user has
     /// to make it.
     fn new_listener(&self) -> Option<Fix> {
         let protocol = protocol_for(self.route.kind);
-        let port = match self.route.kind {
-            kind if kind.is_http() => 80,
-            kind => {
-                let manifest = self.context.route_manifest(kind, &self.route.key);
-                let port = manifest
-                    .pointer("/spec/rules/0/backendRefs/0/port")
-                    .and_then(Value::as_i64);
-                port.and_then(|port| i32::try_from(port).ok())?
-            }
-        };
-        let free = self
-            .gateway_listeners
-            .iter()
-            .all(|listener| listener.listener.port != port);
-        let port = if free { port } else { free_port(self.context, port)? };
-        let name = (0..).map(|number| match number {
-            0 => protocol.to_lowercase(),
-            number => format!("{}-{number}", protocol.to_lowercase()),
-        });
-        let taken = |name: &String| self.listeners.iter().any(|listener| listener.listener.name == *name);
-        let mut listener =
-            json!({"name": name.take(100).find(|name| !taken(name))?, "port": port, "protocol": protocol});
+        let port = self.port_for_new_listener()?;
+        let name = self.unused_listener_name(&protocol.to_lowercase())?;
+
+        let mut listener = json!({"name": name, "port": port, "protocol": protocol});
         let fields = listener.as_object_mut()?;
         if protocol == "TLS" {
             fields.insert("tls".to_owned(), json!({"mode": "Passthrough"}));
         }
         if self.route.key.namespace != self.target.key.namespace {
-            let only = json!({"from": "Selector", "selector": namespaces::by_name(&[&self.route.key.namespace])});
-            fields.insert("allowedRoutes".to_owned(), json!({"namespaces": only}));
+            let selector = namespaces::by_name(&[&self.route.key.namespace]);
+            let allowed_routes = json!({"namespaces": {"from": "Selector", "selector": selector}});
+            fields.insert("allowedRoutes".to_owned(), allowed_routes);
         }
-        Some(Fix::patch(&self.named_subject(), vec![fix::append("spec.listeners", listener)]).by_hand())
+        Some(Fix::patch(&self.target_subject(), vec![fix::append("spec.listeners", listener)]).by_hand())
     }
 
-    /// The fixes for the port `wanted` at `path`, which none of `listeners` has.
-    fn port_fixes(&self, path: &str, wanted: i32, listeners: &[&ListenerDecision]) -> Vec<Fix> {
-        let is_listed = |it: &&ListenerContext| listeners.iter().any(|decision| decision.ir_name == it.ir_name);
-        let mut others: Vec<&ListenerContext> = self.listeners.iter().filter(is_listed).collect();
-        others.retain(|it| kinds::allows_kind(it, self.route.kind));
-        others.sort_by_key(|it| it.listener.port.abs_diff(wanted));
-        candidates::one_of(others.into_iter().map(|listener| {
+    /// Port 80 for HTTP, and else the port of the Route's first backend. If the Gateway uses that, a free one near it.
+    fn port_for_new_listener(&self) -> Option<i32> {
+        let preferred = if self.route.kind.is_http() {
+            80
+        } else {
+            let manifest = self.context.route_manifest(self.route.kind, &self.route.key);
+            let backend_port = manifest
+                .pointer("/spec/rules/0/backendRefs/0/port")
+                .and_then(Value::as_i64)?;
+            i32::try_from(backend_port).ok()?
+        };
+        let is_taken = self
+            .gateway_listeners
+            .iter()
+            .any(|listener| listener.listener.port == preferred);
+        if is_taken {
+            free_port(self.context, preferred)
+        } else {
+            Some(preferred)
+        }
+    }
+
+    /// The first of `stem`, `stem-1`, `stem-2` and so on that no listener of the parent has.
+    fn unused_listener_name(&self, stem: &str) -> Option<String> {
+        let is_unused = |name: &String| self.listeners.iter().all(|listener| listener.listener.name != *name);
+        let numbered = (1..100).map(|number| format!("{stem}-{number}"));
+        std::iter::once(stem.to_owned()).chain(numbered).find(is_unused)
+    }
+
+    /// The fixes for the port `wanted` at `path`, which none of the listeners with these `decisions` has.
+    fn port_fixes(&self, path: &str, wanted: i32, decisions: &[&ListenerDecision]) -> Vec<Fix> {
+        let mut choices = Vec::new();
+        for listener in self.listeners {
+            let is_selected = decisions.iter().any(|decision| decision.ir_name == listener.ir_name);
+            if is_selected && kinds::allows_kind(listener, self.route.kind) {
+                choices.push(listener);
+            }
+        }
+        choices.sort_by_key(|listener| listener.listener.port.abs_diff(wanted));
+
+        // Only a `sectionName` shows which listener was meant.
+        let is_guess = self.parent.parent.section_name.is_none();
+        let mut fixes = Vec::new();
+        for listener in choices {
             let fix = Fix::set(self.subject, path, listener.listener.port);
             let is_downgrade = matches!(wanted, 443 | 8443) && tls_mode(listener).is_none();
-            // Only a `sectionName` shows which listener was meant.
-            let is_guess = self.parent.parent.section_name.is_none();
-            if is_downgrade || is_guess { fix.by_hand() } else { fix }
-        }))
+            fixes.push(if is_downgrade || is_guess { fix.by_hand() } else { fix });
+        }
+        candidates::one_of(fixes)
     }
 
     /// No listener has the name and port that the parentRef gives.
-    fn no_such_listener(&self, decisions: &[ListenerDecision]) -> AttachmentRefusal {
-        let Self {
-            target,
-            parent,
-            subject,
-            path,
-            ..
-        } = self;
-        let gateway = &target.key;
-        let all = list(
-            decisions
-                .iter()
-                .map(|listener| format!("{} ({})", listener.listener, listener.port)),
-            "and",
-        );
+    fn no_such_listener(&self) -> AttachmentRefusal {
+        let decisions = self.parent.listeners();
+        let in_section: Vec<&ListenerDecision> = decisions
+            .iter()
+            .filter(|decision| decision.outcome != ListenerOutcome::OtherSection)
+            .collect();
+        let reference = &self.parent.parent;
+        let (summary, finding) = match (&reference.section_name, reference.port) {
+            (Some(section), _) if in_section.is_empty() => self.no_such_section(section),
+            (_, Some(port)) => self.no_such_port(port, &in_section),
+            (_, None) => self.no_listener_at_all(),
+        };
+
         let seen = if decisions.is_empty() {
             "no listener at all".to_owned()
         } else {
-            format!("listener {all}")
+            let names = decisions
+                .iter()
+                .map(|decision| format!("{} ({})", decision.listener, decision.port));
+            format!("listener {}", list(names, "and"))
         };
-        let of_section: Vec<&ListenerDecision> = decisions
-            .iter()
-            .filter(|listener| listener.outcome != ListenerOutcome::OtherSection)
-            .collect();
-        let (summary, finding) = match (&parent.parent.section_name, parent.parent.port, of_section.as_slice()) {
-            (Some(section), _, []) => {
-                let summary = format!("{target} has no listener {section}");
-                let path = format!("{path}.sectionName");
-                let finding = catalogue::NO_SUCH_SECTION
-                    .found((*subject).clone(), format!("{summary}, which the parentRef names"))
-                    .at(path.clone());
-                let every = Fix::remove(subject, &path)
-                    .with("to attach to every listener")
-                    .by_hand();
-                (summary, finding.fixes(self.section_fixes(section)).fix(every))
-            }
-            (section, Some(port), _) => {
-                let summary = match section {
-                    Some(section) => format!("listener {section} of {gateway} doesn't have port {port}"),
-                    None => format!("no listener of {gateway} has port {port}"),
-                };
-                let path = format!("{path}.port");
-                let finding = catalogue::NO_SUCH_PORT
-                    .found((*subject).clone(), format!("{summary}, which the parentRef specifies"))
-                    .at(path.clone())
-                    .fixes(self.port_fixes(&path, port, &of_section))
-                    .fix(Fix::remove(subject, &path).with("to attach on every port").by_hand());
-                (summary, finding)
-            }
-            (_, None, _) => {
-                let summary = format!("{target} has no listener");
-                let finding = catalogue::NO_SUCH_SECTION
-                    .found((*subject).clone(), format!("{summary} the Route could attach to"))
-                    .at(path.clone())
-                    .fixes(self.new_listener());
-                (summary, finding)
-            }
+        AttachmentRefusal::new(summary, finding.fact("seen", seen))
+    }
+
+    /// The summary and finding for a `sectionName` that no listener has.
+    fn no_such_section(&self, section: &str) -> (String, Finding) {
+        let summary = format!("{} has no listener {section}", self.target);
+        let path = format!("{}.sectionName", self.path);
+        let attach_to_all = Fix::remove(self.subject, &path)
+            .with("to attach to every listener")
+            .by_hand();
+        let finding = catalogue::NO_SUCH_SECTION
+            .found(self.subject.clone(), format!("{summary}, which the parentRef names"))
+            .at(path)
+            .fixes(self.section_fixes(section))
+            .fix(attach_to_all);
+        (summary, finding)
+    }
+
+    /// The summary and finding for a `port` that none of the listeners `in_section` has.
+    fn no_such_port(&self, port: i32, in_section: &[&ListenerDecision]) -> (String, Finding) {
+        let gateway = &self.target.key;
+        let summary = match &self.parent.parent.section_name {
+            Some(section) => format!("listener {section} of {gateway} doesn't have port {port}"),
+            None => format!("no listener of {gateway} has port {port}"),
         };
-        AttachmentRefusal {
-            summary,
-            findings: vec![finding.fact("seen", seen)],
-        }
+        let path = format!("{}.port", self.path);
+        let finding = catalogue::NO_SUCH_PORT
+            .found(
+                self.subject.clone(),
+                format!("{summary}, which the parentRef specifies"),
+            )
+            .fixes(self.port_fixes(&path, port, in_section))
+            .fix(
+                Fix::remove(self.subject, &path)
+                    .with("to attach on every port")
+                    .by_hand(),
+            )
+            .at(path);
+        (summary, finding)
+    }
+
+    /// The summary and finding for a parent without listeners.
+    fn no_listener_at_all(&self) -> (String, Finding) {
+        let summary = format!("{} has no listener", self.target);
+        let finding = catalogue::NO_SUCH_SECTION
+            .found(self.subject.clone(), format!("{summary} the Route could attach to"))
+            .at(self.path.clone())
+            .fixes(self.new_listener());
+        (summary, finding)
     }
 }
 
@@ -676,37 +757,57 @@ fn with_alternatives(mut finding: Finding, fixes: impl IntoIterator<Item = Fix>)
     finding
 }
 
-/// Whether `other` has the TLS mode of `named`, its client certificate validation, and all its policies that can restrict clients.
-fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, named: &ListenerContext) -> bool {
-    let policies = |listener: &ListenerContext| -> Vec<RawId> {
-        let all = listener.above.iter().map(|it| it.policy.id.clone());
-        all.filter(|id| id.kind != RawKind::BackendTrafficPolicy).collect()
+/// Whether `other` has the TLS mode of `current`, its client certificate validation, and all its policies that can
+/// restrict clients.
+fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, current: &ListenerContext) -> bool {
+    if tls_mode(current).is_some() && tls_mode(current) != tls_mode(other) {
+        return false;
+    }
+    if requires_client_certificate(context, current) && !requires_client_certificate(context, other) {
+        return false;
+    }
+    let other_policies = restricting_policies(other);
+    restricting_policies(current)
+        .iter()
+        .all(|policy| other_policies.contains(policy))
+}
+
+/// The policies that a listener's Routes inherit, and that can restrict clients.
+fn restricting_policies(listener: &ListenerContext) -> Vec<&RawId> {
+    listener
+        .above
+        .iter()
+        .map(|inherited| &inherited.policy.id)
+        .filter(|id| id.kind != RawKind::BackendTrafficPolicy)
+        .collect()
+}
+
+fn requires_client_certificate(context: &ExplainContext<'_>, listener: &ListenerContext) -> bool {
+    let mut ir_listeners = context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
+    let Some(ir_listener) = ir_listeners.find(|ir_listener| *ir_listener.core.name == *listener.ir_name) else {
+        return false;
     };
-    let requires_certificate = |listener: &ListenerContext| {
-        let mut served = context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
-        let served = served.find(|it| *it.core.name == *listener.ir_name);
-        served
-            .and_then(|it| it.tls.as_ref())
-            .is_some_and(|tls| tls.require_client_certificate)
-    };
-    let of_other = policies(other);
-    tls_mode(named).is_none_or(|wanted| Some(wanted) == tls_mode(other))
-        && (requires_certificate(other) || !requires_certificate(named))
-        && policies(named).iter().all(|policy| of_other.contains(policy))
+    ir_listener
+        .tls
+        .as_ref()
+        .is_some_and(|tls| tls.require_client_certificate)
 }
 
 /// The protocols a listener can have.
 const PROTOCOLS: [&str; 5] = ["HTTP", "HTTPS", "TLS", "TCP", "UDP"];
 
+/// Those of [`PROTOCOLS`] that use TLS.
+const ENCRYPTED_PROTOCOLS: [&str; 2] = ["HTTPS", "TLS"];
+
 /// HTTPS or TLS, if the unknown protocol `word` is a typo for it and no other protocol is nearer.
 fn encrypted_protocol_like(word: &str) -> Option<&'static str> {
-    if PROTOCOLS
+    let names_plain_protocol = PROTOCOLS
         .iter()
-        .any(|it| it.eq_ignore_ascii_case(word) && !matches!(*it, "HTTPS" | "TLS"))
-    {
+        .any(|protocol| protocol.eq_ignore_ascii_case(word) && !ENCRYPTED_PROTOCOLS.contains(protocol));
+    if names_plain_protocol {
         return None;
     }
-    ["HTTPS", "TLS"]
+    ENCRYPTED_PROTOCOLS
         .into_iter()
         .find(|protocol| candidates::is_typo(word, protocol))
 }
@@ -743,28 +844,24 @@ fn closest_hostname_within(name: &str, wide: &str) -> String {
 /// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
 pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> {
     let resources = &context.outcome.resources;
-    let of_gateways = resources
-        .gateways()
-        .iter()
-        .flat_map(|gateway| &gateway.spec.listeners)
-        .map(|it| it.port);
-    let of_sets = resources
-        .listener_sets()
-        .iter()
-        .flat_map(|set| &set.spec.listeners)
-        .map(|it| it.port);
-    let taken: BTreeSet<i32> = of_gateways.chain(of_sets).collect();
-    let near = if port < 1024 { port + 8000 } else { port + 1 };
-    (near..=65_535).find(|free| !taken.contains(free) && !PORTS_OF_THE_PROXY.contains(free))
+    let mut taken = BTreeSet::new();
+    for gateway in resources.gateways().iter() {
+        taken.extend(gateway.spec.listeners.iter().map(|listener| listener.port));
+    }
+    for set in resources.listener_sets().iter() {
+        taken.extend(set.spec.listeners.iter().map(|listener| listener.port));
+    }
+
+    let first = if port < 1024 { port + 8000 } else { port + 1 };
+    (first..=65_535).find(|candidate| !taken.contains(candidate) && !PORTS_OF_THE_PROXY.contains(candidate))
 }
 
 /// The listener's TLS mode; `None` if it doesn't use TLS.
 fn tls_mode(listener: &ListenerContext) -> Option<TlsModeType> {
     let Listener { protocol, tls, .. } = &listener.listener;
-    let is_encrypted = matches!(protocol, ProtocolType::Https | ProtocolType::Tls);
-    is_encrypted.then(|| {
-        tls.as_ref()
-            .and_then(|tls| tls.mode.clone())
-            .unwrap_or(TlsModeType::Terminate)
-    })
+    if !matches!(protocol, ProtocolType::Https | ProtocolType::Tls) {
+        return None;
+    }
+    let written = tls.as_ref().and_then(|tls| tls.mode.clone());
+    Some(written.unwrap_or(TlsModeType::Terminate))
 }

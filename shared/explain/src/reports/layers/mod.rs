@@ -14,5 +14,5 @@ mod requests;
 mod rollout;
 pub(super) mod shadow;
 pub(super) mod snapshot;
-pub(super) mod warming;
+pub(super) mod traffic;
 pub(super) mod weights;

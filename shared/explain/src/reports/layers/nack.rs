@@ -36,113 +36,156 @@ pub fn taken_address(error: &str) -> Option<&str> {
 /// The object in the fleet that caused Envoy's `error`.
 pub fn culprit(context: &ExplainContext<'_>, ir_key: &str, error: &str) -> Option<Culprit> {
     let candidates = objects_in_fleet(context, ir_key);
-    let mut named = Vec::new();
-    let mut holding: Vec<(usize, &KindAndKey, String)> = Vec::new();
-    for object in &candidates {
-        let (kind, key) = object;
-        let in_names = format!("{}/{}/{}/", kind.to_lowercase(), key.namespace, key.name);
-        if error.contains(&in_names) {
-            named.push((object, rule_in(error, &in_names)));
-        }
-        let quoted = settings(context, object)
-            .into_iter()
-            .filter_map(|(path, value)| longest_quoted(&value, path, error));
-        holding.extend(
-            quoted
-                .max_by_key(|(length, _)| *length)
-                .map(|(length, path)| (length, object, path)),
-        );
+    let quotes = quoted_fields(context, &candidates, error);
+
+    // The clues, from the strongest to the weakest: a generated name, a whole value, and a single word.
+    if let Some(culprit) = culprit_by_name(context, &candidates, &quotes, error) {
+        return Some(culprit);
     }
-    if let [(object, rule)] = named.as_slice() {
-        let path = rule.map(|rule| format!("spec.rules[{rule}]"));
-        let finer = holding
-            .iter()
-            .filter(|(_, holder, path_)| holder == object && path.as_ref().is_none_or(|rule| path_.starts_with(rule)))
-            .max_by_key(|(length, _, _)| *length)
-            .map(|(_, _, path)| path.clone());
-        return Some(Culprit {
-            object: context.subject(&object.0, &object.1),
-            path: finer.or(path),
-            proven: true,
-        });
+    if let Some(culprit) = culprit_by_quote(context, &quotes) {
+        return Some(culprit);
     }
-    let Some(longest) = holding.iter().map(|(length, _, _)| *length).max() else {
-        let by_a_word = culprit_by_word(context, &candidates, error);
+    match culprit_by_word(context, &candidates, error) {
+        Some(culprit) if culprit.proven => Some(culprit),
         // Hand-written patches are the most likely source of configuration that Envoy can't parse.
-        let patch = if by_a_word.as_ref().is_some_and(|it| it.proven) {
-            None
-        } else {
-            culprit_patch(context, &candidates, error)
-        };
-        return patch.or(by_a_word);
+        likely => culprit_patch(context, &candidates, error).or(likely),
+    }
+}
+
+/// A field whose whole value occurs in Envoy's error.
+struct QuotedField<'a> {
+    object: &'a KindAndKey,
+    path: String,
+    /// The length of the value.
+    length: usize,
+}
+
+/// For each of `candidates`, its field with the longest value that occurs in `error`.
+fn quoted_fields<'a>(
+    context: &ExplainContext<'_>,
+    candidates: &'a BTreeSet<KindAndKey>,
+    error: &str,
+) -> Vec<QuotedField<'a>> {
+    let mut quotes = Vec::new();
+    for object in candidates {
+        let longest = settings(context, object)
+            .into_iter()
+            .filter_map(|(path, value)| longest_quoted(&value, path, error))
+            .max_by_key(|(length, _)| *length);
+        if let Some((length, path)) = longest {
+            quotes.push(QuotedField { object, path, length });
+        }
+    }
+    quotes
+}
+
+/// The object that a generated name in `error` is made from, if there is exactly one.
+fn culprit_by_name(
+    context: &ExplainContext<'_>,
+    candidates: &BTreeSet<KindAndKey>,
+    quotes: &[QuotedField<'_>],
+    error: &str,
+) -> Option<Culprit> {
+    let named: Vec<&KindAndKey> = candidates
+        .iter()
+        .filter(|object| error.contains(&name_prefix(object)))
+        .collect();
+    let [object] = named.as_slice() else { return None };
+
+    // The name may show the rule, and a quoted value the field within it.
+    let rule_path = rule_in(error, &name_prefix(object)).map(|rule| format!("spec.rules[{rule}]"));
+    let quote = quotes.iter().find(|quote| quote.object == *object);
+    let path = match quote {
+        Some(quote) if rule_path.as_ref().is_none_or(|rule| quote.path.starts_with(rule)) => Some(quote.path.clone()),
+        _ => rule_path,
     };
-    let mut best = holding.iter().filter(|(length, _, _)| *length == longest);
-    let (_, (kind, key), path) = best.next()?;
+
+    let (kind, key) = object;
     Some(Culprit {
         object: context.subject(kind, key),
-        path: Some(path.clone()),
-        proven: best.next().is_none(),
+        path,
+        proven: true,
+    })
+}
+
+/// How the names of the Envoy resources that are generated from an object begin: `httproute/shop/cart/`.
+fn name_prefix((kind, key): &KindAndKey) -> String {
+    format!("{}/{}/{}/", kind.to_lowercase(), key.namespace, key.name)
+}
+
+/// The object with the longest quoted value. It is proven if no other has one of the same length.
+fn culprit_by_quote(context: &ExplainContext<'_>, quotes: &[QuotedField<'_>]) -> Option<Culprit> {
+    let longest = quotes.iter().map(|quote| quote.length).max()?;
+    let best: Vec<&QuotedField<'_>> = quotes.iter().filter(|quote| quote.length == longest).collect();
+    let first = best.first()?;
+    let (kind, key) = first.object;
+    Some(Culprit {
+        object: context.subject(kind, key),
+        path: Some(first.path.clone()),
+        proven: best.len() == 1,
     })
 }
 
 /// The Routes and policies whose values can end up in the fleet's configuration.
 pub fn objects_in_fleet(context: &ExplainContext<'_>, ir_key: &str) -> BTreeSet<KindAndKey> {
-    let routes = context
-        .outcome
-        .translation
-        .routes
-        .values()
-        .filter(|route| is_in(route, ir_key));
-    let routes = routes.map(|route| (route.kind.kind().to_owned(), route.key.clone()));
-    let policies = context.outcome.resources.raw_objects().iter();
-    let policies = policies.filter(|policy| fleets_of(context, policy).iter().any(|key| **key == *ir_key));
-    routes
-        .chain(policies.map(|policy| (policy.id.kind.names().kind.to_owned(), policy.id.key.clone())))
-        .collect()
+    let mut objects = BTreeSet::new();
+    for route in context.outcome.translation.routes.values() {
+        if is_in(route, ir_key) {
+            objects.insert((route.kind.kind().to_owned(), route.key.clone()));
+        }
+    }
+    for policy in context.outcome.resources.raw_objects().iter() {
+        if fleets_of(context, policy).contains(ir_key) {
+            objects.insert((policy.id.kind.names().kind.to_owned(), policy.id.key.clone()));
+        }
+    }
+    objects
 }
 
 /// An object's values with their paths: its whole `spec`, or the values that its JSON patches insert.
-fn settings(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Vec<(String, Value)> {
-    let manifest = context
-        .outcome
-        .resources
-        .get(kind, key)
-        .and_then(|object| object.manifest().ok());
-    let Some(spec) = manifest.and_then(|mut manifest| manifest.get_mut("spec").map(Value::take)) else {
+fn settings(context: &ExplainContext<'_>, object: &KindAndKey) -> Vec<(String, Value)> {
+    let Some(spec) = spec_of(context, object) else {
         return Vec::new();
     };
-    match spec.get("jsonPatches").and_then(Value::as_array) {
-        None => vec![("spec".to_owned(), spec)],
-        Some(patches) => {
-            let value = |(index, patch): (usize, &Value)| {
-                Some((
-                    format!("spec.jsonPatches[{index}].operation.value"),
-                    patch.pointer("/operation/value")?.clone(),
-                ))
-            };
-            patches.iter().enumerate().filter_map(value).collect()
+    let Some(patches) = spec.get("jsonPatches").and_then(Value::as_array) else {
+        return vec![("spec".to_owned(), spec)];
+    };
+
+    let mut values = Vec::new();
+    for (index, patch) in patches.iter().enumerate() {
+        if let Some(value) = patch.pointer("/operation/value") {
+            values.push((format!("spec.jsonPatches[{index}].operation.value"), value.clone()));
         }
     }
+    values
+}
+
+fn spec_of(context: &ExplainContext<'_>, (kind, key): &KindAndKey) -> Option<Value> {
+    let mut manifest = context.outcome.resources.get(kind, key)?.manifest().ok()?;
+    manifest.get_mut("spec").map(Value::take)
 }
 
 /// The JSON patch that targets a resource named in Envoy's `error`.
 fn culprit_patch(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKey>, error: &str) -> Option<Culprit> {
-    candidates.iter().find_map(|(kind, key)| {
-        let policy = context.outcome.resources.raw_objects().get(kind, key)?;
-        let patches = policy.spec.get("jsonPatches")?.as_array()?;
-        let is_of_it = |patch: &Value| {
-            patch
-                .get("name")
-                .and_then(Value::as_str)
-                .is_some_and(|name| contains_word(error, name))
-        };
-        let path = format!("spec.jsonPatches[{}]", patches.iter().position(is_of_it)?);
-        Some(Culprit {
-            object: context.subject(kind, key),
-            path: Some(path),
-            proven: false,
-        })
-    })
+    for (kind, key) in candidates {
+        if let Some(policy) = context.outcome.resources.raw_objects().get(kind, key)
+            && let Some(patches) = policy.spec.get("jsonPatches").and_then(Value::as_array)
+            && let Some(index) = patches.iter().position(|patch| is_target_in_error(patch, error))
+        {
+            return Some(Culprit {
+                object: context.subject(kind, key),
+                path: Some(format!("spec.jsonPatches[{index}]")),
+                proven: false,
+            });
+        }
+    }
+    None
+}
+
+/// Whether `error` names the resource that a JSON patch changes.
+fn is_target_in_error(patch: &Value, error: &str) -> bool {
+    let target = patch.get("name").and_then(Value::as_str);
+    target.is_some_and(|name| contains_word(error, name))
 }
 
 /// Finds the culprit by a word that it shares with Envoy's `error`, using the word that the fewest of the fleet's
@@ -151,25 +194,28 @@ fn culprit_by_word(context: &ExplainContext<'_>, candidates: &BTreeSet<KindAndKe
     let error_words: BTreeSet<&str> = words(error).collect();
     let mut objects = candidates.clone();
     objects.extend(dependencies(context, candidates.iter().cloned().collect()));
-    let mut holders: BTreeMap<String, Vec<(&KindAndKey, String)>> = BTreeMap::new();
+
+    // For each word of the error: the objects that contain it, each with the first such field.
+    let mut holders_by_word: BTreeMap<String, Vec<(&KindAndKey, String)>> = BTreeMap::new();
     for object in &objects {
-        let mut found = BTreeMap::new();
-        settings(context, object)
-            .into_iter()
-            .for_each(|(path, value)| words_in(&value, path, &error_words, &mut found));
-        found
-            .into_iter()
-            .for_each(|(word, path)| holders.entry(word).or_default().push((object, path)));
+        let mut paths_by_word = BTreeMap::new();
+        for (path, value) in settings(context, object) {
+            words_in(&value, path, &error_words, &mut paths_by_word);
+        }
+        for (word, path) in paths_by_word {
+            holders_by_word.entry(word).or_default().push((object, path));
+        }
     }
-    let (word, holders) = holders
+
+    // Prefer a user-defined word, then a rare one, then a long one.
+    let (word, holders) = holders_by_word
         .iter()
         .min_by_key(|(word, holders)| (!looks_user_defined(word), holders.len(), Reverse(word.len())))?;
     let ((kind, key), path) = holders.first()?;
-    let proven = holders.len() == 1 && looks_user_defined(word);
     Some(Culprit {
         object: context.subject(kind, key),
         path: Some(path.clone()),
-        proven,
+        proven: holders.len() == 1 && looks_user_defined(word),
     })
 }
 
@@ -196,12 +242,14 @@ fn words_in(value: &Value, path: String, error_words: &BTreeSet<&str>, found: &m
             }
         }
         Value::Array(items) => {
-            let items = items.iter().enumerate();
-            items.for_each(|(index, item)| words_in(item, format!("{path}[{index}]"), error_words, found));
+            for (index, item) in items.iter().enumerate() {
+                words_in(item, format!("{path}[{index}]"), error_words, found);
+            }
         }
         Value::Object(fields) => {
-            let fields = fields.iter().filter(|(name, _)| holds_user_text(name));
-            fields.for_each(|(name, item)| words_in(item, format!("{path}.{name}"), error_words, found));
+            for (name, item) in fields.iter().filter(|(name, _)| holds_user_text(name)) {
+                words_in(item, format!("{path}.{name}"), error_words, found);
+            }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
@@ -210,15 +258,15 @@ fn words_in(value: &Value, path: String, error_words: &BTreeSet<&str>, found: &m
 /// Whether a Route has routes in the fleet.
 fn is_in(route: &RouteFragment, ir_key: &str) -> bool {
     route.parents.iter().any(|parent| {
-        matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if &**key == ir_key)
-            && (parent.attachments().any(|(_, _, routes)| !routes.is_empty())
-                || parent.layer4_routes().next().is_some())
+        let is_in_fleet = matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if &**key == ir_key);
+        let has_http_routes = parent.attachments().any(|(_, _, routes)| !routes.is_empty());
+        is_in_fleet && (has_http_routes || parent.layer4_routes().next().is_some())
     })
 }
 
-/// The rule index in a generated name in `error`.
-fn rule_in(error: &str, in_names: &str) -> Option<usize> {
-    let (_, rest) = error.split_once(in_names)?;
+/// The rule index that follows `name_prefix` in a generated name in `error`.
+fn rule_in(error: &str, name_prefix: &str) -> Option<usize> {
+    let (_, rest) = error.split_once(name_prefix)?;
     let digits: String = rest
         .strip_prefix("rule/")?
         .chars()
@@ -266,15 +314,17 @@ fn holds_user_text(field: &str) -> bool {
 
 /// Whether `text` occurs in `error` on word boundaries.
 fn contains_word(error: &str, text: &str) -> bool {
-    error.match_indices(text).any(|(at, _)| {
-        let before = error.get(..at).and_then(|before| before.chars().next_back());
-        let after = error.get(at + text.len()..).and_then(|after| after.chars().next());
-        let is_word = |c: Option<char>| c.is_some_and(|c| c.is_alphanumeric() || c == '-' || c == '_');
-        let starts_word = text.chars().next().is_some_and(char::is_alphanumeric);
-        let ends_word = text.chars().next_back().is_some_and(char::is_alphanumeric);
-        let is_part = (starts_word && is_word(before)) || (ends_word && is_word(after));
-        !is_part
-    })
+    let is_word_character = |character: char| character.is_alphanumeric() || character == '-' || character == '_';
+    for (start, _) in error.match_indices(text) {
+        let before = error.get(..start).unwrap_or_default();
+        let after = error.get(start + text.len()..).unwrap_or_default();
+        let continues_a_word = text.starts_with(char::is_alphanumeric) && before.ends_with(is_word_character);
+        let is_continued = text.ends_with(char::is_alphanumeric) && after.starts_with(is_word_character);
+        if !continues_a_word && !is_continued {
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]
@@ -321,7 +371,7 @@ spec:
         let context = ExplainContext::new(&outcome, &sources, None);
         let blamed = |error: &str| {
             culprit(&context, "shop/edge", error)
-                .map(|it| (it.object.to_string(), it.path.unwrap_or_default(), it.proven))
+                .map(|found| (found.object.to_string(), found.path.unwrap_or_default(), found.proven))
         };
         let policy = "SecurityPolicy shop/guard".to_owned();
         let path = "spec.authorization.rules[0].principal.headers[0].name".to_owned();

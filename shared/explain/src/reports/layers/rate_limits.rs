@@ -4,7 +4,7 @@
 use gateway_xds::rate_limit_service::CLUSTER;
 
 use super::delivery::proxies;
-use super::endpoints::{describe_failure, failing_endpoints};
+use super::endpoints::{dead_endpoints, describe_failure};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::{
     AdminFacts, EndpointFailure, FailingEndpoint, MaybeKnown, ProxyFacts, RateLimitFacts,
@@ -24,83 +24,112 @@ pub(super) fn findings(
     subject: &ReportedObject,
     is_of_one_route: bool,
 ) -> Result<Vec<Finding>, String> {
-    let needs_it = provenance.values().any(|generated| generated.counted);
-    let Some(service) = context
-        .live
-        .and_then(|live| live.rate_limits.as_ref())
-        .filter(|_| needs_it)
-    else {
-        return Ok(Vec::new());
-    };
-    let RateLimitFacts {
+    let uses_service = provenance.values().any(|generated| generated.counted);
+    let service = context.live.and_then(|live| live.rate_limits.as_ref());
+    let Some(RateLimitFacts {
         connected,
         refused,
         fail_closed,
-    } = service;
-    let severity = if *fail_closed && is_of_one_route {
-        Severity::Error
-    } else {
-        Severity::Warning
+    }) = service
+    else {
+        return Ok(Vec::new());
     };
-    let consequence = if *fail_closed {
+    if !uses_service {
+        return Ok(Vec::new());
+    }
+    let unavailable = |why: &str| unavailable_finding(subject, why, *fail_closed, is_of_one_route);
+
+    // What the proxies see is the best evidence.
+    let clients = service_clients(context, provenance);
+    let mut findings = Vec::new();
+    for (node, admin) in &clients {
+        if let Some(dead) = endpoints_if_unreachable(admin) {
+            let mut finding = unavailable(why_unreachable(&dead)).fact("proxy", *node);
+            for endpoint in dead {
+                finding = finding.fact("endpoint", describe_failure(endpoint));
+            }
+            findings.push(finding);
+        }
+    }
+    if !findings.is_empty() {
+        return Ok(findings);
+    }
+
+    // If no proxy has called the service yet, only its connection to the agent shows whether it runs.
+    let is_untried = clients.iter().all(|(_, admin)| has_not_called_service(admin));
+    let finding = match (connected, refused) {
+        (MaybeKnown::Is(0), _) if is_untried => unavailable("no rate limit service is connected"),
+        (MaybeKnown::Is(0), _) => outdated_finding(subject, "no rate limit service is connected to receive updates"),
+        (MaybeKnown::Is(_), Some(error)) => outdated_finding(
+            subject,
+            &format!("the rate limit service rejected its configuration: {error}"),
+        ),
+        (MaybeKnown::Unknown(reason), _) if is_untried => return Err(reason.clone()),
+        (MaybeKnown::Is(_), None) | (MaybeKnown::Unknown(_), _) => return Ok(Vec::new()),
+    };
+    Ok(vec![finding])
+}
+
+/// The proxies that use the service for `provenance`, each with its admin data.
+fn service_clients<'a>(context: &ExplainContext<'a>, provenance: &Provenance) -> Vec<(&'a str, &'a AdminFacts)> {
+    let mut clients = Vec::new();
+    for (ir_key, generated) in provenance {
+        if !generated.counted {
+            continue;
+        }
+        // The traffic layer has already ended as unknown if a fleet's proxies aren't known.
+        for ProxyFacts { node, admin, .. } in proxies(context, ir_key).unwrap_or_default() {
+            if let Some(MaybeKnown::Is(admin)) = admin {
+                clients.push((node.as_str(), admin));
+            }
+        }
+    }
+    clients
+}
+
+fn has_not_called_service(admin: &AdminFacts) -> bool {
+    admin.requests.get(CLUSTER).is_some_and(|requests| requests.sent == 0)
+}
+
+/// The finding that the service doesn't work, because of `why`. It is an error if that fails all of `subject`.
+fn unavailable_finding(subject: &ReportedObject, why: &str, fail_closed: bool, is_of_one_route: bool) -> Finding {
+    let consequence = if fail_closed {
         "get status 500"
     } else {
         "aren't rate limited"
     };
-    let unavailable = |why: &str| {
-        let cause = format!("{why}: requests with a global limit {consequence}");
-        let definition = catalogue::NOBODY_COUNTS;
-        Finding {
-            severity,
-            ..definition.found(subject.clone(), cause)
-        }
-        .fix(definition.fix)
+    let cause = format!("{why}: requests with a global limit {consequence}");
+    let mut finding = catalogue::NOBODY_COUNTS.found(subject.clone(), cause);
+    finding.severity = if fail_closed && is_of_one_route {
+        Severity::Error
+    } else {
+        Severity::Warning
     };
-    let outdated = |cause: String| {
-        let definition = catalogue::LIMITS_NOT_TOLD;
-        definition.found(subject.clone(), cause).fix(definition.fix)
-    };
+    finding.fix(catalogue::NOBODY_COUNTS.fix)
+}
 
-    let mut findings = Vec::new();
-    let mut is_untried = true;
-    let fleets = provenance.iter().filter(|(_, generated)| generated.counted);
-    for ProxyFacts { node, admin, .. } in fleets.filter_map(|(ir_key, _)| proxies(context, ir_key).ok()).flatten() {
-        let Some(MaybeKnown::Is(admin)) = admin else { continue };
-        is_untried &= admin.requests.get(CLUSTER).is_some_and(|requests| requests.sent == 0);
-        if let Some(dead) = endpoints_if_unreachable(admin) {
-            let why = if dead.iter().any(|it| matches!(it.what, EndpointFailure::Fails { .. })) {
-                "the rate limit service responds too late or with an error, as it does when Redis is unavailable"
-            } else {
-                "the rate limit service can't be reached"
-            };
-            let finding = unavailable(why).fact("proxy", node.as_str());
-            findings.push(
-                dead.iter()
-                    .fold(finding, |finding, it| finding.fact("endpoint", describe_failure(it))),
-            );
-        }
+/// The finding that the service may not have the current limits.
+fn outdated_finding(subject: &ReportedObject, cause: &str) -> Finding {
+    catalogue::LIMITS_NOT_TOLD
+        .found(subject.clone(), cause)
+        .fix(catalogue::LIMITS_NOT_TOLD.fix)
+}
+
+fn why_unreachable(dead: &[&FailingEndpoint]) -> &'static str {
+    if dead
+        .iter()
+        .any(|endpoint| matches!(endpoint.what, EndpointFailure::Fails { .. }))
+    {
+        "the rate limit service responds too late or with an error, as it does when Redis is unavailable"
+    } else {
+        "the rate limit service can't be reached"
     }
-    match connected {
-        _ if !findings.is_empty() => {}
-        MaybeKnown::Is(0) if is_untried => findings.push(unavailable("no rate limit service is connected")),
-        MaybeKnown::Is(0) => findings.push(outdated(
-            "no rate limit service is connected to receive updates".to_owned(),
-        )),
-        MaybeKnown::Is(_) => {
-            let refusal = |text| outdated(format!("the rate limit service rejected its configuration: {text}"));
-            findings.extend(refused.as_ref().map(refusal));
-        }
-        MaybeKnown::Unknown(reason) if is_untried => return Err(reason.clone()),
-        MaybeKnown::Unknown(_) => {}
-    }
-    Ok(findings)
 }
 
 /// The failing endpoints of the service, if a proxy gets a response from none of its endpoints.
 fn endpoints_if_unreachable(admin: &AdminFacts) -> Option<Vec<&FailingEndpoint>> {
     let count = admin.endpoints.get(CLUSTER)?;
-    let is_dead = |it: &&FailingEndpoint| it.used && !matches!(it.what, EndpointFailure::MayRefuse { .. });
-    let dead: Vec<&FailingEndpoint> = failing_endpoints(admin, CLUSTER).filter(is_dead).collect();
+    let dead: Vec<&FailingEndpoint> = dead_endpoints(admin, CLUSTER).collect();
     (count.healthy <= dead.len()).then_some(dead)
 }
 
@@ -154,7 +183,10 @@ mod tests {
             &checkout_route(),
             true,
         )?;
-        Ok(found.into_iter().map(|it| (it.severity, it.cause)).collect())
+        Ok(found
+            .into_iter()
+            .map(|finding| (finding.severity, finding.cause))
+            .collect())
     }
 
     fn admin(sent: u64, failure: Option<EndpointFailure>) -> AdminFacts {

@@ -1,5 +1,6 @@
 //! Faults in a Route's references: not permitted, missing, invalid, or without a ready endpoint.
 
+use std::cell::LazyCell;
 use std::net::IpAddr;
 
 use gateway_api::backend::Backend;
@@ -10,7 +11,7 @@ use gateway_translate::decision::{FaultCondition, ParentDecision, RouteFault, Ro
 use gateway_translate::routes::reason::REF_NOT_PERMITTED;
 use serde_json::{Value, json};
 
-use super::remedy::{self, create_grant};
+use super::remedy::{self, GrantSide, create_grant};
 use crate::reports::facts::{ExplainContext, manifest_of, reference_at, value_at};
 use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::{self, Fix, candidates};
@@ -33,33 +34,42 @@ pub(super) fn not_permitted(
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let faults = parent
-        .faults
-        .iter()
-        .filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
-    findings(context, route, faults, |fault, reference| {
-        let finding = fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED);
-        let reference = reference?;
-        let FaultyReference {
+    // Lazy, because most routes have no fault and serializing a route costs more than everything else here.
+    let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
+    let namespace = &route.key.namespace;
+
+    let mut findings = Vec::new();
+    for fault in parent.faults.iter().filter(|fault| is_not_permitted(fault)) {
+        let Some(FaultyReference {
             group,
             kind,
             key,
             port: _,
             path: _,
-        } = reference;
-        Some(
-            finding
-                .fact(
-                    REFERS_TO,
-                    format!("{kind} {key}, from namespace {}", route.key.namespace),
-                )
-                .fix(create_grant(
-                    &key.namespace,
-                    ("gateway.networking.k8s.io", route.kind.kind(), &route.key.namespace),
-                    (&group, &kind, &key.name),
-                )),
-        )
-    })
+        }) = faulty_reference(&manifest, route, fault)
+        else {
+            continue;
+        };
+        let from = GrantSide {
+            group: "gateway.networking.k8s.io",
+            kind: route.kind.kind(),
+        };
+        let to = GrantSide {
+            group: &group,
+            kind: &kind,
+        };
+        let finding = fault_finding(context, route, fault, catalogue::REFERENCE_NOT_PERMITTED)
+            .fact(REFERS_TO, format!("{kind} {key}, from namespace {namespace}"))
+            .fix(create_grant(from, namespace, to, &key));
+        if !findings.contains(&finding) {
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+fn is_not_permitted(fault: &RouteFault) -> bool {
+    fault.diagnostic.reason == REF_NOT_PERMITTED
 }
 
 /// The kind and key of the first object that the Route lacks a ReferenceGrant for.
@@ -69,12 +79,8 @@ pub(super) fn first_not_permitted(
     parent: &ParentDecision,
 ) -> Option<String> {
     let manifest = context.route_manifest(route.kind, &route.key);
-    let mut faults = parent
-        .faults
-        .iter()
-        .filter(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
-    let target =
-        faults.find_map(|fault| reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace))?;
+    let mut faults = parent.faults.iter().filter(|fault| is_not_permitted(fault));
+    let target = faults.find_map(|fault| faulty_reference(&manifest, route, fault))?;
     Some(format!("{} {}", target.kind, target.key))
 }
 
@@ -84,57 +90,46 @@ pub(in crate::reports) fn others(
     route: &RouteFragment,
     parent: &ParentDecision,
 ) -> Vec<Finding> {
-    let faults = parent
-        .faults
-        .iter()
-        .filter(|fault| fault.diagnostic.reason != REF_NOT_PERMITTED);
-    findings(context, route, faults, |fault, reference| {
-        let definition = finding_type(fault);
-        let finding = fault_finding(context, route, fault, definition);
-        let finding = match &reference {
-            Some(FaultyReference {
-                kind,
-                key,
-                port: Some(port),
-                ..
-            }) => finding.fact(REFERS_TO, format!("{kind} {key}, port {port}")),
-            Some(FaultyReference {
-                kind, key, port: None, ..
-            }) => finding.fact(REFERS_TO, format!("{kind} {key}")),
-            None => finding,
-        };
-        let advice = match (&fault.diagnostic.origin, &reference) {
-            (Some(origin), _) => origin_fixes(context, origin),
-            (None, Some(reference)) => reference_fixes(context, route, fault, definition, reference),
-            (None, None) => Vec::new(),
-        };
-        let subject = context.subject(route.kind.kind(), &route.key);
-        let advice = if advice.is_empty() {
-            remedy::fixes(context, &subject, &fault.diagnostic)
-        } else {
-            advice
-        };
-        Some(finding.fixes(advice))
-    })
-}
-
-/// One finding for each of `faults`, without duplicates.
-fn findings<'f>(
-    context: &ExplainContext<'_>,
-    route: &RouteFragment,
-    faults: impl Iterator<Item = &'f RouteFault>,
-    make: impl Fn(&RouteFault, Option<FaultyReference>) -> Option<Finding>,
-) -> Vec<Finding> {
-    // Lazy, because most routes have no fault and serializing a route costs more than everything else here.
-    let manifest = std::cell::LazyCell::new(|| context.route_manifest(route.kind, &route.key));
-    let mut found = Vec::new();
-    for fault in faults {
-        let reference = reference(&manifest, &fault.diagnostic.path.to_string(), &route.key.namespace);
-        if let Some(finding) = make(fault, reference).filter(|finding| !found.contains(finding)) {
-            found.push(finding);
+    // Lazy, as in `not_permitted`.
+    let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
+    let mut findings = Vec::new();
+    for fault in parent.faults.iter().filter(|fault| !is_not_permitted(fault)) {
+        let reference = faulty_reference(&manifest, route, fault);
+        let finding = finding_with_fixes(context, route, fault, reference.as_ref());
+        if !findings.contains(&finding) {
+            findings.push(finding);
         }
     }
-    found
+    findings
+}
+
+/// The finding for `fault`, with the `reference` that it is about and the most specific fixes.
+fn finding_with_fixes(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    fault: &RouteFault,
+    reference: Option<&FaultyReference>,
+) -> Finding {
+    let definition = finding_type(fault);
+    let mut finding = fault_finding(context, route, fault, definition);
+    if let Some(FaultyReference { kind, key, port, .. }) = reference {
+        let target = match port {
+            Some(port) => format!("{kind} {key}, port {port}"),
+            None => format!("{kind} {key}"),
+        };
+        finding = finding.fact(REFERS_TO, target);
+    }
+
+    let mut fixes = match (&fault.diagnostic.origin, reference) {
+        (Some(origin), _) => Vec::from_iter(address_as_hostname_fix(context, origin)),
+        (None, Some(reference)) => reference_fixes(context, route, fault, definition, reference),
+        (None, None) => Vec::new(),
+    };
+    if fixes.is_empty() {
+        let subject = context.subject(route.kind.kind(), &route.key);
+        fixes = remedy::fixes(context, &subject, &fault.diagnostic);
+    }
+    finding.fixes(fixes)
 }
 
 /// The finding for `fault`, without fixes.
@@ -166,48 +161,44 @@ fn fault_finding(
 /// The catalogue entry for a fault.
 fn finding_type(fault: &RouteFault) -> FindingType {
     let path = fault.diagnostic.path.to_string();
-    let on_filter = path.contains(".filters[") && !path.contains(".backendRef");
-    // Envoy Gateway treats an HTTPRouteFilter's references as part of the filter, but users see them as references.
-    let in_filter = |origin: &Origin| origin.kind != HttpRouteFilterResource::KIND || names_an_object(&origin.path);
-    let leads_on = on_filter && fault.diagnostic.origin.as_deref().is_some_and(in_filter);
+    let is_at_filter = path.contains(".filters[") && !path.contains(".backendRef");
+    let is_in_filters_target = is_at_filter && fault.diagnostic.origin.as_deref().is_some_and(is_behind_reference);
     match (fault.condition, fault.diagnostic.reason) {
         (FaultCondition::BackendsAvailable, _) | (_, "EndpointsNotFound") => catalogue::NO_READY_ENDPOINTS,
-        (FaultCondition::ResolvedRefs, _) if on_filter => catalogue::FILTER_NOT_RESOLVED,
-        (FaultCondition::Accepted, _) if leads_on => catalogue::FILTER_NOT_RESOLVED,
+        (FaultCondition::ResolvedRefs, _) if is_at_filter => catalogue::FILTER_NOT_RESOLVED,
+        (FaultCondition::Accepted, _) if is_in_filters_target => catalogue::FILTER_NOT_RESOLVED,
         (FaultCondition::ResolvedRefs, "BackendNotFound" | "PortNotFound") => catalogue::NO_SUCH_BACKEND,
         (FaultCondition::ResolvedRefs, _) => catalogue::BACKEND_INVALID,
         (FaultCondition::Accepted, _) => catalogue::RULE_NOT_USED,
     }
 }
 
-/// Fixes for the referenced object.
-fn origin_fixes(context: &ExplainContext<'_>, origin: &Origin) -> Vec<Fix> {
+/// Whether a filter's fault is in one of its references, or in an object that they name. Envoy Gateway treats those as
+/// part of an HTTPRouteFilter, but users see them as references.
+fn is_behind_reference(origin: &Origin) -> bool {
+    origin.kind != HttpRouteFilterResource::KIND || names_an_object(&origin.path)
+}
+
+/// For a Backend that has an IP address in `fqdn.hostname`: the fix that makes it an `ip` endpoint.
+fn address_as_hostname_fix(context: &ExplainContext<'_>, origin: &Origin) -> Option<Fix> {
     let Origin { kind, key, path } = origin;
-    let path = path.to_string();
-    let Some(endpoint) = path.strip_suffix(".fqdn.hostname").filter(|_| *kind == Backend::KIND) else {
-        return Vec::new();
-    };
-    let backend = context
-        .outcome
-        .resources
-        .backends()
-        .get(key)
-        .map(|backend| manifest_of(&**backend));
-    let named = backend
-        .as_ref()
-        .and_then(|backend| value_at(backend, &format!("{endpoint}.fqdn")));
-    let text = named
-        .and_then(|named| named.get("hostname")?.as_str())
-        .unwrap_or_default();
-    if text.parse::<IpAddr>().is_err() {
-        return Vec::new();
+    if *kind != Backend::KIND {
+        return None;
     }
-    let port = named.and_then(|named| named.get("port"));
-    let address = fix::set(&format!("{endpoint}.ip"), json!({"address": text, "port": port}));
-    vec![Fix::patch(
-        &context.subject(kind, key),
-        vec![fix::remove(&format!("{endpoint}.fqdn")), address],
-    )]
+    let path = path.to_string();
+    let endpoint_path = path.strip_suffix(".fqdn.hostname")?;
+    let fqdn_path = format!("{endpoint_path}.fqdn");
+
+    let manifest = manifest_of(&**context.outcome.resources.backends().get(key)?);
+    let fqdn = value_at(&manifest, &fqdn_path)?;
+    let hostname = fqdn.get("hostname")?.as_str()?;
+    if hostname.parse::<IpAddr>().is_err() {
+        return None;
+    }
+
+    let ip = json!({"address": hostname, "port": fqdn.get("port")});
+    let changes = vec![fix::remove(&fqdn_path), fix::set(&format!("{endpoint_path}.ip"), ip)];
+    Some(Fix::patch(&context.subject(kind, key), changes))
 }
 
 /// Fixes that change the reference or create its target.
@@ -218,89 +209,80 @@ fn reference_fixes(
     definition: FindingType,
     reference: &FaultyReference,
 ) -> Vec<Fix> {
-    let FaultyReference {
-        group: _,
-        kind,
-        key,
-        port: _,
-        path,
-    } = reference;
-    let subject = context.subject(route.kind.kind(), &route.key);
+    let FaultyReference { kind, key, .. } = reference;
     match fault.diagnostic.reason {
         "PortNotFound" => {
             let mut fixes = port_fixes(context, route, reference);
             fixes.push(format!("add the port to {kind} {key}").into());
             fixes
         }
-        "InvalidKind" => {
-            // A reference to a Service omits both group and kind.
-            let service = context.outcome.resources.services().get(key).is_some();
-            let manifest = context.route_manifest(route.kind, &route.key);
-            let fields = ["group", "kind"].map(|field| format!("{path}.{field}"));
-            // An empty group may be a default that isn't in the file.
-            let is_written = |field: &&String| value_at(&manifest, field).is_some_and(|value| value != "");
-            let written = fields.iter().filter(is_written);
-            let changes = written.map(|field| fix::remove(field)).collect();
-            service
-                .then(|| Fix::patch(&subject, changes).did_you_mean(&format!("Service {key}")))
-                .into_iter()
-                .collect()
-        }
+        "InvalidKind" => Vec::from_iter(refer_to_service_fix(context, route, reference)),
         // This is the only thing that can make the kind itself unsupported.
-        "UnsupportedValue" if kind == Backend::KIND && fault.diagnostic.path.to_string().ends_with(".kind") => vec![
-            "set `extensionApis: {enableBackend: true}` in the EnvoyGateway configuration; with files, pass it with \
-             `--config FILE`"
-                .into(),
-        ],
-        _ if definition == catalogue::NO_READY_ENDPOINTS => vec![
-            format!(
-                "check why no pod of {kind} {key} is ready: {}",
-                ShellCommand::new("kubectl get endpointslices")
-                    .namespace(&key.namespace)
-                    .selector("kubernetes.io/service-name", &key.name)
-            )
-            .into(),
-        ],
-        _ if [catalogue::NO_SUCH_BACKEND, catalogue::FILTER_NOT_RESOLVED].contains(&definition) => {
-            let near = match mirrored_backend(context, route, reference) {
-                Some(name) => vec![
-                    Fix::set(&subject, &format!("{path}.name"), name.as_str()).did_you_mean(&format!("{kind} {name}")),
-                ],
-                None => similar_targets(context, route, reference),
-            };
-            near.into_iter()
-                .chain([format!("create {kind} {key}, or refer to one that exists").into()])
-                .collect()
+        "UnsupportedValue" if kind == Backend::KIND && fault.diagnostic.path.to_string().ends_with(".kind") => {
+            let fix = "set `extensionApis: {enableBackend: true}` in the EnvoyGateway configuration; with files, pass \
+                       it with `--config FILE`";
+            vec![fix.into()]
+        }
+        _ if definition == catalogue::NO_READY_ENDPOINTS => {
+            let list_endpoints = ShellCommand::new("kubectl get endpointslices")
+                .namespace(&key.namespace)
+                .selector("kubernetes.io/service-name", &key.name);
+            vec![format!("check why no pod of {kind} {key} is ready: {list_endpoints}").into()]
+        }
+        _ if definition == catalogue::NO_SUCH_BACKEND || definition == catalogue::FILTER_NOT_RESOLVED => {
+            missing_target_fixes(context, route, reference)
         }
         _ => Vec::new(),
     }
 }
 
-/// Fixes that correct the name in `missing`, and in every backendRef of the Route that names the same object.
-fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing: &FaultyReference) -> Vec<Fix> {
-    let FaultyReference {
-        group,
-        kind,
-        key,
-        port: _,
-        path,
-    } = missing;
+/// For a reference with an invalid kind: the fix that makes it refer to the Service with its name, if there is one.
+fn refer_to_service_fix(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    reference: &FaultyReference,
+) -> Option<Fix> {
+    let FaultyReference { key, path, .. } = reference;
+    let service = context.outcome.resources.services().get(key)?;
+
+    // A reference to a Service omits both group and kind.
     let manifest = context.route_manifest(route.kind, &route.key);
-    let length = |list: &str| value_at(&manifest, list).and_then(Value::as_array).map_or(0, Vec::len);
-    let mut paths = Vec::new();
-    for rule in 0..length("spec.rules") {
-        let backends = format!("spec.rules[{rule}].backendRefs");
-        for index in 0..length(&backends) {
-            if let Some(other) = reference(&manifest, &format!("{backends}[{index}]"), &route.key.namespace)
-                && (&other.group, &other.kind, &other.key) == (group, kind, key)
-            {
-                paths.push(other.path);
-            }
+    let mut changes = Vec::new();
+    for field in ["group", "kind"] {
+        let field_path = format!("{path}.{field}");
+        // An empty group may be a default that isn't in the file.
+        if value_at(&manifest, &field_path).is_some_and(|value| value != "") {
+            changes.push(fix::remove(&field_path));
         }
     }
+    let subject = context.subject(route.kind.kind(), &route.key);
+    Some(Fix::patch(&subject, changes).did_you_mean(&format!("Service {}", service.key())))
+}
+
+/// The fixes for a reference to an object that doesn't exist: correct its name, or create the object.
+fn missing_target_fixes(context: &ExplainContext<'_>, route: &RouteFragment, missing: &FaultyReference) -> Vec<Fix> {
+    let FaultyReference { kind, key, path, .. } = missing;
+    let mut fixes = match mirrored_backend(context, route, missing) {
+        Some(name) => {
+            let subject = context.subject(route.kind.kind(), &route.key);
+            let fix = Fix::set(&subject, &format!("{path}.name"), name.as_str());
+            vec![fix.did_you_mean(&format!("{kind} {name}"))]
+        }
+        None => similar_targets(context, route, missing),
+    };
+    fixes.push(format!("create {kind} {key}, or refer to one that exists").into());
+    fixes
+}
+
+/// Fixes that correct the name in `missing`, and in every backendRef of the Route that names the same object.
+fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing: &FaultyReference) -> Vec<Fix> {
+    let FaultyReference { kind, key, path, .. } = missing;
+    let mut paths = backend_refs_to(context, route, missing);
     if !paths.contains(path) {
+        // The reference is a filter's, so only it is corrected.
         paths = vec![path.clone()];
     }
+
     let subject = context.subject(route.kind.kind(), &route.key);
     let names = context.names_in(kind, &key.namespace);
     candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
@@ -312,19 +294,42 @@ fn similar_targets(context: &ExplainContext<'_>, route: &RouteFragment, missing:
     })
 }
 
-/// For a mirror to a missing object: the only similar name, if that is a backend of the rule, which has the requests anyway.
-fn mirrored_backend(context: &ExplainContext<'_>, route: &RouteFragment, mirror: &FaultyReference) -> Option<String> {
-    let (rule, _) = mirror
-        .path
-        .split_once(".filters[")
-        .filter(|_| mirror.path.contains(".requestMirror."))?;
-    let names = context.names_in(&mirror.kind, &mirror.key.namespace);
-    let near = candidates::similar_names(&mirror.key.name, names.iter().map(String::as_str));
-    let [only] = near.as_slice() else { return None };
+/// The paths of the Route's backendRefs that name the same object as `target`.
+fn backend_refs_to(context: &ExplainContext<'_>, route: &RouteFragment, target: &FaultyReference) -> Vec<String> {
     let manifest = context.route_manifest(route.kind, &route.key);
-    let backend = reference(&manifest, &format!("{rule}.backendRefs[0]"), &route.key.namespace)?;
-    (backend.kind == mirror.kind && backend.key == ObjectKey::new(&mirror.key.namespace, only))
-        .then(|| (*only).to_owned())
+    let list_length = |path: &str| value_at(&manifest, path).and_then(Value::as_array).map_or(0, Vec::len);
+
+    let mut paths = Vec::new();
+    for rule in 0..list_length("spec.rules") {
+        let backends = format!("spec.rules[{rule}].backendRefs");
+        for index in 0..list_length(&backends) {
+            if let Some(other) = reference(&manifest, &format!("{backends}[{index}]"), &route.key.namespace)
+                && other.group == target.group
+                && other.kind == target.kind
+                && other.key == target.key
+            {
+                paths.push(other.path);
+            }
+        }
+    }
+    paths
+}
+
+/// For a mirror to a missing object: the only similar name, if that is the rule's first backend. Mirroring to that
+/// backend exposes nothing, since it gets the requests anyway.
+fn mirrored_backend(context: &ExplainContext<'_>, route: &RouteFragment, mirror: &FaultyReference) -> Option<String> {
+    if !mirror.path.contains(".requestMirror.") {
+        return None;
+    }
+    let (rule_path, _) = mirror.path.split_once(".filters[")?;
+    let names = context.names_in(&mirror.kind, &mirror.key.namespace);
+    let similar = candidates::similar_names(&mirror.key.name, names.iter().map(String::as_str));
+    let [only] = similar.as_slice() else { return None };
+
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let backend = reference(&manifest, &format!("{rule_path}.backendRefs[0]"), &route.key.namespace)?;
+    let is_backend = backend.kind == mirror.kind && backend.key == ObjectKey::new(&mirror.key.namespace, only);
+    is_backend.then(|| (*only).to_owned())
 }
 
 /// Whether the field is part of a reference.
@@ -338,49 +343,62 @@ fn port_fixes(context: &ExplainContext<'_>, route: &RouteFragment, reference: &F
         group: _,
         kind,
         key,
-        port,
+        port: wanted,
         path,
     } = reference;
-    let Some(service) = context
-        .outcome
-        .resources
-        .services()
-        .get(key)
-        .filter(|_| kind == "Service")
-    else {
+    if kind != "Service" {
+        return Vec::new();
+    }
+    let Some(service) = context.outcome.resources.services().get(key) else {
         return Vec::new();
     };
     let transport = route.kind.upstream_protocol().transport();
-    let subject = context.subject(route.kind.kind(), &route.key);
+    let route_subject = context.subject(route.kind.kind(), &route.key);
     let service_subject = context.subject(kind, key);
-    let mut fixes = Vec::new();
+
     let mut ports: Vec<_> = service.spec.ports.iter().flatten().enumerate().collect();
-    ports.sort_by_key(|(_, other)| port.map(|port| port.abs_diff(i64::from(other.port))));
-    for (index, other) in ports {
-        let number = other.port;
-        if other.protocol.as_deref().unwrap_or("TCP") == transport {
+    if let Some(wanted) = wanted {
+        ports.sort_by_key(|(_, port)| wanted.abs_diff(i64::from(port.port)));
+    }
+
+    let mut fixes = Vec::new();
+    for (index, port) in ports {
+        let number = port.port;
+        if port.protocol.as_deref().unwrap_or("TCP") == transport {
+            let is_target_port = wanted.is_some() && json!(port.target_port).as_i64() == *wanted;
+            let is_unnamed = port.name.as_deref().is_none_or(str::is_empty);
+            let is_typo = is_unnamed && wanted.is_some_and(|wanted| differs_by_one_digit(wanted, number));
+            let fix = Fix::set(&route_subject, &format!("{path}.port"), number);
             // Any other port, such as one for metrics, may not be meant for clients.
-            let is_target_port = port.is_some() && json!(other.target_port).as_i64() == *port;
-            let is_near = port.is_some_and(|port| candidates::distance(&port.to_string(), &number.to_string()) <= 1);
-            let is_typo = is_near && other.name.as_deref().is_none_or(str::is_empty);
-            let fix = Fix::set(&subject, &format!("{path}.port"), number);
             fixes.push(if is_target_port || is_typo { fix } else { fix.by_hand() });
-        } else if *port == Some(i64::from(number)) {
-            let protocol = Fix::set(&service_subject, &format!("spec.ports[{index}].protocol"), transport);
-            fixes.push(protocol.with(&format!("if port {number} uses {transport}")));
+        } else if *wanted == Some(i64::from(number)) {
+            let fix = Fix::set(&service_subject, &format!("spec.ports[{index}].protocol"), transport);
+            fixes.push(fix.with(&format!("if port {number} uses {transport}")));
         }
     }
     candidates::one_of(fixes)
 }
 
+fn differs_by_one_digit(written: i64, port: i32) -> bool {
+    candidates::distance(&written.to_string(), &port.to_string()) <= 1
+}
+
+/// The reference that `fault` is about, given the manifest of its Route.
+fn faulty_reference(manifest: &Value, route: &RouteFragment, fault: &RouteFault) -> Option<FaultyReference> {
+    reference(manifest, &fault.diagnostic.path.to_string(), &route.key.namespace)
+}
+
 /// The reference at `path` in a Route's manifest, if there is one.
 fn reference(manifest: &Value, path: &str, namespace: &str) -> Option<FaultyReference> {
     let (path, found) = reference_at(manifest, path)?;
-    let text = |field: &str| found.get(field).and_then(Value::as_str);
+    let string = |field: &str| found.get(field).and_then(Value::as_str);
     Some(FaultyReference {
-        group: text("group").unwrap_or_default().to_owned(),
-        kind: text("kind").unwrap_or("Service").to_owned(),
-        key: ObjectKey::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default()),
+        group: string("group").unwrap_or_default().to_owned(),
+        kind: string("kind").unwrap_or("Service").to_owned(),
+        key: ObjectKey::new(
+            string("namespace").unwrap_or(namespace),
+            string("name").unwrap_or_default(),
+        ),
         port: found.get("port").and_then(Value::as_i64),
         path: path.to_owned(),
     })

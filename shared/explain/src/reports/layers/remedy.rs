@@ -24,35 +24,29 @@ pub(in crate::reports) fn fixes(
         origin,
         remedy,
     } = fault;
-    let elsewhere = origin
-        .as_deref()
-        .map(|Origin { kind, key, path }| (context.subject(kind, key), path));
-    let (subject, path) = elsewhere.unwrap_or_else(|| (subject.clone(), path));
-    let key = subject.object_key();
-    let object = context.outcome.resources.get(&subject.kind, &key);
-    let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
-    let place = FaultSite {
-        context,
-        subject,
-        manifest,
-        path: path.to_string(),
+    let site = match origin.as_deref() {
+        Some(Origin { kind, key, path }) => FaultSite::new(context, context.subject(kind, key), path.to_string()),
+        None => FaultSite::new(context, subject.clone(), path.to_string()),
     };
-    let providers = place.provider_fixes();
+
+    let provider_fixes = site.provider_fixes();
+    if !provider_fixes.is_empty() {
+        return provider_fixes;
+    }
     let fixes = match remedy.as_deref() {
-        _ if !providers.is_empty() => providers,
         // With merged policies, the field may be in another policy.
-        Some(Remedy::Instead(value)) if value_at(&place.manifest, &place.path).is_some() => {
-            vec![Fix::set(&place.subject, &place.path, value.clone())]
+        Some(Remedy::Instead(value)) if value_at(&site.manifest, &site.path).is_some() => {
+            vec![Fix::set(&site.subject, &site.path, value.clone())]
         }
-        Some(Remedy::Grant) => place.grant_fix().into_iter().collect(),
+        Some(Remedy::Grant) => Vec::from_iter(site.grant_fix()),
         Some(Remedy::SwitchOn(field)) => {
             vec![format!("set `{field}: true` in the EnvoyGateway configuration").into()]
         }
         Some(Remedy::Ask) => vec![NOT_ASKED.fix.into()],
-        Some(Remedy::Instead(_)) | None => place.inferred_fixes(reason),
+        Some(Remedy::Instead(_)) | None => site.inferred_fixes(reason),
     };
     if fixes.is_empty() {
-        vec![place.generic_advice().into()]
+        vec![site.generic_advice().into()]
     } else {
         fixes
     }
@@ -63,7 +57,8 @@ pub(in crate::reports) fn similar_objects(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     path: &str,
-    (kind, key): (&str, &ObjectKey),
+    kind: &str,
+    key: &ObjectKey,
 ) -> Vec<Fix> {
     let names = context.names_in(kind, &key.namespace);
     candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
@@ -71,21 +66,30 @@ pub(in crate::reports) fn similar_objects(
     })
 }
 
-/// A fix that creates the missing ReferenceGrant in `namespace`.
-pub(super) fn create_grant(namespace: &str, from: (&str, &str, &str), to: (&str, &str, &str)) -> Fix {
-    let (from_group, from_kind, from_namespace) = from;
-    let (to_group, to_kind, to_name) = to;
+/// The kind on one side of a ReferenceGrant.
+#[derive(Clone, Copy)]
+pub(super) struct GrantSide<'a> {
+    pub(super) group: &'a str,
+    pub(super) kind: &'a str,
+}
+
+/// A fix that creates the ReferenceGrant that lets objects in `from_namespace` refer to `target`.
+pub(super) fn create_grant(from: GrantSide<'_>, from_namespace: &str, to: GrantSide<'_>, target: &ObjectKey) -> Fix {
     // The name is built from what is granted, so that it can't collide with another grant.
-    let name = format!("{from_kind}-{from_namespace}-{to_kind}-{to_name}").to_lowercase();
+    let name = format!("{}-{from_namespace}-{}-{}", from.kind, to.kind, target.name).to_lowercase();
     Fix::create(json!({
         "apiVersion": "gateway.networking.k8s.io/v1",
         "kind": "ReferenceGrant",
-        "metadata": {"name": name, "namespace": namespace},
+        "metadata": {"name": name, "namespace": &*target.namespace},
         "spec": {
-            "from": [{"group": from_group, "kind": from_kind, "namespace": from_namespace}],
-            "to": [{"group": to_group, "kind": to_kind, "name": to_name}],
+            "from": [{"group": from.group, "kind": from.kind, "namespace": from_namespace}],
+            "to": [{"group": to.group, "kind": to.kind, "name": &*target.name}],
         },
     }))
+}
+
+fn non_empty_string<'v>(object: &'v Value, field: &str) -> Option<&'v str> {
+    object.get(field)?.as_str().filter(|text| !text.is_empty())
 }
 
 /// Where a fault is.
@@ -104,7 +108,18 @@ struct FieldReference<'m> {
     key: ObjectKey,
 }
 
-impl FaultSite<'_> {
+impl<'a> FaultSite<'a> {
+    fn new(context: &'a ExplainContext<'a>, subject: ReportedObject, path: String) -> Self {
+        let object = context.outcome.resources.get(&subject.kind, &subject.object_key());
+        let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
+        Self {
+            context,
+            subject,
+            manifest,
+            path,
+        }
+    }
+
     fn generic_advice(&self) -> String {
         match self.path.as_str() {
             "" => format!("correct {}", self.subject),
@@ -112,25 +127,22 @@ impl FaultSite<'_> {
         }
     }
 
+    /// The object reference that contains the faulty field.
     fn reference(&self) -> Option<FieldReference<'_>> {
         let (path, reference) = reference_at(&self.manifest, &self.path)?;
-        let text = |field: &str| {
-            reference
-                .get(field)
-                .and_then(Value::as_str)
-                .filter(|text| !text.is_empty())
+        let default_kind = if path.contains("backendRef") {
+            "Service"
+        } else if path.contains("localJWKS") {
+            "ConfigMap"
+        } else {
+            "Secret"
         };
-        let usual = match path {
-            path if path.contains("backendRef") => "Service",
-            path if path.contains("localJWKS") => "ConfigMap",
-            _ => "Secret",
-        };
-        let key = ObjectKey::new(text("namespace").unwrap_or(&self.subject.namespace), text("name")?);
+        let namespace = non_empty_string(reference, "namespace").unwrap_or(&self.subject.namespace);
         Some(FieldReference {
             path,
-            group: text("group").unwrap_or_default(),
-            kind: text("kind").unwrap_or(usual),
-            key,
+            group: non_empty_string(reference, "group").unwrap_or_default(),
+            kind: non_empty_string(reference, "kind").unwrap_or(default_kind),
+            key: ObjectKey::new(namespace, non_empty_string(reference, "name")?),
         })
     }
 
@@ -142,14 +154,22 @@ impl FaultSite<'_> {
             kind,
             key,
         } = self.reference()?;
-        let from = self
+        let api_version = self
             .manifest
             .get("apiVersion")
             .and_then(Value::as_str)
             .unwrap_or_default();
-        let from = from.split_once('/').map_or("", |(group, _)| group);
-        let from = (from, self.subject.kind.as_str(), self.subject.namespace.as_str());
-        Some(create_grant(&key.namespace, from, (group, kind, &key.name)))
+        let (subject_group, _) = api_version.split_once('/').unwrap_or_default();
+        let from = GrantSide {
+            group: subject_group,
+            kind: &self.subject.kind,
+        };
+        Some(create_grant(
+            from,
+            &self.subject.namespace,
+            GrantSide { group, kind },
+            &key,
+        ))
     }
 
     fn inferred_fixes(&self, reason: &str) -> Vec<Fix> {
@@ -166,65 +186,67 @@ impl FaultSite<'_> {
 
     /// Fixes for an authorization rule that names a JWT provider which its policy doesn't have.
     fn provider_fixes(&self) -> Vec<Fix> {
-        let wanted = value_at(&self.manifest, &self.path).filter(|_| self.path.ends_with(".principal.jwt.provider"));
-        let Some(wanted) = wanted.and_then(Value::as_str) else {
+        if !self.path.ends_with(".principal.jwt.provider") {
+            return Vec::new();
+        }
+        let Some(wanted) = value_at(&self.manifest, &self.path).and_then(Value::as_str) else {
             return Vec::new();
         };
-        let providers = value_at(&self.manifest, "spec.jwt.providers").and_then(Value::as_array);
-        let names = providers
-            .into_iter()
-            .flatten()
-            .filter_map(|provider| provider.get("name")?.as_str());
+        let Some(providers) = value_at(&self.manifest, "spec.jwt.providers").and_then(Value::as_array) else {
+            return Vec::new();
+        };
+        let names = providers.iter().filter_map(|provider| provider.get("name")?.as_str());
         candidates::for_misspelled(wanted, names, |name| Fix::set(&self.subject, &self.path, name))
     }
 
     /// A fix that removes mirror filters, since a request that is answered directly can't be mirrored.
     fn without_mirrors(&self, reason: &str) -> Option<Fix> {
-        let filters = value_at(&self.manifest, &self.path)
-            .filter(|_| reason == "IncompatibleFilters")?
-            .as_array()?;
-        let mirrors = filters
-            .iter()
-            .enumerate()
-            .filter(|(_, filter)| filter.get("type").and_then(Value::as_str) == Some("RequestMirror"));
+        if reason != "IncompatibleFilters" {
+            return None;
+        }
+        let filters = value_at(&self.manifest, &self.path)?.as_array()?;
+
         // Remove from the end, since each removal shifts the later indexes.
-        let changes: Vec<_> = mirrors
-            .rev()
-            .map(|(index, _)| fix::remove(&format!("{}[{index}]", self.path)))
-            .collect();
-        (!changes.is_empty()).then(|| Fix::patch(&self.subject, changes).with("or move the mirror to a separate rule"))
+        let mut changes = Vec::new();
+        for (index, filter) in filters.iter().enumerate().rev() {
+            if filter.get("type").and_then(Value::as_str) == Some("RequestMirror") {
+                changes.push(fix::remove(&format!("{}[{index}]", self.path)));
+            }
+        }
+        if changes.is_empty() {
+            return None;
+        }
+        Some(Fix::patch(&self.subject, changes).with("or move the mirror to a separate rule"))
     }
 
     /// A fix that replaces a Host header modifier with a URLRewrite filter, the only way to change that header.
     fn rewritten_host(&self) -> Option<Fix> {
-        let (filter, _) = self
-            .path
-            .split_once(".requestHeaderModifier.")
-            .filter(|_| self.subject.kind == "HTTPRoute")?;
+        if self.subject.kind != "HTTPRoute" {
+            return None;
+        }
+        let (filter_path, _) = self.path.split_once(".requestHeaderModifier.")?;
         let header = value_at(&self.manifest, self.path.strip_suffix(".name")?)?;
-        let text = |field: &str| header.get(field).and_then(Value::as_str);
-        let host = text("value").filter(|_| text("name").is_some_and(|name| name.eq_ignore_ascii_case("host")))?;
-        let modifier = value_at(&self.manifest, &format!("{filter}.requestHeaderModifier"))?.as_object()?;
-        let is_all = modifier
-            .values()
-            .filter_map(Value::as_array)
-            .map(Vec::len)
-            .sum::<usize>()
-            == 1;
+        if !header.get("name")?.as_str()?.eq_ignore_ascii_case("host") {
+            return None;
+        }
+        let host = header.get("value")?.as_str()?;
+
+        // Replacing the filter would drop its other changes.
+        let modifier = value_at(&self.manifest, &format!("{filter_path}.requestHeaderModifier"))?.as_object()?;
+        let changes: usize = modifier.values().filter_map(Value::as_array).map(Vec::len).sum();
+        if changes != 1 {
+            return None;
+        }
         let rewrite = json!({"type": "URLRewrite", "urlRewrite": {"hostname": host}});
-        is_all.then(|| Fix::set(&self.subject, filter, rewrite))
+        Some(Fix::set(&self.subject, filter_path, rewrite))
     }
 
     /// Fixes for an extensionRef with another implementation's kind, if HTTPRouteFilters have a similar name.
     fn similar_http_route_filters(&self) -> Vec<Fix> {
-        let reference = self.reference().filter(|_| self.path.ends_with(".extensionRef.kind"));
-        let Some(FieldReference {
-            path,
-            group: _,
-            kind: _,
-            key,
-        }) = reference
-        else {
+        if !self.path.ends_with(".extensionRef.kind") {
+            return Vec::new();
+        }
+        let Some(FieldReference { path, key, .. }) = self.reference() else {
             return Vec::new();
         };
         let group = HttpRouteFilterResource::GROUP;
@@ -238,21 +260,14 @@ impl FaultSite<'_> {
 
     /// Fixes for a reference to a missing object.
     fn missing_object_fixes(&self) -> Vec<Fix> {
-        let Some(FieldReference {
-            path,
-            group: _,
-            kind,
-            key,
-        }) = self.reference()
-        else {
+        let Some(FieldReference { path, kind, key, .. }) = self.reference() else {
             return Vec::new();
         };
         if self.context.outcome.resources.get(kind, &key).is_some() {
             return Vec::new();
         }
-        let near = similar_objects(self.context, &self.subject, path, (kind, &key));
-        near.into_iter()
-            .chain([format!("create {kind} {key}, or refer to one that exists").into()])
-            .collect()
+        let mut fixes = similar_objects(self.context, &self.subject, path, kind, &key);
+        fixes.push(format!("create {kind} {key}, or refer to one that exists").into());
+        fixes
     }
 }

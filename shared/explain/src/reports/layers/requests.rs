@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_translate::decision::RouteKind;
+use gateway_translate::decision::{ParentDecision, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::reports::distribution::Distribution;
@@ -20,20 +20,26 @@ use crate::reports::traffic::layer4::{tcp, udp};
 use crate::reports::traffic::{listeners, stages};
 use crate::reports::words::count;
 
-/// The Route that `subject` is.
-fn route(subject: &ReportedObject) -> Option<RouteId> {
+/// The ID of the Route that `subject` is; `None` for an object of another kind.
+fn route_id(subject: &ReportedObject) -> Option<RouteId> {
     Some(RouteId {
         kind: ExplainKind::parse(&subject.kind)?.route()?,
         key: subject.object_key(),
     })
 }
 
-fn is_same(one: &ReportedObject, other: &ReportedObject) -> bool {
-    (&one.kind, &one.namespace, &one.name) == (&other.kind, &other.namespace, &other.name)
+fn is_same_object(left: &ReportedObject, right: &ReportedObject) -> bool {
+    left.kind == right.kind && left.namespace == right.namespace && left.name == right.name
 }
 
-/// Whether `generated`, which may be those of one rule or one backend of a Route, include what `symptom` is about.
-fn includes(generated: &GeneratedResources, symptom: &RuleFinding) -> bool {
+/// Whether `subject` is a Gateway or a ListenerSet.
+fn has_listeners(subject: &ReportedObject) -> bool {
+    matches!(subject.kind.as_str(), "Gateway" | "ListenerSet")
+}
+
+/// Whether `generated`, which may be those of one rule or one backend of a Route, include the rule with this index.
+/// Resources that aren't named after a rule may belong to any.
+fn includes_rule(generated: &GeneratedResources, index: usize) -> bool {
     let names = if generated.routes.is_empty() {
         &generated.clusters
     } else {
@@ -44,7 +50,7 @@ fn includes(generated: &GeneratedResources, symptom: &RuleFinding) -> bool {
         .filter_map(|name| RuleId::parse(name))
         .map(|(_, rule)| rule)
         .peekable();
-    rules.peek().is_none() || rules.any(|rule| rule == symptom.rule)
+    rules.peek().is_none() || rules.any(|rule| rule == index)
 }
 
 /// The traffic of the listeners that `subject` has or, for a Route that nothing reaches, is attached to.
@@ -53,85 +59,151 @@ fn listener_traffic<'f>(
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Vec<&'f ListenerTraffic> {
-    let is_on_port = |it: &&ListenerTraffic| {
-        provenance
-            .get(&it.ir_key)
-            .is_some_and(|generated| it.envoy_names.iter().any(|name| generated.listeners.contains(name)))
-    };
-    let all = listeners::all(context).iter().filter(is_on_port);
-    let Some(id) = route(subject) else {
-        // Merged Gateways share their proxies.
-        let is_parent = ["Gateway", "ListenerSet"].contains(&subject.kind.as_str());
-        return all
-            .filter(|it| !is_parent || it.parents.iter().any(|parent| is_same(parent, subject)))
-            .collect();
-    };
-    let parents = context
-        .outcome
-        .translation
-        .routes
-        .get(&id)
-        .into_iter()
-        .flat_map(|route| &route.parents);
-    let attached: Vec<&Arc<str>> = parents
-        .flat_map(|it| it.attachments())
-        .map(|(it, ..)| &it.ir_name)
+    let mut relevant: Vec<&ListenerTraffic> = listeners::all_traffic(context)
+        .iter()
+        .filter(|traffic| is_on_generated_port(traffic, provenance))
         .collect();
-    let is_idle = |ir_key| requests_of(context, ir_key, &id).all(|(_, it)| it.total() == 0);
-    all.filter(|it| !it.reaches_routes && is_idle(&it.ir_key) && it.listeners.iter().any(|it| attached.contains(&it)))
-        .collect()
+
+    if let Some(route) = route_id(subject) {
+        let attached = attached_listeners(context, &route);
+        relevant.retain(|traffic| {
+            let is_attached = traffic.listeners.iter().any(|name| attached.contains(&name));
+            is_attached && !traffic.reaches_routes && is_idle(context, &traffic.ir_key, &route)
+        });
+    } else if has_listeners(subject) {
+        // Merged Gateways share their proxies.
+        relevant.retain(|traffic| traffic.parents.iter().any(|parent| is_same_object(parent, subject)));
+    }
+    relevant
 }
 
-/// The findings about the traffic of `subject`.
+/// Whether `traffic` arrives at one of the Envoy listeners in `provenance`.
+fn is_on_generated_port(traffic: &ListenerTraffic, provenance: &Provenance) -> bool {
+    let Some(generated) = provenance.get(&traffic.ir_key) else {
+        return false;
+    };
+    traffic
+        .envoy_names
+        .iter()
+        .any(|name| generated.listeners.contains(name))
+}
+
+/// The IR names of the listeners that `route` is attached to.
+fn attached_listeners<'f>(context: &ExplainContext<'f>, route: &RouteId) -> Vec<&'f Arc<str>> {
+    let Some(route) = context.outcome.translation.routes.get(route) else {
+        return Vec::new();
+    };
+    let attachments = route.parents.iter().flat_map(ParentDecision::attachments);
+    attachments.map(|(listener, _, _)| &listener.ir_name).collect()
+}
+
+/// Whether no rule of `route` has recent requests in the fleet.
+fn is_idle(context: &ExplainContext<'_>, ir_key: &Arc<str>, route: &RouteId) -> bool {
+    requests_of(context, ir_key, route).all(|(_, requests)| requests.total() == 0)
+}
+
+/// The findings about the traffic of `subject`. `is_parent` means that it is a Gateway, GatewayClass or ListenerSet.
 pub(super) fn findings(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     provenance: &Provenance,
     is_parent: bool,
 ) -> Vec<Finding> {
-    let all = rule_findings(context);
-    let of_listeners = listener_traffic(context, subject, provenance)
+    let listener_findings = listener_traffic(context, subject, provenance)
         .into_iter()
-        .flat_map(|it| it.findings.iter().cloned());
-    if let Some(route) = route(subject) {
-        let is_meant = |it: &&RuleFinding| {
-            provenance
-                .get(&it.ir_key)
-                .is_some_and(|generated| includes(generated, it))
-        };
-        let own = all
-            .get(&route)
-            .into_iter()
-            .flatten()
-            .filter(is_meant)
-            .map(|it| it.finding.clone());
-        return own.chain(of_listeners).collect();
+        .flat_map(|traffic| traffic.findings.iter().cloned());
+
+    let mut findings = Vec::new();
+    if let Some(route) = route_id(subject) {
+        findings.extend(route_findings(context, &route, provenance));
+        findings.extend(listener_findings);
+    } else if is_parent {
+        findings.extend(listener_findings);
+        findings.extend(failing_routes_finding(context, subject, provenance));
+    } else {
+        // A policy or a backend gets the findings that blame it.
+        findings.extend(findings_that_blame(context, subject, provenance));
+        findings.extend(listener_findings.filter(|finding| is_same_object(&finding.object, subject)));
+        // Many Routes may fail for one reason.
+        findings.sort_by(|a, b| (&a.code, &a.path, a.severity).cmp(&(&b.code, &b.path, b.severity)));
+        findings.dedup_by(|a, b| a.code == b.code && a.path == b.path);
     }
-    let here = all
-        .iter()
-        .flat_map(|(route, all)| all.iter().map(move |it| (route, it)));
-    let here = here.filter(|(_, it)| provenance.contains_key(&it.ir_key));
-    if is_parent {
-        let is_own = |route: &RouteId| {
-            let fragment = context.outcome.translation.routes.get(route);
-            let key = subject.object_key();
-            subject.kind != "Gateway" || fragment.is_some_and(|it| it.gateways().any(|gateway| *gateway == key))
-        };
-        let failing = here.filter(|(route, it)| it.finding.severity != Severity::Info && is_own(route));
-        let mut routes: Vec<&RouteId> = failing.map(|(route, _)| route).collect();
-        routes.dedup();
-        let definition = catalogue::ROUTES_FAIL;
-        let cause = format!("the traffic of {} has a problem", count(routes.len(), "Route"));
-        let failing = (!routes.is_empty()).then(|| definition.found(subject.clone(), cause).fix(definition.fix));
-        return of_listeners.chain(failing).collect();
+    findings
+}
+
+/// The findings about the traffic of those rules of `route` that `provenance` includes.
+fn route_findings(context: &ExplainContext<'_>, route: &RouteId, provenance: &Provenance) -> Vec<Finding> {
+    let Some(candidates) = rule_findings(context).get(route) else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for RuleFinding {
+        ir_key, rule, finding, ..
+    } in candidates
+    {
+        if provenance
+            .get(ir_key)
+            .is_some_and(|generated| includes_rule(generated, *rule))
+        {
+            findings.push(finding.clone());
+        }
     }
-    let is_own = |other: &ReportedObject| is_same(other, subject);
-    let own = here.filter(|(_, it)| is_own(&it.finding.object) || it.backend.as_ref().is_some_and(is_own));
-    let mut findings: Vec<Finding> = own.map(|(_, it)| it.finding.clone()).collect();
-    findings.extend(of_listeners.filter(|it| is_own(&it.object)));
-    // Many Routes may fail for one reason.
-    findings.sort_by(|a, b| (&a.code, &a.path, a.severity).cmp(&(&b.code, &b.path, b.severity)));
-    findings.dedup_by(|a, b| (&a.code, &a.path) == (&b.code, &b.path));
+    findings
+}
+
+/// The finding that counts the Routes of `parent` whose traffic has a problem.
+fn failing_routes_finding(
+    context: &ExplainContext<'_>,
+    parent: &ReportedObject,
+    provenance: &Provenance,
+) -> Option<Finding> {
+    let mut failing = 0;
+    for (route, findings) in rule_findings(context) {
+        let has_problem = findings
+            .iter()
+            .any(|found| provenance.contains_key(&found.ir_key) && found.finding.severity != Severity::Info);
+        // Merged Gateways share their proxies.
+        if has_problem && (parent.kind != "Gateway" || names_gateway(context, route, parent)) {
+            failing += 1;
+        }
+    }
+    if failing == 0 {
+        return None;
+    }
+    let cause = format!("the traffic of {} has a problem", count(failing, "Route"));
+    Some(
+        catalogue::ROUTES_FAIL
+            .found(parent.clone(), cause)
+            .fix(catalogue::ROUTES_FAIL.fix),
+    )
+}
+
+/// Whether one of the parents of `route` is `gateway`, or a ListenerSet of it.
+fn names_gateway(context: &ExplainContext<'_>, route: &RouteId, gateway: &ReportedObject) -> bool {
+    let key = gateway.object_key();
+    let route = context.outcome.translation.routes.get(route);
+    route.is_some_and(|route| route.gateways().any(|parent| *parent == key))
+}
+
+/// The findings of all Routes in the fleets of `provenance` that are on `subject`, or have it as their backend.
+fn findings_that_blame(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for RuleFinding {
+        ir_key,
+        backend,
+        finding,
+        ..
+    } in rule_findings(context).values().flatten()
+    {
+        let is_its_backend = backend.as_ref().is_some_and(|backend| is_same_object(backend, subject));
+        if provenance.contains_key(ir_key) && (is_its_backend || is_same_object(&finding.object, subject)) {
+            findings.push(finding.clone());
+        }
+    }
     findings
 }
 
@@ -141,66 +213,86 @@ pub(super) fn distributions(
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Vec<Distribution> {
-    let of_listeners = || {
-        listener_traffic(context, subject, provenance)
-            .into_iter()
-            .flat_map(|it| it.distributions.clone())
-    };
-    let Some(id) = route(subject) else {
-        let is_parent = ["Gateway", "ListenerSet"].contains(&subject.kind.as_str());
-        return if is_parent {
-            of_listeners().collect()
+    let Some(route) = route_id(subject) else {
+        return if has_listeners(subject) {
+            listener_distributions(context, subject, provenance)
         } else {
             Vec::new()
         };
     };
-    if id.kind == RouteKind::Udp {
-        let route = context.outcome.translation.routes.get(&id);
-        return provenance
-            .keys()
-            .filter_map(|ir_key| udp::distribution(context, route?, ir_key))
-            .collect();
+    if route.kind == RouteKind::Udp {
+        return datagram_distributions(context, &route, provenance);
     }
-    let mut all = RuleRequests::default();
+
+    let mut merged = RuleRequests::default();
+    for ir_key in provenance.keys() {
+        for (_, requests) in requests_of(context, ir_key, &route) {
+            merged.merge(requests.clone());
+        }
+    }
+    let unit = if route.kind.is_http() { "request" } else { "connection" };
+
+    let mut distributions = listener_distributions(context, subject, provenance);
+    distributions.extend(stages::distribution("", unit, &tcp::with_probes(context, &merged)));
+    distributions
+}
+
+fn listener_distributions(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+) -> Vec<Distribution> {
+    listener_traffic(context, subject, provenance)
+        .into_iter()
+        .flat_map(|traffic| traffic.distributions.clone())
+        .collect()
+}
+
+/// What became of the datagrams of a UDPRoute in each fleet.
+fn datagram_distributions(context: &ExplainContext<'_>, route: &RouteId, provenance: &Provenance) -> Vec<Distribution> {
+    let Some(route) = context.outcome.translation.routes.get(route) else {
+        return Vec::new();
+    };
     provenance
         .keys()
-        .flat_map(|ir_key| requests_of(context, ir_key, &id))
-        .for_each(|(_, it)| all.merge(it.clone()));
-    let own = stages::distribution(
-        "",
-        if id.kind.is_http() { "request" } else { "connection" },
-        &tcp::with_probes(context, &all),
-    );
-    of_listeners().chain(own).collect()
+        .filter_map(|ir_key| udp::distribution(context, route, ir_key))
+        .collect()
 }
 
 /// Why the counts of the fleets in `provenance` may be incomplete, one sentence each.
 pub(super) fn log_gaps(context: &ExplainContext<'_>, provenance: &Provenance) -> Vec<String> {
-    let Some(live) = context
-        .live
-        .filter(|live| live.requests.is_some() && !provenance.is_empty())
-    else {
+    let Some(live) = context.live else {
         return Vec::new();
     };
-    // A small loss since Envoy started is most likely from a restart of the agent long ago.
-    let is_loss = |it: &CounterPeriod| {
-        it.is_recent && (it.is_short || is_at_least_percent(it.errors, it.attempts, NOTABLE_PERCENT))
-    };
-    let admins = provenance
-        .keys()
-        .filter(|ir_key| context.has_request_log(ir_key))
-        .flat_map(|ir_key| context.admin_facts(ir_key));
-    let dropped: u64 = admins
-        .map(|admin| admin.counters.log_entries)
-        .filter(is_loss)
-        .map(|it| it.errors)
-        .sum();
-    let loss = (dropped > 0).then(|| {
-        format!(
+    if live.requests.is_none() || provenance.is_empty() {
+        return Vec::new();
+    }
+
+    let mut dropped = 0;
+    for ir_key in provenance.keys().filter(|ir_key| context.has_request_log(ir_key)) {
+        for admin in context.admin_facts(ir_key) {
+            dropped += recently_dropped(admin.counters.log_entries);
+        }
+    }
+
+    let mut gaps = live.request_gaps.clone();
+    if dropped > 0 {
+        gaps.push(format!(
             "the proxies couldn't send {dropped} entries of the request log to the agent, so failures may be missing"
-        )
-    });
-    live.request_gaps.iter().cloned().chain(loss).collect()
+        ));
+    }
+    gaps
+}
+
+/// How many log entries a proxy has dropped lately. A small loss since Envoy started is most likely from a restart of
+/// the agent long ago, so it doesn't count.
+fn recently_dropped(entries: CounterPeriod) -> u64 {
+    let is_notable = entries.is_short || is_at_least_percent(entries.errors, entries.attempts, NOTABLE_PERCENT);
+    if entries.is_recent && is_notable {
+        entries.errors
+    } else {
+        0
+    }
 }
 
 /// What to add to the summary of a Route that serves and has no counts of its own.
@@ -209,25 +301,30 @@ pub(super) fn idle_note(
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Option<String> {
-    let id = route(subject).filter(|_| provenance.keys().all(|ir_key| context.has_request_log(ir_key)))?;
-    let unit = match id.kind {
-        RouteKind::Http | RouteKind::Grpc => "requests",
-        RouteKind::Tcp | RouteKind::Tls => "connections have ended",
-        RouteKind::Udp => "datagrams",
+    let route = route_id(subject)?;
+    if !provenance.keys().all(|ir_key| context.has_request_log(ir_key)) {
+        return None;
+    }
+    let note = match route.kind {
+        RouteKind::Http | RouteKind::Grpc => "no recent requests",
+        RouteKind::Tcp | RouteKind::Tls => "no recent connections have ended",
+        RouteKind::Udp => "no recent datagrams",
     };
-    let fleet = |ir_key: &Arc<str>| {
-        context.live?.requests.as_ref()?.get(&RuleId {
-            ir_key: Arc::clone(ir_key),
-            rule: Arc::default(),
-        })
+    // Datagrams are counted by Envoy's counters, which miss none.
+    if route.kind != RouteKind::Udp && provenance.keys().any(|ir_key| is_log_sampled(context, ir_key)) {
+        return Some(format!("{note}, in a sample of the busy proxies' traffic"));
+    }
+    Some(note.to_owned())
+}
+
+/// Whether the proxies of a fleet log only a part of their successes.
+fn is_log_sampled(context: &ExplainContext<'_>, ir_key: &Arc<str>) -> bool {
+    let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) else {
+        return false;
     };
-    let is_sampled = id.kind != RouteKind::Udp && provenance.keys().filter_map(fleet).any(|it| it.sampling > 1);
-    Some(format!(
-        "no recent {unit}{}",
-        if is_sampled {
-            ", in a sample of the busy proxies' traffic"
-        } else {
-            ""
-        }
-    ))
+    let whole_fleet = RuleId {
+        ir_key: Arc::clone(ir_key),
+        rule: Arc::default(),
+    };
+    recent.get(&whole_fleet).is_some_and(|requests| requests.sampling > 1)
 }

@@ -6,7 +6,9 @@ use std::sync::Arc;
 
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::listener::tcp::TcpRoute;
+use gateway_ir::listener::udp::UdpRoute;
 use gateway_ir::route::http::HttpRoute;
+use gateway_ir::xds::Xds;
 use gateway_translate::attachment::hostnames::closeness;
 use gateway_translate::decision::{Layer4Route, ParentDecision, ParentOutcome, RouteFragment};
 use gateway_translate::engine::assembly::RouteId;
@@ -16,7 +18,7 @@ use gateway_translate::routes::rules::rule_of;
 use crate::reports::facts::ExplainContext;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::report::{Finding, Severity};
+use crate::reports::report::{Finding, ReportedObject, Severity};
 use crate::reports::words::list;
 
 /// The rule or Route that takes precedence for a match.
@@ -42,6 +44,14 @@ impl ShadowedMatches {
         self.by_winner.entry(winner).or_default().insert(what);
         self.shadowed += 1;
     }
+
+    /// Records that the Route that sends to `destination` takes `what`.
+    fn record_taken_by(&mut self, destination: Option<&RouteDestination>, what: &str) {
+        if let Some(route) = destination.and_then(|destination| destination.metadata.as_ref()) {
+            let winner = Winner::Route(format!("{} {}/{}", route.kind, route.namespace, route.name));
+            self.record(winner, what.to_owned());
+        }
+    }
 }
 
 /// A finding for each winner; an error if the Route is completely shadowed.
@@ -50,153 +60,165 @@ pub(in crate::reports) fn findings(
     route: &RouteFragment,
     parents: &[&ParentDecision],
 ) -> Vec<Finding> {
-    let mut matches = ShadowedMatches::default();
-    for parent in parents {
-        for (decision, _, routes) in parent.attachments() {
-            of_http(context, route, &decision.ir_name, routes, &mut matches);
-        }
-        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
-            continue;
-        };
-        for (decision, piece) in parent.layer4_routes() {
-            below_http(context, ir_key, &decision.ir_name, piece, &mut matches);
-        }
-    }
-    if matches.by_winner.is_empty() {
-        return Vec::new();
-    }
-    let subject = context.subject(route.kind.kind(), &route.key);
+    let matches = shadowed_matches(context, route, parents);
     let severity = if matches.shadowed == matches.total {
         Severity::Error
     } else {
         Severity::Warning
     };
-    let finding = |(winner, what): (&Winner, &BTreeSet<String>)| {
-        let first = what.first().cloned().unwrap_or_default();
-        let matched = list(what, "and");
-        let finding = match winner {
-            Winner::Rule(rule) => {
-                let cause = format!("spec.rules[{rule}] has the same match, and takes precedence over {matched}");
-                let twice = Fix::remove(&subject, &first).with("if it isn't needed");
-                catalogue::SHADOWED.found(subject.clone(), cause).at(first).fix(twice)
-            }
-            Winner::Route(other) if route.kind.is_http() => {
-                let cause =
-                    format!("{other} has the same match and takes precedence: it gets every request for {matched}");
-                catalogue::SHADOWED
-                    .found(subject.clone(), cause)
-                    .at(first)
-                    .fix(catalogue::SHADOWED.fix)
-            }
-            Winner::Route(other) => {
-                let cause = format!("{other} already uses {matched}, which can serve only one Route");
-                let finding = catalogue::SHADOWED.found(subject.clone(), cause).at("spec.parentRefs");
-                finding.fix(format!("give {subject} its own listener, or remove {other}"))
-            }
+
+    let mut findings = Vec::new();
+    for (winner, shadowed) in &matches.by_winner {
+        let subject = context.subject(route.kind.kind(), &route.key);
+        let finding = shadowed_finding(subject, route.kind.is_http(), winner, shadowed);
+        findings.push(Finding { severity, ..finding });
+    }
+    findings
+}
+
+/// Examines the matches of `route` at each listener of `parents`.
+fn shadowed_matches(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> ShadowedMatches {
+    let mut matches = ShadowedMatches::default();
+    for parent in parents {
+        for (listener, _, routes) in parent.attachments() {
+            record_http(context, route, &listener.ir_name, routes, &mut matches);
+        }
+        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+            continue;
         };
-        Finding { severity, ..finding }
-    };
-    matches.by_winner.iter().map(finding).collect()
+        let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+            continue;
+        };
+        for (listener, layer4_route) in parent.layer4_routes() {
+            match layer4_route {
+                Layer4Route::Udp(udp_route) => record_udp(ir, &listener.ir_name, udp_route, &mut matches),
+                Layer4Route::Tcp(tcp_route) => record_tcp(ir, &listener.ir_name, tcp_route, &mut matches),
+            }
+        }
+    }
+    matches
+}
+
+/// The finding for the rules or server names of the Route `subject` that are `shadowed` by one `winner`.
+fn shadowed_finding(subject: ReportedObject, is_http: bool, winner: &Winner, shadowed: &BTreeSet<String>) -> Finding {
+    let first = shadowed.first().cloned().unwrap_or_default();
+    let shadowed = list(shadowed, "and");
+    match winner {
+        Winner::Rule(rule) => {
+            let cause = format!("spec.rules[{rule}] has the same match, and takes precedence over {shadowed}");
+            let fix = Fix::remove(&subject, &first).with("if it isn't needed");
+            catalogue::SHADOWED.found(subject, cause).at(first).fix(fix)
+        }
+        Winner::Route(other) if is_http => {
+            let cause =
+                format!("{other} has the same match and takes precedence: it gets every request for {shadowed}");
+            catalogue::SHADOWED
+                .found(subject, cause)
+                .at(first)
+                .fix(catalogue::SHADOWED.fix)
+        }
+        Winner::Route(other) => {
+            let cause = format!("{other} already uses {shadowed}, which can serve only one Route");
+            let fix = format!("give {subject} its own listener, or remove {other}");
+            catalogue::SHADOWED.found(subject, cause).at("spec.parentRefs").fix(fix)
+        }
+    }
 }
 
 /// Records the shadowed HTTP routes on one listener.
-fn of_http(
+fn record_http(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     listener: &str,
-    generated: &[Arc<HttpRoute>],
+    ir_routes: &[Arc<HttpRoute>],
     matches: &mut ShadowedMatches,
 ) {
-    let translation = &context.outcome.translation;
-    let own = RouteId {
+    let Some(summary) = context.outcome.translation.listeners.get(listener) else {
+        return;
+    };
+    let id = RouteId {
         kind: route.kind,
         key: route.key.clone(),
     };
-    let Some(summary) = translation.listeners.get(listener) else {
-        return;
-    };
-    let mut seen = BTreeMap::new();
-    for piece in generated {
-        // The same order as in assembly.
-        let rank = |id: &RouteId| {
-            let route = translation.routes.get(id)?;
-            Some((
-                closeness(&route.ranked_hostnames, &piece.hostname),
-                route.kind,
-                route.created,
-                route.key.clone(),
-            ))
-        };
+
+    let mut first_rule_by_match = BTreeMap::new();
+    for ir_route in ir_routes {
         matches.total += 1;
-        let Some(rule) = rule_of(&piece.name) else { continue };
-        let before = *seen.entry(overlap_key(piece)).or_insert(rule);
-        let others = summary.conflicts(&own, piece).filter(|other| rank(other) < rank(&own));
-        let winner = match others.min_by_key(|other| rank(other)) {
+        let Some(rule) = rule_of(&ir_route.name) else { continue };
+        let first_rule = *first_rule_by_match.entry(overlap_key(ir_route)).or_insert(rule);
+
+        let rivals = summary.conflicts(&id, ir_route);
+        let winner = match preceding_route(context, &id, rivals, &ir_route.hostname) {
             Some(other) => Winner::Route(format!("{} {}", other.kind.kind(), other.key)),
-            None if before < rule => Winner::Rule(before),
+            None if first_rule < rule => Winner::Rule(first_rule),
             None => continue,
         };
         matches.record(winner, format!("spec.rules[{rule}]"));
     }
 }
 
-/// Records what is shadowed of a TLS, TCP or UDP route on one listener.
-fn below_http(
+/// The one of `rivals` that comes first for `hostname`, if it comes before `route`.
+fn preceding_route<'r>(
     context: &ExplainContext<'_>,
-    ir_key: &str,
-    listener: &str,
-    piece: &Layer4Route,
-    matches: &mut ShadowedMatches,
-) {
-    let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+    route: &RouteId,
+    rivals: impl Iterator<Item = &'r RouteId>,
+    hostname: &str,
+) -> Option<&'r RouteId> {
+    // The same order as in assembly.
+    let rank = |id: &RouteId| {
+        let fragment = context.outcome.translation.routes.get(id)?;
+        let closeness = closeness(&fragment.ranked_hostnames, hostname);
+        Some((closeness, fragment.kind, fragment.created, &fragment.key))
+    };
+    let first = rivals.min_by_key(|rival| rank(rival))?;
+    (rank(first) < rank(route)).then_some(first)
+}
+
+/// Records whether the UDP `listener` serves another route than `route`.
+fn record_udp(ir: &Xds, listener: &str, route: &UdpRoute, matches: &mut ShadowedMatches) {
+    matches.total += 1;
+    if let Some(ir_listener) = ir.udp.iter().find(|candidate| candidate.core.name == listener)
+        && let Some(served) = &ir_listener.route
+        && served.name != route.name
+    {
+        matches.record_taken_by(served.destination.as_deref(), "the listener");
+    }
+}
+
+/// Records the server names of a TLS or TCP `route` for which `listener` serves another route.
+fn record_tcp(ir: &Xds, listener: &str, route: &TcpRoute, matches: &mut ShadowedMatches) {
+    let ir_listener = ir.tcp.iter().find(|candidate| candidate.core.name == listener);
+    let served: &[TcpRoute] = ir_listener.map_or(&[], |ir_listener| &ir_listener.routes);
+
+    let Some(names) = server_names(route) else {
+        // Without server names, one route takes the whole listener.
+        matches.total += 1;
+        if let Some(first) = served.first()
+            && first.name != route.name
+        {
+            matches.record_taken_by(first.destination.as_deref(), "the listener");
+        }
         return;
     };
-    let owner = |destination: Option<&Arc<RouteDestination>>| {
-        let metadata = destination?.metadata.as_ref()?;
-        Some(Winner::Route(format!(
-            "{} {}/{}",
-            metadata.kind, metadata.namespace, metadata.name
-        )))
-    };
-    match piece {
-        Layer4Route::Udp(own) => {
-            matches.total += 1;
-            let served = ir
-                .udp
-                .iter()
-                .find(|it| it.core.name == listener)
-                .and_then(|it| it.route.as_ref());
-            if let Some(other) = served.filter(|served| served.name != own.name) {
-                owner(other.destination.as_ref())
-                    .into_iter()
-                    .for_each(|it| matches.record(it, "the listener".to_owned()));
-            }
-        }
-        Layer4Route::Tcp(own) => {
-            let served = ir
-                .tcp
-                .iter()
-                .find(|it| it.core.name == listener)
-                .map(|it| it.routes.as_slice());
-            let served = served.unwrap_or_default();
-            let names = |route: &TcpRoute| {
-                let inspector = route.tls.as_ref().and_then(|tls| tls.inspector.as_ref());
-                inspector.map(|inspector| inspector.snis.clone())
-            };
-            // Without SNI names, one route takes the whole listener.
-            for name in names(own).map_or_else(|| vec![None], |names| names.into_iter().map(Some).collect()) {
-                matches.total += 1;
-                let has = |route: &&TcpRoute| {
-                    name.as_ref()
-                        .is_none_or(|name| names(route).unwrap_or_default().contains(name))
-                };
-                if let Some(other) = served.iter().find(has).filter(|served| served.name != own.name) {
-                    let what = name.clone().unwrap_or_else(|| "the listener".to_owned());
-                    owner(other.destination.as_ref())
-                        .into_iter()
-                        .for_each(|it| matches.record(it, what.clone()));
-                }
-            }
+    for name in names {
+        matches.total += 1;
+        let first = served
+            .iter()
+            .find(|other| server_names(other).unwrap_or_default().contains(name));
+        if let Some(first) = first
+            && first.name != route.name
+        {
+            matches.record_taken_by(first.destination.as_deref(), name);
         }
     }
+}
+
+/// The server names (SNI) that select `route`; `None` if it isn't selected by name.
+fn server_names(route: &TcpRoute) -> Option<&[String]> {
+    let inspector = route.tls.as_ref()?.inspector.as_ref()?;
+    Some(&inspector.snis)
 }

@@ -1,8 +1,9 @@
 //! Layer 3: whether an object's resources are in the served snapshot, and whether that snapshot is the latest.
 
-use gateway_xds::table::ResourceType;
+use gateway_xds::table::{ResourceType, XdsResources};
 use gateway_xds::{FAILED_CLOSED, FAILED_OPEN, XdsProblem, plain_name};
 
+use super::delivery::why_unpublished;
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::evidence::MaybeKnown;
 use crate::reports::facts::provenance::{GeneratedResources, Provenance};
@@ -25,56 +26,65 @@ pub(in crate::reports) fn layer(
             Ok(table) => table,
             Err(reason) => return Layer::unknown(LayerName::Snapshot, &reason),
         };
-        let missing: Vec<String> = generated
-            .resources()
-            .filter(|(kind, name)| table.of(*kind).get(name).is_none())
-            .map(|(kind, name)| format!("{} {}", kind.label(), plain_name(name)))
-            .collect();
-        if !missing.is_empty() && findings.is_empty() {
-            let waits = context
-                .outcome
-                .snapshots
-                .get(ir_key)
-                .and_then(|snapshot| snapshot.open.first());
-            let waits = waits.map_or_else(String::new, |question| {
-                format!(
-                    ": extension server {} hasn't responded yet for {}",
-                    question.server, question.about
-                )
-            });
-            let cause = format!(
-                "the snapshot {} of {ir_key} is missing {}{waits}",
-                table.version(),
-                list(&missing, "and")
-            );
-            findings.push(
-                catalogue::NOT_IN_SNAPSHOT
-                    .found(subject.clone(), cause)
-                    .fix(catalogue::NOT_IN_SNAPSHOT.fix),
-            );
+        // Any other finding already explains why resources are missing.
+        if findings.is_empty() {
+            findings.extend(missing_resources(context, ir_key, table, generated, subject));
         }
         summaries.push(format!("{}: {}", table.version(), describe_resources(generated)));
     }
+
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Some(worst) => Layer::no(LayerName::Snapshot, worst.cause.clone(), findings),
         None if summaries.is_empty() => Layer::unknown(LayerName::Snapshot, "no xDS resources were generated"),
         None => Layer {
             findings,
             ..Layer::yes(LayerName::Snapshot, summaries.join("; "))
         },
-        Some(worst) => Layer::no(LayerName::Snapshot, worst.cause.clone(), findings),
     }
+}
+
+/// The finding for those of `generated` that the fleet's `table` lacks.
+fn missing_resources(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    table: &XdsResources,
+    generated: &GeneratedResources,
+    subject: &ReportedObject,
+) -> Option<Finding> {
+    let missing: Vec<String> = generated
+        .resources()
+        .filter(|(kind, name)| table.of(*kind).get(name).is_none())
+        .map(|(kind, name)| format!("{} {}", kind.label(), plain_name(name)))
+        .collect();
+    if missing.is_empty() {
+        return None;
+    }
+
+    let mut cause = format!(
+        "the snapshot {} of {ir_key} is missing {}",
+        table.version(),
+        list(&missing, "and")
+    );
+    if let Some(reason) = why_unpublished(context, ir_key) {
+        cause = format!("{cause}: {reason}");
+    }
+    Some(
+        catalogue::NOT_IN_SNAPSHOT
+            .found(subject.clone(), cause)
+            .fix(catalogue::NOT_IN_SNAPSHOT.fix),
+    )
 }
 
 /// The resources by name, or just their counts if there are many.
 fn describe_resources(generated: &GeneratedResources) -> String {
-    const NAMED: usize = 3;
-    let named: Vec<String> = generated
+    const MAX_NAMES: usize = 3;
+    let names: Vec<String> = generated
         .resources()
         .filter(|(kind, _)| *kind != ResourceType::Listener)
         .map(|(kind, name)| format!("{} {}", kind.label(), plain_name(name)))
         .collect();
-    if named.len() <= NAMED {
-        return named.join(", ");
+    if names.len() <= MAX_NAMES {
+        return names.join(", ");
     }
     let GeneratedResources {
         listeners,
@@ -94,21 +104,26 @@ fn describe_resources(generated: &GeneratedResources) -> String {
 
 /// The finding that a fleet is still served an earlier snapshot.
 fn unpublished_snapshot(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Finding> {
-    let from_agent = context.fleet(ir_key).ok().and_then(|fleet| match &fleet.snapshot {
-        MaybeKnown::Is(snapshot) => snapshot.held_back.clone(),
-        MaybeKnown::Unknown(_) => None,
-    });
-    let from_translation = || context.outcome.snapshots.get(ir_key)?.stale_reason();
-    let reason = from_agent.or_else(from_translation)?;
-    Some(
-        catalogue::SNAPSHOT_HELD_BACK
-            .found(
-                subject.clone(),
-                format!("the snapshot of {ir_key} is out of date: {reason}"),
-            )
-            .fact("held back", reason)
-            .fix(catalogue::SNAPSHOT_HELD_BACK.fix),
-    )
+    let reason = why_out_of_date(context, ir_key)?;
+    let finding = catalogue::SNAPSHOT_HELD_BACK
+        .found(
+            subject.clone(),
+            format!("the snapshot of {ir_key} is out of date: {reason}"),
+        )
+        .fact("held back", reason)
+        .fix(catalogue::SNAPSHOT_HELD_BACK.fix);
+    Some(finding)
+}
+
+/// Why a fleet's snapshot isn't the latest: the agent's reason, or else the translation's.
+fn why_out_of_date(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
+    if let Ok(fleet) = context.fleet(ir_key)
+        && let MaybeKnown::Is(snapshot) = &fleet.snapshot
+        && let Some(reason) = &snapshot.held_back
+    {
+        return Some(reason.clone());
+    }
+    context.outcome.snapshots.get(ir_key)?.stale_reason()
 }
 
 /// Findings for the parts of the IR among `generated` that couldn't be translated to Envoy resources.
@@ -118,48 +133,48 @@ fn problems(
     generated: &GeneratedResources,
     subject: &ReportedObject,
 ) -> Vec<Finding> {
-    let problems = context
-        .outcome
-        .snapshots
-        .get(ir_key)
-        .map(|snapshot| &*snapshot.problems)
-        .unwrap_or_default();
-    problems
+    let Some(snapshot) = context.outcome.snapshots.get(ir_key) else {
+        return Vec::new();
+    };
+    snapshot
+        .problems
         .iter()
-        .filter(|problem| {
-            // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
-            let is_called = |name: &String| *plain_name(name) == *problem.object;
-            generated
-                .route_configurations
-                .iter()
-                .chain(&generated.listeners)
-                .any(is_called)
-                || problem
-                    .object
-                    .strip_prefix(&subject.key())
-                    .is_some_and(|rest| rest.starts_with('/'))
-                || message_names(&problem.to_string(), generated, subject)
-        })
+        .filter(|problem| concerns(problem, generated, subject))
         .map(|problem| not_built(subject, problem))
         .collect()
+}
+
+/// Whether `problem` is about `subject`, or about one of the resources `generated` from it.
+fn concerns(problem: &XdsProblem, generated: &GeneratedResources, subject: &ReportedObject) -> bool {
+    // A listener that can't be built has the name of its route configuration, which starts with its Gateway's.
+    let mut names = generated.route_configurations.iter().chain(&generated.listeners);
+    if names.any(|name| *plain_name(name) == *problem.object) {
+        return true;
+    }
+    let after_subject = problem.object.strip_prefix(&subject.key());
+    if after_subject.is_some_and(|rest| rest.starts_with('/')) {
+        return true;
+    }
+    message_names(&problem.to_string(), generated, subject)
 }
 
 /// The finding for a part of the IR that couldn't be translated.
 pub(in crate::reports) fn not_built(subject: &ReportedObject, problem: &XdsProblem) -> Finding {
     let definition = catalogue::XDS_NOT_BUILT;
-    let unanswered = |severity| Finding {
-        severity,
-        ..definition
-            .found(subject.clone(), problem.message.clone())
-            .fix("check why the extension server fails; the agent retries automatically")
+    // Only the failures of an extension server are marked as failing closed or open.
+    let severity = match problem.feature {
+        FAILED_CLOSED => Severity::Error,
+        FAILED_OPEN => Severity::Warning,
+        _ => {
+            return definition
+                .found(subject.clone(), problem.to_string())
+                .fix(definition.fix);
+        }
     };
-    match problem.feature {
-        FAILED_CLOSED => unanswered(Severity::Error),
-        FAILED_OPEN => unanswered(Severity::Warning),
-        _ => definition
-            .found(subject.clone(), problem.to_string())
-            .fix(definition.fix),
-    }
+    let finding = definition
+        .found(subject.clone(), problem.message.clone())
+        .fix("check why the extension server fails; the agent retries automatically");
+    Finding { severity, ..finding }
 }
 
 /// Whether a message names one of `generated` or the object itself.

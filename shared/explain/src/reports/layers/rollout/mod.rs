@@ -14,11 +14,10 @@ use crate::reports::shell::ShellCommand;
 
 /// The warning that the fleet's rollout is stuck. Routes are served as before, so they don't get it.
 pub(super) fn stuck(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Finding> {
-    let failure = context
-        .infra(ir_key)?
-        .rollout
-        .as_ref()
-        .filter(|it| it.stuck.is_some() && configures_proxies(subject))?;
+    let failure = context.infra(ir_key)?.rollout.as_ref()?;
+    if failure.stuck.is_none() || !configures_proxies(subject) {
+        return None;
+    }
     let finding = catalogue::ROLLOUT_STUCK.found(subject.clone(), format!("proxies of {ir_key}: {failure}"));
     let risk = "the earlier proxies keep serving, but a proxy that is deleted or evicted may not be replaced";
     Some(with_failure(context, ir_key, finding, failure).fact("risk", risk))
@@ -46,30 +45,39 @@ pub(super) fn with_failure(
     if let Some(message) = message {
         finding = finding.fact("message", message);
     }
+
     let advice = advice(*reason);
-    let is_of_sidecar = pod.as_ref().and_then(|pod| pod.container.as_deref()) == Some("shutdown-manager");
+    finding = match written_field(context, ir_key, fields) {
+        Some((proxy, path)) if configures_proxies(&finding.object) || context.may_name_object(&proxy) => {
+            let fix = format!("{advice}: see `{path}` of {proxy}");
+            finding.object = proxy;
+            finding.at(path).fix(fix)
+        }
+        Some((_, path)) => finding.fix(format!("{advice}: see `{path}` of the Gateway's EnvoyProxy")),
+        None => finding.fix(advice_for_defaults(failure)),
+    };
+
+    if let Some(pod) = pod {
+        finding = finding.fix(Fix::command(command(*reason, pod).to_string()));
+    }
+    finding
+}
+
+/// The advice for a failure that no field of an EnvoyProxy causes. It says where the default can be changed.
+fn advice_for_defaults(failure: &RolloutFailure) -> String {
+    let advice = advice(failure.reason);
+    let container = failure.pod.as_ref().and_then(|pod| pod.container.as_deref());
+    if failure.reason == FailureReason::ImagePull && container == Some("shutdown-manager") {
+        return format!("{advice}: see `provider.kubernetes.shutdownManager.image` in the agent's configuration");
+    }
     let has_default = matches!(
-        reason,
+        failure.reason,
         FailureReason::ImagePull | FailureReason::OutOfMemory | FailureReason::Quota
     );
-    finding = match (written_field(context, ir_key, fields), fields.first()) {
-        (Some((proxy, path)), _) if configures_proxies(&finding.object) || context.may_name_object(&proxy) => {
-            let fix = format!("{advice}: see `{path}` of {proxy}");
-            Finding {
-                object: proxy,
-                ..finding
-            }
-            .at(path)
-            .fix(fix)
-        }
-        (Some((_, path)), _) => finding.fix(format!("{advice}: see `{path}` of the Gateway's EnvoyProxy")),
-        (None, _) if is_of_sidecar && *reason == FailureReason::ImagePull => finding.fix(format!(
-            "{advice}: see `provider.kubernetes.shutdownManager.image` in the agent's configuration"
-        )),
-        (None, Some(path)) if has_default => finding.fix(format!("{advice}: an EnvoyProxy can set `{path}`")),
-        (None, _) => finding.fix(advice),
-    };
-    finding.fixes(pod.as_ref().map(|pod| Fix::command(command(*reason, pod).to_string())))
+    match failure.fields.first() {
+        Some(path) if has_default => format!("{advice}: an EnvoyProxy can set `{path}`"),
+        _ => advice.to_owned(),
+    }
 }
 
 /// The first of `fields` that an EnvoyProxy of the fleet sets. The Gateway's own one takes precedence over its class's.
@@ -79,26 +87,30 @@ fn written_field<'f>(
     fields: &'f [String],
 ) -> Option<(ReportedObject, &'f str)> {
     let translation = &context.outcome.translation;
-    let written = context.outcome.resources.envoy_proxies();
     let fleet = translation.fleets.get(ir_key)?;
-    let own = fleet
-        .gateways
-        .iter()
-        .filter_map(|gateway| written.get(gateway.own_envoy_proxy.as_ref()?));
-    let of_class = translation
-        .classes
-        .get(&fleet.class)
-        .and_then(|class| class.envoy_proxy.as_ref());
-    let manifests: Vec<_> = own
-        .chain(of_class)
-        .map(|proxy| (proxy.key(), manifest_of(&**proxy)))
-        .collect();
-    fields.iter().find_map(|path| {
-        let (key, _) = manifests
-            .iter()
-            .find(|(_, manifest)| value_at(manifest, path).is_some())?;
-        Some((context.subject("EnvoyProxy", key), path.as_str()))
-    })
+
+    let mut manifests = Vec::new();
+    for gateway in &fleet.gateways {
+        if let Some(key) = &gateway.own_envoy_proxy
+            && let Some(proxy) = context.outcome.resources.envoy_proxies().get(key)
+        {
+            manifests.push((proxy.key(), manifest_of(&**proxy)));
+        }
+    }
+    if let Some(class) = translation.classes.get(&fleet.class)
+        && let Some(proxy) = &class.envoy_proxy
+    {
+        manifests.push((proxy.key(), manifest_of(&**proxy)));
+    }
+
+    for path in fields {
+        for (key, manifest) in &manifests {
+            if value_at(manifest, path).is_some() {
+                return Some((context.subject("EnvoyProxy", key), path.as_str()));
+            }
+        }
+    }
+    None
 }
 
 const fn advice(reason: FailureReason) -> &'static str {
@@ -129,13 +141,13 @@ fn command(reason: FailureReason, pod: &FailingPod) -> ShellCommand {
         name,
         container,
     } = pod;
-    match container.as_ref().filter(|_| reason == FailureReason::CrashLoop) {
-        Some(container) => ShellCommand::new("kubectl logs")
+    match container {
+        Some(container) if reason == FailureReason::CrashLoop => ShellCommand::new("kubectl logs")
             .argument(name)
             .namespace(namespace)
             .option("-c", container)
             .words("--previous"),
-        None => ShellCommand::new("kubectl describe pod")
+        _ => ShellCommand::new("kubectl describe pod")
             .argument(name)
             .namespace(namespace),
     }
