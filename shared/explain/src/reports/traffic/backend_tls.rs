@@ -1,48 +1,60 @@
 //! Findings for TLS handshakes with a backend that fail, and the BackendTLSPolicy that a backend needs.
 
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::metadata::Object as _;
 use gateway_api::raw_object::{PolicyTarget, RawKind};
+use gateway_ir::tls::TlsUpstreamConfig;
 use serde_json::{Value, json};
 use x509_parser::pem::Pem;
 
 use super::rule::{RuleBackend, ServedRule};
 use crate::reports::certificate::Certificate;
-use crate::reports::facts::ExplainContext;
 use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup};
+use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings::BACKEND_TLS_FAILS;
-use crate::reports::fix::Fix;
+use crate::reports::fix::{self, Fix};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// A name that `certificate` is valid for.
 fn hostname(certificate: &Certificate, backend: &ReportedObject) -> String {
-    certificate
-        .names
-        .first()
-        .map_or_else(|| backend.name.clone(), |name| name.replacen('*', &backend.name, 1))
+    match certificate.names.first() {
+        Some(name) => name.replacen('*', &backend.name, 1),
+        None => backend.name.clone(),
+    }
 }
 
 /// A reference to the ConfigMap in `namespace` that has the CA of `certificate`.
 fn ca_reference(context: &ExplainContext<'_>, namespace: &str, certificate: &Certificate) -> Option<Value> {
-    let is_issuer = |pem: &str| {
-        let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);
-        blocks.any(|block| {
-            block
-                .parse_x509()
-                .is_ok_and(|ca| ca.subject().to_string() == certificate.issuer)
-        })
+    let mut candidates = Vec::new();
+    for map in context.outcome.resources.config_maps().in_namespace(namespace) {
+        if context.may_name(ObjectKind::ConfigMap, &map.key())
+            && let Some(pem) = map.data.get("ca.crt")
+        {
+            candidates.push((&map.metadata.name, pem));
+        }
+    }
+
+    let name = match candidates.as_slice() {
+        // In a cluster, the agent keeps only the keys of a ConfigMap that nothing refers to.
+        [(only, pem)] if pem.is_empty() => only,
+        _ => candidates
+            .iter()
+            .find(|(_, pem)| has_issuer_of(pem, certificate))
+            .map(|(name, _)| name)?,
     };
-    let maps = context.outcome.resources.config_maps().in_namespace(namespace);
-    let maps: Vec<_> = maps
-        .filter(|map| context.may_name(ObjectKind::ConfigMap, &map.key()))
-        .filter_map(|map| Some((&map.metadata.name, map.data.get("ca.crt")?)))
-        .collect();
-    // In a cluster, the agent keeps only the keys of a ConfigMap that nothing refers to.
-    let only = || maps.first().filter(|(_, pem)| pem.is_empty() && maps.len() == 1);
-    let (name, _) = maps.iter().find(|(_, pem)| is_issuer(pem)).or_else(only)?;
     Some(json!([{"group": "", "kind": "ConfigMap", "name": name}]))
+}
+
+/// Whether one of the certificates in `pem` has issued `certificate`.
+fn has_issuer_of(pem: &str, certificate: &Certificate) -> bool {
+    let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);
+    blocks.any(|block| {
+        block
+            .parse_x509()
+            .is_ok_and(|ca| ca.subject().to_string() == certificate.issuer)
+    })
 }
 
 /// The fix that creates a BackendTLSPolicy for a backend that presents `certificate`.
@@ -51,32 +63,20 @@ pub(super) fn create_policy_fix(
     backend: &RuleBackend<'_>,
     certificate: &Certificate,
 ) -> Fix {
-    let ReportedObject {
-        kind, namespace, name, ..
-    } = &backend.object;
+    let ReportedObject { namespace, name, .. } = &backend.object;
     let hostname = hostname(certificate, &backend.object);
     let ca = ca_reference(context, namespace, certificate);
     let validation = match &ca {
         Some(ca) => json!({"hostname": hostname, "caCertificateRefs": ca}),
         None => json!({"hostname": hostname, "wellKnownCACertificates": "System"}),
     };
-    let group = ObjectKind::named(kind).map(|kind| kind.names().group);
-    let mut target = json!({"group": group, "kind": kind, "name": name});
-    // Other ports of the Service may be plain.
-    let port = backend
-        .port_path()
-        .and_then(|port| crate::reports::facts::value_at(&backend.manifest, &format!("{port}.name")));
-    target
-        .as_object_mut()
-        .into_iter()
-        .zip(port)
-        .for_each(|(target, port)| drop(target.insert("sectionName".to_owned(), port.clone())));
+
     let names = RawKind::BackendTlsPolicy.names();
     let fix = Fix::create(json!({
         "apiVersion": names.api_version(),
         "kind": names.kind,
         "metadata": {"name": name, "namespace": namespace},
-        "spec": {"targetRefs": [target], "validation": validation},
+        "spec": {"targetRefs": [target_reference(backend)], "validation": validation},
     }));
     if ca.is_some() {
         fix
@@ -85,16 +85,33 @@ pub(super) fn create_policy_fix(
     }
 }
 
+/// A policy's reference to `backend`. It names the port if it can, since other ports of a Service may be plain.
+fn target_reference(backend: &RuleBackend<'_>) -> Value {
+    let ReportedObject { kind, name, .. } = &backend.object;
+    let group = ObjectKind::named(kind).map(|kind| kind.names().group);
+    let mut target = json!({"group": group, "kind": kind, "name": name});
+    if let Some(port_path) = backend.port_path()
+        && let Some(port_name) = value_at(&backend.manifest, &format!("{port_path}.name"))
+        && let Some(fields) = target.as_object_mut()
+    {
+        fields.insert("sectionName".to_owned(), port_name.clone());
+    }
+    target
+}
+
 /// The BackendTLSPolicy of `backend`.
 fn policy(rule: &ServedRule<'_>, backend: &ReportedObject) -> Option<ReportedObject> {
-    let policies = rule.policies(RawKind::BackendTlsPolicy);
-    let is_it = |target: &PolicyTarget| matches!(target, PolicyTarget::Named { name, .. } if **name == *backend.name);
-    let mut policies = policies
-        .iter()
-        .filter_map(|id| rule.context.outcome.resources.raw_objects().with_id(id));
-    let policy = policies.find(|it| *it.id.key.namespace == *backend.namespace && it.targets.iter().any(is_it))?;
-    let key: &ObjectKey = &policy.id.key;
-    Some(rule.context.subject_of(ExplainKind::Raw(policy.id.kind), key))
+    let names_backend =
+        |target: &PolicyTarget| matches!(target, PolicyTarget::Named { name, .. } if **name == *backend.name);
+    for id in rule.policies(RawKind::BackendTlsPolicy) {
+        if let Some(policy) = rule.context.outcome.resources.raw_objects().with_id(&id)
+            && *id.key.namespace == *backend.namespace
+            && policy.targets.iter().any(names_backend)
+        {
+            return Some(rule.context.subject_of(ExplainKind::Raw(id.kind), &id.key));
+        }
+    }
+    None
 }
 
 /// The finding for a backend that closes connections because Envoy has no client certificate for it.
@@ -103,11 +120,10 @@ pub(super) fn lacks_certificate(
     backend: &RuleBackend<'_>,
     probe: &EndpointProbe,
 ) -> Option<Finding> {
-    backend
-        .setting
-        .tls
-        .as_deref()
-        .filter(|tls| probe.wants_certificate && tls.tls.client_certificates.is_empty())?;
+    let settings = backend.setting.tls.as_deref()?;
+    if !probe.wants_certificate || !settings.tls.client_certificates.is_empty() {
+        return None;
+    }
     let owner = policy(rule, &backend.object).unwrap_or_else(|| backend.object.clone());
     Some(requires_client_certificate(owner, &backend.object.to_string()))
 }
@@ -127,94 +143,177 @@ pub(super) fn handshake_failure(
     responses: &OutcomeGroup,
     certificate: Option<&Certificate>,
 ) -> Finding {
-    let name = backend.map_or_else(|| "a backend".to_owned(), |it| it.object.to_string());
-    let policy = backend.and_then(|it| policy(rule, &it.object));
-    // Without a policy, the settings are those of a Backend.
-    let (block, name_field) = if policy.is_some() {
-        ("spec.validation", "hostname")
-    } else {
-        ("spec.tls", "sni")
-    };
-    let owner = policy
-        .or_else(|| backend.map(|it| it.object.clone()))
-        .unwrap_or_else(|| rule.subject());
-    let found = |cause: String| BACKEND_TLS_FAILS.found(owner.clone(), cause);
-    let reason = format!("{} {}", responses.outcome.reason, responses.outcome.details)
+    let handshake = FailedHandshake::new(rule, backend, certificate);
+    let outcome = &responses.outcome;
+    let error = format!("{} {}", outcome.reason, outcome.details)
         .replace('_', " ")
         .to_lowercase();
-    let says = |parts: &[&str]| parts.iter().any(|part| reason.contains(part));
-    let tls = backend.and_then(|it| it.setting.tls.as_deref());
-    if says(&["wrong version number", "http request"]) {
-        found(format!("{name} speaks plain HTTP, and Envoy connects with TLS")).fix(format!(
-            "remove the TLS settings in {owner}, or use the backend's TLS port"
-        ))
-    } else if says(&["expired"]) {
-        let when = certificate
-            .map(|it| format!(" on {}", it.not_after))
-            .unwrap_or_default();
-        found(format!("the certificate of {name} expired{when}"))
-            .fix("renew the backend's certificate, and reload the backend")
-    } else if says(&["san list", "san matcher", "subject alt"]) {
-        let has_names = tls.is_some_and(|tls| !tls.subject_alt_names.is_empty());
-        let path = format!("{block}.{}", if has_names { "subjectAltNames" } else { name_field });
-        let wanted = tls
-            .and_then(|tls| tls.sni.clone())
-            .filter(|_| !has_names)
-            .unwrap_or_else(|| format!("a name in {path}"));
-        let has = certificate
-            .map(|it| format!("; it is for {}", list(&it.names, "and")))
-            .unwrap_or_default();
-        let meant = certificate
-            .zip(backend)
-            .filter(|_| !has_names)
-            .map(|(it, backend)| hostname(it, &backend.object));
-        found(format!("the certificate of {name} isn't valid for {wanted}{has}"))
-            .fixes(meant.map(|meant| Fix::set(&owner, &path, meant)))
-            .fix(format!(
-                "make `{path}` and the names (SANs) of the backend's certificate agree"
-            ))
-            .at(path)
-    } else if says(&["certificate verify failed"]) {
-        let is_system = tls.is_some_and(|tls| tls.use_system_trust_store);
-        let path = format!(
-            "{block}.{}",
-            if is_system {
-                "wellKnownCACertificates"
-            } else {
-                "caCertificateRefs"
-            }
-        );
-        let issuer = certificate
-            .map(|it| format!("; its issuer is {}", it.issuer))
-            .unwrap_or_default();
-        let ca = certificate.and_then(|it| ca_reference(rule.context, &owner.namespace, it));
-        let patch = ca.map(|ca| {
-            let remove = is_system.then(|| crate::reports::fix::remove(&path));
-            let set = crate::reports::fix::set(&format!("{block}.caCertificateRefs"), ca);
-            Fix::patch(&owner, remove.into_iter().chain([set]).collect())
-        });
-        found(format!(
-            "the certificate of {name} isn't signed by a CA that {owner} trusts{issuer}"
-        ))
-        .fixes(patch)
-        .fix(format!(
-            "put the issuer's certificate into a ConfigMap as `ca.crt`, and name it in `{block}.caCertificateRefs`"
-        ))
-        .at(path)
-    } else if says(&["certificate required", "alert bad certificate", "alert unknown ca"]) {
-        requires_client_certificate(owner.clone(), &name)
-    } else if says(&[
+    let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| error.contains(phrase));
+
+    if mentions(&["wrong version number", "http request"]) {
+        handshake.plain_backend()
+    } else if mentions(&["expired"]) {
+        handshake.expired_certificate()
+    } else if mentions(&["san list", "san matcher", "subject alt"]) {
+        handshake.wrong_name()
+    } else if mentions(&["certificate verify failed"]) {
+        handshake.untrusted_issuer()
+    } else if mentions(&["certificate required", "alert bad certificate", "alert unknown ca"]) {
+        requires_client_certificate(handshake.owner, &handshake.backend_name)
+    } else if mentions(&[
         "protocol version",
         "unsupported protocol",
         "handshake failure",
         "no shared cipher",
     ]) {
-        found(format!(
-            "{name} and Envoy have no TLS version or cipher in common, or it requires a client certificate"
-        ))
-        .fix("set `spec.backendTLS.maxVersion: \"1.3\"` or `ciphers` in the Gateway's EnvoyProxy")
+        handshake.no_common_parameters()
     } else {
-        found(format!("the TLS handshake with {name} fails"))
+        handshake.other_failure()
+    }
+}
+
+/// What is known about a handshake that fails. Each method gives the finding for one cause.
+struct FailedHandshake<'a> {
+    context: &'a ExplainContext<'a>,
+    /// The backend, if the requests failed at a single one.
+    backend: Option<&'a RuleBackend<'a>>,
+    backend_name: String,
+    certificate: Option<&'a Certificate>,
+    /// The object that has the TLS settings: a BackendTLSPolicy, or else the backend, or else the Route.
+    owner: ReportedObject,
+    /// The path of those settings.
+    settings_path: &'static str,
+    /// The field among them that has the server name.
+    server_name_field: &'static str,
+}
+
+impl<'a> FailedHandshake<'a> {
+    fn new(rule: &ServedRule<'a>, backend: Option<&'a RuleBackend<'a>>, certificate: Option<&'a Certificate>) -> Self {
+        let mut handshake = Self {
+            context: rule.context,
+            backend,
+            backend_name: "a backend".to_owned(),
+            certificate,
+            owner: rule.subject(),
+            // Without a policy, the settings are those of a Backend.
+            settings_path: "spec.tls",
+            server_name_field: "sni",
+        };
+        if let Some(backend) = backend {
+            handshake.backend_name = backend.object.to_string();
+            handshake.owner = backend.object.clone();
+            if let Some(policy) = policy(rule, &backend.object) {
+                handshake.owner = policy;
+                handshake.settings_path = "spec.validation";
+                handshake.server_name_field = "hostname";
+            }
+        }
+        handshake
+    }
+
+    fn settings(&self) -> Option<&TlsUpstreamConfig> {
+        self.backend?.setting.tls.as_deref()
+    }
+
+    fn finding(&self, cause: String) -> Finding {
+        BACKEND_TLS_FAILS.found(self.owner.clone(), cause)
+    }
+
+    fn plain_backend(&self) -> Finding {
+        self.finding(format!(
+            "{} speaks plain HTTP, and Envoy connects with TLS",
+            self.backend_name
+        ))
+        .fix(format!(
+            "remove the TLS settings in {}, or use the backend's TLS port",
+            self.owner
+        ))
+    }
+
+    fn expired_certificate(&self) -> Finding {
+        let mut cause = format!("the certificate of {} expired", self.backend_name);
+        if let Some(certificate) = self.certificate {
+            cause = format!("{cause} on {}", certificate.not_after);
+        }
+        self.finding(cause)
+            .fix("renew the backend's certificate, and reload the backend")
+    }
+
+    fn wrong_name(&self) -> Finding {
+        // Envoy verifies `subjectAltNames` if they are set, and else the server name.
+        let has_alt_names = self.settings().is_some_and(|tls| !tls.subject_alt_names.is_empty());
+        let field = if has_alt_names {
+            "subjectAltNames"
+        } else {
+            self.server_name_field
+        };
+        let path = format!("{}.{field}", self.settings_path);
+        let expected = match self.settings().and_then(|tls| tls.sni.as_ref()) {
+            Some(server_name) if !has_alt_names => server_name.clone(),
+            _ => format!("a name in {path}"),
+        };
+
+        let mut finding = self.finding(format!(
+            "the certificate of {} isn't valid for {expected}",
+            self.backend_name
+        ));
+        if let Some(certificate) = self.certificate {
+            finding.cause = format!("{}; it is for {}", finding.cause, list(&certificate.names, "and"));
+            if !has_alt_names && let Some(backend) = self.backend {
+                finding = finding.fix(Fix::set(&self.owner, &path, hostname(certificate, &backend.object)));
+            }
+        }
+        finding
+            .fix(format!(
+                "make `{path}` and the names (SANs) of the backend's certificate agree"
+            ))
+            .at(path)
+    }
+
+    fn untrusted_issuer(&self) -> Finding {
+        let Self {
+            backend_name,
+            owner,
+            settings_path,
+            ..
+        } = self;
+        let uses_system_cas = self.settings().is_some_and(|tls| tls.use_system_trust_store);
+        let references_path = format!("{settings_path}.caCertificateRefs");
+        let path = if uses_system_cas {
+            format!("{settings_path}.wellKnownCACertificates")
+        } else {
+            references_path.clone()
+        };
+
+        let mut finding = self.finding(format!(
+            "the certificate of {backend_name} isn't signed by a CA that {owner} trusts"
+        ));
+        if let Some(certificate) = self.certificate {
+            finding.cause = format!("{}; its issuer is {}", finding.cause, certificate.issuer);
+            if let Some(ca) = ca_reference(self.context, &owner.namespace, certificate) {
+                let mut changes = Vec::new();
+                if uses_system_cas {
+                    changes.push(fix::remove(&path));
+                }
+                changes.push(fix::set(&references_path, ca));
+                finding = finding.fix(Fix::patch(owner, changes));
+            }
+        }
+        let advice =
+            format!("put the issuer's certificate into a ConfigMap as `ca.crt`, and name it in `{references_path}`");
+        finding.fix(advice).at(path)
+    }
+
+    fn no_common_parameters(&self) -> Finding {
+        let name = &self.backend_name;
+        let cause =
+            format!("{name} and Envoy have no TLS version or cipher in common, or it requires a client certificate");
+        self.finding(cause)
+            .fix("set `spec.backendTLS.maxVersion: \"1.3\"` or `ciphers` in the Gateway's EnvoyProxy")
+    }
+
+    fn other_failure(&self) -> Finding {
+        self.finding(format!("the TLS handshake with {} fails", self.backend_name))
             .fix("read the backend's log; Envoy's own error is in the evidence")
     }
 }

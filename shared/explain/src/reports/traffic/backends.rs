@@ -1,15 +1,15 @@
 //! Findings for requests that fail at a backend: its own errors, connections, protocols and health.
 
 use gateway_api::raw_object::RawKind;
-use gateway_ir::destination::{AppProtocol, DestinationSetting};
+use gateway_ir::destination::{AppProtocol, DestinationEndpoint, DestinationSetting};
 use gateway_resources::ServiceOwner;
 use gateway_translate::decision::RouteKind;
 use serde_json::{Value, json};
 
 use super::cause::Cause;
-use super::rule::{RuleBackend, ServedRule, addresses};
+use super::rule::{RuleBackend, ServedRule, Setting, addresses};
 use super::{backend_tls, stages};
-use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup};
+use crate::reports::facts::requests::{EndpointProbe, OutcomeGroup, RequestOutcome};
 use crate::reports::facts::{ExplainContext, value_at};
 use crate::reports::findings::{self as catalogue, FindingType};
 use crate::reports::fix::Fix;
@@ -17,7 +17,8 @@ use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::shell::ShellCommand;
 use crate::reports::words::list;
 
-/// The backend's object, or the Route if the requests failed at several backends.
+/// A finding that says what the backend `does`. It is on the backend, or on the Route if the requests failed at
+/// several.
 fn backend_finding(
     definition: FindingType,
     rule: &ServedRule<'_>,
@@ -44,16 +45,36 @@ pub(super) fn probe<'f>(
 
 /// The pods of the Service `backend` that have one of these addresses.
 pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpoints: &[String]) -> Vec<String> {
-    let key = backend.object_key();
-    let slices = context.outcome.resources.slices_of(ServiceOwner::Service, &key);
-    let hosts: Vec<&str> = endpoints
-        .iter()
-        .filter_map(|it| Some(it.rsplit_once(':')?.0.trim_matches(['[', ']'])))
-        .collect();
-    let meant = slices.into_iter().flat_map(|slice| &slice.endpoints);
-    let meant =
-        meant.filter(|it| backend.kind == "Service" && it.addresses.iter().any(|it| hosts.contains(&it.as_str())));
-    meant.filter_map(|it| it.target_ref.as_ref()?.name.clone()).collect()
+    if backend.kind != "Service" {
+        return Vec::new();
+    }
+    let hosts: Vec<&str> = endpoints.iter().filter_map(|address| host_of(address)).collect();
+
+    let mut pods = Vec::new();
+    for slice in context
+        .outcome
+        .resources
+        .slices_of(ServiceOwner::Service, &backend.object_key())
+    {
+        for endpoint in &slice.endpoints {
+            if endpoint
+                .addresses
+                .iter()
+                .any(|address| hosts.contains(&address.as_str()))
+                && let Some(pod) = &endpoint.target_ref
+                && let Some(name) = &pod.name
+            {
+                pods.push(name.clone());
+            }
+        }
+    }
+    pods
+}
+
+/// The IP address in `10.1.0.4:8080` or `[fd00::4]:8080`.
+fn host_of(address: &str) -> Option<&str> {
+    let (host, _port) = address.rsplit_once(':')?;
+    Some(host.trim_matches(['[', ']']))
 }
 
 /// Adds the pods behind `responses`, and how to read their log.
@@ -69,25 +90,21 @@ fn with_log(finding: Finding, context: &ExplainContext<'_>, responses: &OutcomeG
     finding.fact("pods", list(&pods, "and")).fix(fix)
 }
 
+/// The finding for a backend that responds with an error status.
 pub(super) fn application_error(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
 ) -> Finding {
-    let does = format!(
-        "itself responds with {}; the gateway works",
-        stages::status(&responses.outcome)
-    );
     let definition = if responses.cause() == Cause::GrpcError {
         catalogue::GRPC_ERROR
     } else {
         catalogue::BACKEND_ERROR
     };
-    with_log(
-        backend_finding(definition, rule, backend, &does),
-        rule.context,
-        responses,
-    )
+    let status = stages::status(&responses.outcome);
+    let does = format!("itself responds with {status}; the gateway works");
+    let finding = backend_finding(definition, rule, backend, &does);
+    with_log(finding, rule.context, responses)
 }
 
 /// The finding for a backend whose errors `responseOverride` turns into another status.
@@ -97,13 +114,11 @@ pub(super) fn hidden_errors(
     responses: &OutcomeGroup,
 ) -> Finding {
     let does = "itself responds with 5xx, which `responseOverride` hides";
-    with_log(
-        backend_finding(catalogue::BACKEND_ERROR, rule, backend, does),
-        rule.context,
-        responses,
-    )
+    let finding = backend_finding(catalogue::BACKEND_ERROR, rule, backend, does);
+    with_log(finding, rule.context, responses)
 }
 
+/// The finding for requests that get no connection to a backend, with the connect timeout if that is what ended them.
 pub(super) fn connect_failure(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
@@ -111,73 +126,78 @@ pub(super) fn connect_failure(
 ) -> Finding {
     let finding = unreachable(
         rule.context,
-        (rule.subject(), &rule.path("backendRefs")),
+        rule.subject(),
+        &rule.path("backendRefs"),
         backend,
         responses,
     );
-    if !responses.outcome.details.contains("connection_timeout") {
+    if !is_connect_timeout(&responses.outcome) {
         return finding;
     }
-    let timeout = rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout");
-    let timeout = timeout.map_or_else(
-        || "10s, the default".to_owned(),
-        |it| format!("{} in {} of {}", it.text(), it.path, it.object),
-    );
+    let timeout = match rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout") {
+        Some(setting) => format!("{} in {} of {}", setting.value_text(), setting.path, setting.object),
+        None => "10s, the default".to_owned(),
+    };
     finding.fact("connect timeout", timeout)
 }
 
-/// The finding for a backend that Envoy gets no connection to. Without a single backend, it is at the `route`'s field.
+fn is_connect_timeout(outcome: &RequestOutcome) -> bool {
+    outcome.details.contains("connection_timeout")
+}
+
+/// What a backend does with the connections that have this `outcome`.
+fn describe_connect_failure(outcome: &RequestOutcome) -> &'static str {
+    let reason = outcome.reason.to_lowercase().replace(' ', "_");
+    if is_connect_timeout(outcome) {
+        "doesn't respond to connections"
+    } else if reason.contains("connection_refused") {
+        "refuses connections"
+    } else {
+        "can't be reached"
+    }
+}
+
+/// The finding for a backend that Envoy gets no connection to. Without a single backend, it is on `route`, at the field
+/// `references_path`.
 pub(super) fn unreachable(
     context: &ExplainContext<'_>,
-    (route, references): (ReportedObject, &str),
+    route: ReportedObject,
+    references_path: &str,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
 ) -> Finding {
-    let at = list(&responses.endpoints, "and");
-    let is_silent = responses.outcome.details.contains("connection_timeout");
-    let is_refused = responses
-        .outcome
-        .reason
-        .to_lowercase()
-        .replace(' ', "_")
-        .contains("connection_refused");
-    let does = match (is_silent, is_refused) {
-        (true, _) => "doesn't respond to connections",
-        (_, true) => "refuses connections",
-        _ => "can't be reached",
+    let endpoints = list(&responses.endpoints, "and");
+    let does = describe_connect_failure(&responses.outcome);
+    let is_timeout = is_connect_timeout(&responses.outcome);
+    let advice = if is_timeout {
+        format!("allow traffic from the Envoy proxies to {endpoints} in NetworkPolicies and firewalls")
+    } else {
+        format!("start the application at {endpoints}")
     };
-    let definition = catalogue::NO_CONNECTION;
-    let start = format!("start the application at {at}");
-    let allow = format!("allow traffic from the Envoy proxies to {at} in NetworkPolicies and firewalls");
     let Some(backend) = backend else {
-        let finding = definition
-            .found(route, format!("a backend {does} at {at}"))
-            .at(references);
-        return finding.fix(if is_silent { allow } else { start });
+        let cause = format!("a backend {does} at {endpoints}");
+        return catalogue::NO_CONNECTION
+            .found(route, cause)
+            .at(references_path)
+            .fix(advice);
     };
+
     let object = &backend.object;
-    let finding = definition.found(object.clone(), format!("{object} {does} at {at}"));
+    let mut finding = catalogue::NO_CONNECTION.found(object.clone(), format!("{object} {does} at {endpoints}"));
     if let Some((path, name)) = dns_name(backend) {
-        let finding = Finding {
-            cause: format!("{}, which {name} resolves to in DNS", finding.cause),
-            ..finding
-        };
+        finding.cause = format!("{}, which {name} resolves to in DNS", finding.cause);
         return finding
             .at(path)
             .fix(format!("check the DNS record of {name}"))
-            .fix(if is_silent { allow } else { start });
+            .fix(advice);
     }
-    match backend.address_path() {
-        _ if is_silent => finding.fix(allow),
-        Some(path) => with_log(
-            finding
-                .fix(format!("{start}, or correct `{path}` of {object}"))
-                .at(path),
-            context,
-            responses,
-        ),
-        None => finding.fix(start),
+    if !is_timeout && let Some(path) = backend.address_path() {
+        let finding = finding
+            .fix(format!("{advice}, or correct `{path}` of {object}"))
+            .at(path);
+        return with_log(finding, context, responses);
     }
+    finding.fix(advice)
 }
 
 /// The finding for a backend that expects TLS and gets plain HTTP.
@@ -186,25 +206,19 @@ pub(super) fn expects_tls(
     backend: &RuleBackend<'_>,
     responses: &OutcomeGroup,
 ) -> Option<Finding> {
-    let certificate = probe(rule.context, &responses.endpoints)?
-        .certificate
-        .as_ref()
-        .filter(|_| backend.setting.tls.is_none())?;
-    let finding = backend_finding(
-        catalogue::WRONG_PROTOCOL,
-        rule,
-        Some(backend),
-        "speaks TLS, and Envoy sends it plain HTTP",
-    );
-    let finding = finding.fact(
-        "certificate",
-        format!(
-            "for {}, issued by {}",
-            list(&certificate.names, "and"),
-            certificate.issuer
-        ),
-    );
-    Some(finding.fix(backend_tls::create_policy_fix(rule.context, backend, certificate)))
+    if backend.setting.tls.is_some() {
+        return None;
+    }
+    let certificate = probe(rule.context, &responses.endpoints)?.certificate.as_ref()?;
+    let names = list(&certificate.names, "and");
+    let finding = wrong_protocol(rule, backend, "speaks TLS, and Envoy sends it plain HTTP")
+        .fact("certificate", format!("for {names}, issued by {}", certificate.issuer))
+        .fix(backend_tls::create_policy_fix(rule.context, backend, certificate));
+    Some(finding)
+}
+
+fn wrong_protocol(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, does: &str) -> Finding {
+    backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), does)
 }
 
 /// The finding for a backend that speaks HTTP without the PROXY header that Envoy sends it.
@@ -213,7 +227,9 @@ pub(super) fn rejects_proxy_header(
     backend: &RuleBackend<'_>,
     responses: &OutcomeGroup,
 ) -> Option<Finding> {
-    probe(rule.context, &responses.endpoints).filter(|it| it.http1)?;
+    if !probe(rule.context, &responses.endpoints)?.http1 {
+        return None;
+    }
     let setting = rule.setting(RawKind::BackendTrafficPolicy, "spec.proxyProtocol")?;
     let cause = format!(
         "Envoy sends a PROXY protocol header, and {} doesn't expect one",
@@ -221,60 +237,72 @@ pub(super) fn rejects_proxy_header(
     );
     let finding = catalogue::WRONG_PROTOCOL
         .found(setting.object.clone(), cause)
-        .fix(Fix::remove(&setting.object, &setting.path));
-    Some(finding.fix("enable the PROXY protocol in the backend").at(setting.path))
+        .fix(Fix::remove(&setting.object, &setting.path))
+        .fix("enable the PROXY protocol in the backend")
+        .at(setting.path);
+    Some(finding)
 }
 
 /// The finding for a backend whose endpoint is the listener that the rule is attached to.
 pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
+    // A rewritten request may be meant for another Route.
+    if rule.ir.url_rewrite.is_some() {
+        return None;
+    }
     let fleets = rule
         .context
         .live?
         .fleets
         .keys()
         .filter_map(|ir_key| rule.context.infra(ir_key));
-    let own: Vec<&String> = fleets.flat_map(|infra| &infra.addresses).collect();
-    let is_own = |setting: &DestinationSetting| {
-        setting
-            .endpoints
-            .iter()
-            .any(|it| i32::try_from(it.port) == Ok(rule.listener.port) && own.iter().any(|own| ***own == *it.host))
+    let gateway_addresses: Vec<&String> = fleets.flat_map(|infra| &infra.addresses).collect();
+    let is_the_listener = |endpoint: &DestinationEndpoint| {
+        i32::try_from(endpoint.port) == Ok(rule.listener.port) && gateway_addresses.contains(&&endpoint.host)
     };
-    // A rewritten request may be meant for another Route.
-    let (_, setting) = rule
-        .settings()
-        .into_iter()
-        .find(|(_, it)| is_own(it))
-        .filter(|_| rule.ir.url_rewrite.is_none())?;
-    let backend = RuleBackend::of(rule.context, setting)?;
-    let finding = backend_finding(
-        catalogue::ENVOY_ERROR,
-        rule,
-        Some(&backend),
-        "leads back to the Gateway's own listener, so requests loop",
-    );
+
+    let mut settings = rule.settings().into_iter().map(|(_, setting)| setting);
+    let looping = settings.find(|setting| setting.endpoints.iter().any(is_the_listener))?;
+    let backend = RuleBackend::from_setting(rule.context, looping)?;
+    let does = "leads back to the Gateway's own listener, so requests loop";
+    let finding = backend_finding(catalogue::ENVOY_ERROR, rule, Some(&backend), does);
     Some(finding.fix(format!("give {} the application's address and port", backend.object)))
 }
 
-/// The field that makes Envoy use HTTP/2 for a backend, and its value for that.
-fn h2c(backend: &RuleBackend<'_>) -> Option<(String, Value)> {
-    match backend.object.kind.as_str() {
-        "Backend" => Some(("spec.appProtocols".to_owned(), json!(["gateway.envoyproxy.io/h2c"]))),
-        _ => Some((
-            format!("{}.appProtocol", backend.port_path()?),
-            json!("kubernetes.io/h2c"),
-        )),
+/// The field that makes Envoy use HTTP/2 for a backend.
+struct Http2Field {
+    path: String,
+    /// Its value for HTTP/2 without TLS.
+    h2c_value: Value,
+}
+
+fn http2_field(backend: &RuleBackend<'_>) -> Option<Http2Field> {
+    if backend.object.kind == "Backend" {
+        return Some(Http2Field {
+            path: "spec.appProtocols".to_owned(),
+            h2c_value: json!(["gateway.envoyproxy.io/h2c"]),
+        });
     }
+    Some(Http2Field {
+        path: format!("{}.appProtocol", backend.port_path()?),
+        h2c_value: json!("kubernetes.io/h2c"),
+    })
+}
+
+/// Whether Envoy uses HTTP/2 for `backend`.
+fn gets_http2(backend: &RuleBackend<'_>) -> bool {
+    matches!(backend.setting.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc))
 }
 
 /// The fix for a backend that closes a reused connection just as Envoy sends a request on it.
 fn retry_on_reset(rule: &ServedRule<'_>) -> Option<Fix> {
-    let is_retried = rule.ir.retry.is_some() || rule.setting(RawKind::BackendTrafficPolicy, "spec.retry").is_some();
+    if rule.ir.retry.is_some() || rule.setting(RawKind::BackendTrafficPolicy, "spec.retry").is_some() {
+        return None;
+    }
     let retry = json!({"numRetries": 2, "retryOn": {"triggers": ["reset"]}});
-    (!is_retried).then(|| {
+    Some(
         rule.set_in_policy("spec.retry", retry)
-            .with("if its requests are safe to repeat")
-    })
+            .with("if its requests are safe to repeat"),
+    )
 }
 
 /// The finding for a backend that resets requests. `is_partial` means that others succeed.
@@ -284,168 +312,238 @@ pub(super) fn reset(
     responses: &OutcomeGroup,
     is_partial: bool,
 ) -> Finding {
-    let sends_http2 =
-        backend.is_some_and(|it| matches!(it.setting.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc)));
-    let is_garbled = responses.outcome.flags.contains("UPE");
-    let speaks_http = probe(rule.context, &responses.endpoints).is_some_and(|it| it.http1);
-    let does = match (is_garbled, speaks_http) {
-        _ if responses.outcome.is_cut() => "closes the connection before its response is complete",
-        _ if responses.outcome.details.contains("remote_re") => "resets the stream without a response",
-        (true, true) if sends_http2 => {
-            "resets the HTTP/2 stream with a protocol error, or sends invalid response headers"
-        }
-        // Envoy logs the same for both.
-        (true, true) => "sends response headers that are invalid, or over Envoy's limit of 80 KiB or 100 headers",
-        (true, false) => "doesn't respond with valid HTTP",
-        (false, _) => "closes the connection without a response",
-    };
-    let resets = with_log(
-        backend_finding(catalogue::BACKEND_RESETS, rule, backend, does),
-        rule.context,
-        responses,
-    );
-    if is_partial && !is_garbled && !responses.outcome.is_cut() && !responses.outcome.is_upgrade {
-        return resets.fixes(retry_on_reset(rule)).fix(
+    let outcome = &responses.outcome;
+    let probe = probe(rule.context, &responses.endpoints);
+    let speaks_http1 = probe.is_some_and(|probe| probe.http1);
+    let does = describe_reset(outcome, speaks_http1, backend.is_some_and(gets_http2));
+    let finding = backend_finding(catalogue::BACKEND_RESETS, rule, backend, does);
+    let finding = with_log(finding, rule.context, responses);
+
+    // A few clean resets are most likely of reused connections that the backend has just closed.
+    if is_partial && !is_protocol_error(outcome) && !outcome.is_cut() && !outcome.is_upgrade {
+        return finding.fixes(retry_on_reset(rule)).fix(
             "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
              `circuitBreaker.maxRequestsPerConnection` of a BackendTrafficPolicy below its limits",
         );
     }
-    let Some((backend, (path, value))) = backend.and_then(|it| Some((it, h2c(it)?))) else {
-        return resets;
+
+    // Otherwise the backend may speak another protocol.
+    let Some(backend) = backend else { return finding };
+    let Some(http2) = http2_field(backend) else {
+        return finding;
     };
-    if let Some(finding) = expects_tls(rule, backend, responses) {
+    if let Some(mismatch) = protocol_mismatch(rule, backend, responses, &http2) {
+        return mismatch;
+    }
+    if backend.setting.tls.is_some() || gets_http2(backend) || speaks_http1 {
         return finding;
     }
-    let wrong = |does: &str| backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), does);
-    if responses.outcome.is_upgrade && sends_http2 && value_at(&backend.manifest, &path).is_some() {
+
+    // The agent can't reach the endpoint, or doesn't recognize its protocol.
+    let use_http2 = Fix::set(&backend.object, &http2.path, http2.h2c_value).with("if it speaks HTTP/2 or gRPC");
+    finding
+        .fix(format!(
+            "if it speaks TLS, add a BackendTLSPolicy for {}",
+            backend.object
+        ))
+        .fix("if it expects the PROXY protocol, set `spec.proxyProtocol` in a BackendTrafficPolicy")
+        .fix(use_http2.by_hand())
+}
+
+/// Whether Envoy couldn't parse the backend's response.
+fn is_protocol_error(outcome: &RequestOutcome) -> bool {
+    outcome.flags.contains("UPE")
+}
+
+/// What a backend does that resets requests with this `outcome`. `speaks_http1` is what a probe has found.
+fn describe_reset(outcome: &RequestOutcome, speaks_http1: bool, gets_http2: bool) -> &'static str {
+    if outcome.is_cut() {
+        "closes the connection before its response is complete"
+    } else if outcome.details.contains("remote_re") {
+        "resets the stream without a response"
+    } else if !is_protocol_error(outcome) {
+        "closes the connection without a response"
+    } else if !speaks_http1 {
+        "doesn't respond with valid HTTP"
+    } else if gets_http2 {
+        "resets the HTTP/2 stream with a protocol error, or sends invalid response headers"
+    } else {
+        // Envoy logs the same for both.
+        "sends response headers that are invalid, or over Envoy's limit of 80 KiB or 100 headers"
+    }
+}
+
+/// The finding for a backend that resets requests because Envoy uses a protocol that it doesn't speak.
+fn protocol_mismatch(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    responses: &OutcomeGroup,
+    http2: &Http2Field,
+) -> Option<Finding> {
+    if let Some(finding) = expects_tls(rule, backend, responses) {
+        return Some(finding);
+    }
+    let path = &http2.path;
+    let is_http2_configured = value_at(&backend.manifest, path).is_some();
+    if responses.outcome.is_upgrade && gets_http2(backend) && is_http2_configured {
         let does = format!("doesn't accept WebSockets over HTTP/2, which Envoy uses because of `{path}`");
-        return wrong(&does).at(&path).fix(Fix::remove(&backend.object, &path));
+        return Some(
+            wrong_protocol(rule, backend, &does)
+                .at(path)
+                .fix(Fix::remove(&backend.object, path)),
+        );
     }
-    let seen = probe(rule.context, &responses.endpoints).map(|it| (it.http1, it.h2c));
-    match (seen, sends_http2) {
-        _ if backend.setting.tls.is_some() => resets,
-        (Some((false, true)), false) => wrong("speaks only HTTP/2 (h2c or gRPC), and Envoy sends it HTTP/1.1")
-            .at(&path)
-            .fix(Fix::set(&backend.object, &path, value)),
-        (Some((true, false)), true) if rule.route.kind == RouteKind::Grpc => {
-            wrong("speaks only HTTP/1.1, and a GRPCRoute needs HTTP/2")
-                .fix("use the backend's gRPC port, or an HTTPRoute")
-        }
-        (Some((true, false)), true) if value_at(&backend.manifest, &path).is_some() => {
-            wrong("speaks only HTTP/1.1, and Envoy sends it HTTP/2")
-                .at(&path)
-                .fix(Fix::remove(&backend.object, &path))
-        }
-        (Some((true, _)), false) | (_, true) => resets,
-        // The agent can't reach the endpoint, or doesn't recognize its protocol.
-        (_, false) => resets
-            .fix(format!(
-                "if it speaks TLS, add a BackendTLSPolicy for {}",
-                backend.object
-            ))
-            .fix("if it expects the PROXY protocol, set `spec.proxyProtocol` in a BackendTrafficPolicy")
-            .fix(
-                Fix::set(&backend.object, &path, value)
-                    .with("if it speaks HTTP/2 or gRPC")
-                    .text,
-            ),
+
+    // A probe shows only the HTTP versions that an endpoint speaks without TLS.
+    if backend.setting.tls.is_some() {
+        return None;
     }
+    let probe = probe(rule.context, &responses.endpoints)?;
+    if !gets_http2(backend) && probe.h2c && !probe.http1 {
+        let does = "speaks only HTTP/2 (h2c or gRPC), and Envoy sends it HTTP/1.1";
+        let use_http2 = Fix::set(&backend.object, path, http2.h2c_value.clone());
+        return Some(wrong_protocol(rule, backend, does).at(path).fix(use_http2));
+    }
+    if gets_http2(backend) && probe.http1 && !probe.h2c {
+        if rule.route.kind == RouteKind::Grpc {
+            let does = "speaks only HTTP/1.1, and a GRPCRoute needs HTTP/2";
+            return Some(wrong_protocol(rule, backend, does).fix("use the backend's gRPC port, or an HTTPRoute"));
+        }
+        if is_http2_configured {
+            let does = "speaks only HTTP/1.1, and Envoy sends it HTTP/2";
+            return Some(
+                wrong_protocol(rule, backend, does)
+                    .at(path)
+                    .fix(Fix::remove(&backend.object, path)),
+            );
+        }
+    }
+    None
 }
 
 /// The finding for a backend without a healthy endpoint. `endpoints` is how many Envoy has, if that is known.
 pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Finding {
-    let definition = catalogue::NO_HEALTHY_ENDPOINT;
-    let health_check = |field: &str| rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"));
-    let active = health_check("active");
-    let passive = health_check("passive");
-    let is_checked = active.is_some() || passive.is_some();
+    let active_check = health_check_setting(rule, "active");
+    let passive_check = health_check_setting(rule, "passive");
     let backends: Vec<RuleBackend<'_>> = settings
         .iter()
-        .filter_map(|it| RuleBackend::of(rule.context, it))
+        .filter_map(|setting| RuleBackend::from_setting(rule.context, setting))
         .collect();
-    if let Some(finding) = backends
-        .iter()
-        .find_map(unresolved)
-        .filter(|_| endpoints.map_or(!is_checked, |it| it == 0))
-    {
+
+    // Without a health check, an endpoint that Envoy has is healthy.
+    let has_no_endpoint = match endpoints {
+        Some(number) => number == 0,
+        None => active_check.is_none() && passive_check.is_none(),
+    };
+    if has_no_endpoint && let Some(finding) = backends.iter().find_map(unresolved) {
         return finding;
     }
-    let names = list(backends.iter().map(|it| it.object.to_string()), "and");
-    let mut listed = settings.iter().flat_map(|it| &it.endpoints).peekable();
-    if listed.peek().is_some() && listed.all(|it| it.draining) {
+
+    let definition = catalogue::NO_HEALTHY_ENDPOINT;
+    let names = list(backends.iter().map(|backend| backend.object.to_string()), "and");
+    if has_only_unready_endpoints(settings) {
         let finding = definition.found(rule.subject(), format!("no endpoint of {names} is ready"));
-        return finding.fix(format!("check why no pod of {names} is ready"));
-    }
-    if let Some(active) = active {
-        let result =
-            probe(rule.context, settings.iter().flat_map(|it| addresses(it))).and_then(|it| it.health.as_ref());
-        let result = result.map(|result| format!(": it gets {result}")).unwrap_or_default();
-        let (check, path) = match health_check("active.http.path") {
-            Some(path) => (format!("the health check of {}", path.text()), path.path),
-            None => ("the active health check".to_owned(), active.path),
-        };
-        let host = health_check("active.http.hostname")
-            .map(|it| format!(" or `hostname` ({})", it.text()))
-            .unwrap_or_default();
-        let fix = format!(
-            "correct `{path}`{host} of {}, or make the application pass the check",
-            active.object
-        );
-        return definition
-            .found(
-                active.object,
-                format!("{check} fails at every endpoint of {names}{result}"),
-            )
-            .at(path)
-            .fix(fix);
-    }
-    match passive {
-        Some(passive) => definition
-            .found(
-                passive.object,
-                format!("outlier detection has ejected every endpoint of {names} after errors"),
-            )
-            .fix("read the application's log; endpoints return after `baseEjectionTime`")
-            .fix(format!(
-                "lower `{}.maxEjectionPercent` to keep some endpoints in use",
-                passive.path
-            ))
-            .at(passive.path),
-        None if rule.ir.is_dynamic_resolver() => definition
-            .found(
-                rule.subject(),
-                "the hosts of the requests don't resolve in DNS, or resolve to blocked addresses",
-            )
-            .fix("check the Host header of the requests"),
-        None => definition
+        finding.fix(format!("check why no pod of {names} is ready"))
+    } else if let Some(check) = active_check {
+        failed_health_check(rule, settings, check, &names)
+    } else if let Some(check) = passive_check {
+        ejected_endpoints(check, &names)
+    } else if rule.ir.is_dynamic_resolver() {
+        let cause = "the hosts of the requests don't resolve in DNS, or resolve to blocked addresses";
+        definition
+            .found(rule.subject(), cause)
+            .fix("check the Host header of the requests")
+    } else {
+        definition
             .found(rule.subject(), format!("Envoy has no endpoint for {names}"))
-            .fix(definition.fix),
+            .fix(definition.fix)
     }
+}
+
+/// A `field` within `spec.healthCheck` of the rule's BackendTrafficPolicy.
+fn health_check_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
+    rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"))
+}
+
+/// Whether the backends have endpoints, and none of them is ready.
+fn has_only_unready_endpoints(settings: &[&DestinationSetting]) -> bool {
+    let mut endpoints = settings.iter().flat_map(|setting| &setting.endpoints).peekable();
+    endpoints.peek().is_some() && endpoints.all(|endpoint| endpoint.draining)
+}
+
+/// The finding for an active health `check` that fails at every endpoint of the backends with these `names`.
+fn failed_health_check(
+    rule: &ServedRule<'_>,
+    settings: &[&DestinationSetting],
+    check: Setting,
+    names: &str,
+) -> Finding {
+    let (description, path) = match health_check_setting(rule, "active.http.path") {
+        Some(http_path) => (
+            format!("the health check of {}", http_path.value_text()),
+            http_path.path,
+        ),
+        None => ("the active health check".to_owned(), check.path),
+    };
+    let mut cause = format!("{description} fails at every endpoint of {names}");
+    if let Some(probe) = probe(rule.context, settings.iter().flat_map(|setting| addresses(setting)))
+        && let Some(result) = &probe.health
+    {
+        cause = format!("{cause}: it gets {result}");
+    }
+
+    let fields = match health_check_setting(rule, "active.http.hostname") {
+        Some(hostname) => format!("`{path}` or `hostname` ({})", hostname.value_text()),
+        None => format!("`{path}`"),
+    };
+    let fix = format!(
+        "correct {fields} of {}, or make the application pass the check",
+        check.object
+    );
+    catalogue::NO_HEALTHY_ENDPOINT
+        .found(check.object, cause)
+        .at(path)
+        .fix(fix)
+}
+
+/// The finding for a passive health `check` that has ejected every endpoint of the backends with these `names`.
+fn ejected_endpoints(check: Setting, names: &str) -> Finding {
+    let Setting { object, path, value: _ } = check;
+    catalogue::NO_HEALTHY_ENDPOINT
+        .found(
+            object,
+            format!("outlier detection has ejected every endpoint of {names} after errors"),
+        )
+        .fix("read the application's log; endpoints return after `baseEjectionTime`")
+        .fix(format!(
+            "lower `{path}.maxEjectionPercent` to keep some endpoints in use"
+        ))
+        .at(path)
 }
 
 /// The first DNS name of a Backend, with its path.
 fn dns_name<'b>(backend: &'b RuleBackend<'_>) -> Option<(String, &'b str)> {
     let endpoints = value_at(&backend.manifest, "spec.endpoints")?.as_array()?;
-    let (index, name) = endpoints
-        .iter()
-        .enumerate()
-        .find_map(|(index, it)| Some((index, it.pointer("/fqdn/hostname")?.as_str()?)))?;
-    Some((format!("spec.endpoints[{index}].fqdn.hostname"), name))
+    for (index, endpoint) in endpoints.iter().enumerate() {
+        if let Some(name) = endpoint.pointer("/fqdn/hostname").and_then(Value::as_str) {
+            return Some((format!("spec.endpoints[{index}].fqdn.hostname"), name));
+        }
+    }
+    None
 }
 
 /// The finding for a Backend whose DNS name doesn't resolve, if it has one.
 pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
     let object = &backend.object;
     let (path, name) = dns_name(backend)?;
-    let finding = catalogue::NO_HEALTHY_ENDPOINT.found(
-        object.clone(),
-        format!("the DNS name {name} of {object} doesn't resolve"),
-    );
-    Some(
-        finding
-            .fix(format!(
-                "correct `{path}`, or create the DNS record; use the full name of a Service"
-            ))
-            .at(path),
-    )
+    let finding = catalogue::NO_HEALTHY_ENDPOINT
+        .found(
+            object.clone(),
+            format!("the DNS name {name} of {object} doesn't resolve"),
+        )
+        .fix(format!(
+            "correct `{path}`, or create the DNS record; use the full name of a Service"
+        ))
+        .at(path);
+    Some(finding)
 }

@@ -225,16 +225,40 @@ fn cause_by_flag(has_flag: impl Fn(&str) -> bool) -> Option<Cause> {
     BY_FLAG.iter().find(|(flag, _)| has_flag(flag)).map(|(_, cause)| *cause)
 }
 
+/// The status of a response from Envoy. It rejects a gRPC call with status 200, so the gRPC status is translated.
+fn equivalent_http_status(line: &RequestLogLine<'_>) -> u16 {
+    const PERMISSION_DENIED: u8 = 7;
+    const UNAUTHENTICATED: u8 = 16;
+    match line.grpc_status {
+        None | Some(0) => line.status,
+        Some(UNAUTHENTICATED) => 401,
+        Some(PERMISSION_DENIED) => 403,
+        Some(status) if grpc_status::is_server_error(status.into()) => 500,
+        Some(_) => 400,
+    }
+}
+
+fn is_cancelled_by_client(line: &RequestLogLine<'_>) -> bool {
+    // Envoy also sets `DR` when its own codec resets a stream.
+    let is_from_codec = line.details.starts_with("http2.") || line.details.starts_with("http3.");
+    let is_reset_by_envoy = is_from_codec && !line.details.contains("remote_") && line.route.is_empty();
+    !is_reset_by_envoy && (line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_"))
+}
+
 impl Cause {
     /// The cause of a request's outcome; `None` if it succeeded.
     pub fn of(line: &RequestLogLine<'_>) -> Option<Self> {
         let cause = if matches!(line.details, "via_upstream" | NOT_UPGRADED) {
-            Self::of_backend(line)
+            Self::from_backend_response(line)
         } else {
-            Self::of_envoy(line)
+            Self::from_envoy_response(line)
         };
+        if !line.is_preflight {
+            return cause;
+        }
+
+        // A preflight request fails for the browser unless its response allows the origin.
         match cause {
-            _ if !line.is_preflight => cause,
             None if line.allows_origin && line.status < 300 => Some(Self::Preflight),
             None | Some(Self::Anonymous | Self::Denied) => Some(Self::PreflightRefused),
             Some(cause) if cause.effect() == CauseEffect::Answer => Some(Self::PreflightRefused),
@@ -242,7 +266,8 @@ impl Cause {
         }
     }
 
-    fn of_backend(line: &RequestLogLine<'_>) -> Option<Self> {
+    /// The cause for a response that the backend sent.
+    fn from_backend_response(line: &RequestLogLine<'_>) -> Option<Self> {
         match (line.status, line.grpc_status) {
             (500.., _) => Some(Self::Application),
             (400, _) => Some(Self::BadRequest),
@@ -255,15 +280,9 @@ impl Cause {
         }
     }
 
-    fn of_envoy(line: &RequestLogLine<'_>) -> Option<Self> {
-        // Envoy rejects a gRPC call with status 200.
-        let status = match line.grpc_status {
-            None | Some(0) => line.status,
-            Some(16) => 401,
-            Some(7) => 403,
-            Some(status) if grpc_status::is_server_error(status.into()) => 500,
-            Some(_) => 400,
-        };
+    /// The cause for a request that Envoy or the client ended.
+    fn from_envoy_response(line: &RequestLogLine<'_>) -> Option<Self> {
+        let status = equivalent_http_status(line);
         match (line.details, status) {
             ("direct_response", ..400) => return None,
             ("direct_response", _) if line.route == MISDIRECTED_ROUTE => return Some(Self::NoRoute),
@@ -277,37 +296,60 @@ impl Cause {
         if line.reason.contains("TLS_error") || line.details.contains("TLS_error") {
             return Some(Self::Tls);
         }
-        // Envoy also sets `DR` when its own codec resets a stream.
-        let is_reset_by_envoy = ["http2.", "http3."].iter().any(|it| line.details.starts_with(it))
-            && !line.details.contains("remote_")
-            && line.route.is_empty();
-        let is_cancelled = !is_reset_by_envoy
-            && (line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_"));
+
+        let listed = cause_by_substring(BY_DETAILS, line.details).or_else(|| cause_by_flag(|flag| line.has_flag(flag)));
+        match listed {
+            Some(cause) => cause.refined(line, status),
+            None if status == 0 => Some(Self::without_response(line)),
+            None => Self::from_status(line, status),
+        }
+    }
+
+    /// Corrects a cause from the tables, where the same details or flag have several meanings.
+    fn refined(self, line: &RequestLogLine<'_>, status: u16) -> Option<Self> {
         let is_forwarded = !line.endpoint.is_empty();
-        let found = cause_by_substring(BY_DETAILS, line.details).or_else(|| cause_by_flag(|flag| line.has_flag(flag)));
-        Some(match (found, status) {
+        match self {
             // Either side ends a WebSocket by closing the connection.
-            (Some(Self::Reset), 101) if line.has_flag("UC") && line.sent != Some(0) => return None,
-            (Some(Self::Reset), 101) if line.has_flag("UC") => Self::NoReply,
-            (Some(Self::Reset), _) if line.details.contains("too_large") => Self::Response,
-            (Some(Self::RequestHeaders), _) if is_forwarded => Self::Response,
-            (None, 0) if line.details.contains("too_many_headers") => Self::RequestHeaders,
+            Self::Reset if status == 101 && line.has_flag("UC") => (line.sent == Some(0)).then_some(Self::NoReply),
+            Self::Reset if line.details.contains("too_large") => Some(Self::Response),
+            Self::RequestHeaders if is_forwarded => Some(Self::Response),
             // Envoy responds with 408 while the request is incomplete.
-            (Some(Self::IdleTimeout | Self::StreamDuration), 408) if !is_forwarded => Self::SlowClient,
-            (Some(cause), _) => cause,
-            (None, 0) if is_forwarded && line.milliseconds >= CLIENT_WAIT_MILLISECONDS => Self::ClientGaveUp,
-            (None, 0) if is_cancelled => Self::Cancelled,
-            (None, 0) => Self::Malformed,
-            (None, 500..) if is_forwarded && line.details.is_empty() => Self::Application,
-            (None, _) if is_forwarded && line.details.is_empty() && !is_cancelled => Self::Replaced,
-            (None, _) if line.route.is_empty() && status >= 400 => Self::Malformed,
-            (None, 401 | 403) => Self::Denied,
-            (None, 413) => Self::RequestBody,
-            (None, 500..) => Self::Envoy,
-            (None, 400..) => Self::Rejected,
-            (None, _) if is_cancelled || matches!(line.flags, "" | "DI") => return None,
-            (None, _) => Self::Envoy,
-        })
+            Self::IdleTimeout | Self::StreamDuration if status == 408 && !is_forwarded => Some(Self::SlowClient),
+            cause => Some(cause),
+        }
+    }
+
+    /// The cause for a request that got no response, and is in no table.
+    fn without_response(line: &RequestLogLine<'_>) -> Self {
+        let is_forwarded = !line.endpoint.is_empty();
+        if line.details.contains("too_many_headers") {
+            Self::RequestHeaders
+        } else if is_forwarded && line.milliseconds >= CLIENT_WAIT_MILLISECONDS {
+            Self::ClientGaveUp
+        } else if is_cancelled_by_client(line) {
+            Self::Cancelled
+        } else {
+            Self::Malformed
+        }
+    }
+
+    /// The cause for a response with `status` that is in no table.
+    fn from_status(line: &RequestLogLine<'_>, status: u16) -> Option<Self> {
+        let is_cancelled = is_cancelled_by_client(line);
+        // A backend's response has no details if `responseOverride` has replaced it.
+        let is_replaced = !line.endpoint.is_empty() && line.details.is_empty();
+        match status {
+            500.. if is_replaced => Some(Self::Application),
+            _ if is_replaced && !is_cancelled => Some(Self::Replaced),
+            400.. if line.route.is_empty() => Some(Self::Malformed),
+            401 | 403 => Some(Self::Denied),
+            413 => Some(Self::RequestBody),
+            500.. => Some(Self::Envoy),
+            400.. => Some(Self::Rejected),
+            // `DI` means that fault injection has only delayed the request.
+            _ if is_cancelled || matches!(line.flags, "" | "DI") => None,
+            _ => Some(Self::Envoy),
+        }
     }
 
     /// Why a connection didn't get past its listener; `None` if it did.
@@ -318,20 +360,35 @@ impl Cause {
         if line.received > 0 || line.sent > 0 {
             return None;
         }
+        if let Some(cause) = cause_by_substring(BY_TLS_ERROR, line.downstream_reason) {
+            return Some(cause);
+        }
+
+        // No filter chain matched.
+        if line.chain.is_empty() && line.has_server_name {
+            return Some(Self::UnknownServerName);
+        }
+        if line.chain.is_empty() && line.has_flag("NR") {
+            return Some(Self::NoServerName);
+        }
+
         let is_tls_error = line.downstream_reason.contains("SSL_routines")
             || (line.terminates_tls && line.close_reason.contains("transport_socket"));
+        if is_tls_error {
+            return Some(Self::Handshake);
+        }
+
         // A TCP route connects to its backend before the handshake, and a client may wait for a greeting.
-        let is_routed =
-            !line.cluster.is_empty() && (!line.terminates_tls || line.milliseconds >= CLIENT_WAIT_MILLISECONDS);
-        match cause_by_substring(BY_TLS_ERROR, line.downstream_reason) {
-            Some(cause) => Some(cause),
-            None if line.chain.is_empty() && line.has_server_name => Some(Self::UnknownServerName),
-            None if line.chain.is_empty() && line.has_flag("NR") => Some(Self::NoServerName),
-            None if is_tls_error => Some(Self::Handshake),
-            None if is_routed || !line.flags.is_empty() => None,
-            None if line.has_handshake || (line.has_server_name && !line.cluster.is_empty()) => Some(Self::NoRequest),
-            None if line.has_server_name => Some(Self::Handshake),
-            None => Some(Self::Silent),
+        let has_cluster = !line.cluster.is_empty();
+        let is_routed = has_cluster && (!line.terminates_tls || line.milliseconds >= CLIENT_WAIT_MILLISECONDS);
+        if is_routed || !line.flags.is_empty() {
+            None
+        } else if line.has_handshake || (line.has_server_name && has_cluster) {
+            Some(Self::NoRequest)
+        } else if line.has_server_name {
+            Some(Self::Handshake)
+        } else {
+            Some(Self::Silent)
         }
     }
 
@@ -340,17 +397,22 @@ impl Cause {
         if let Some(cause) = cause_by_substring(BY_DETAILS, line.details) {
             return Some(cause);
         }
+        if line.sent == 0 {
+            return Some(match cause_by_flag(|flag| line.has_flag(flag)) {
+                Some(_) if line.upstream_reason.contains("TLS_error") => Self::Tls,
+                Some(cause) => cause,
+                None if line.received > 0 || line.milliseconds >= CLIENT_WAIT_MILLISECONDS => Self::NoReply,
+                None => Self::Silent,
+            });
+        }
+
         let is_passthrough = line.has_server_name && !line.terminates_tls;
-        match (line.sent, cause_by_flag(|flag| line.has_flag(flag))) {
-            (0, Some(_)) if line.upstream_reason.contains("TLS_error") => Some(Self::Tls),
-            (0, Some(cause)) => Some(cause),
-            (0, None) if line.received > 0 || line.milliseconds >= CLIENT_WAIT_MILLISECONDS => Some(Self::NoReply),
-            (0, None) => Some(Self::Silent),
-            (..SHORT_REPLY_BYTES, _) if is_passthrough => Some(Self::ShortReply),
-            _ if line.close_reason.contains("idle_timeout") && line.milliseconds < ABANDONED_MILLISECONDS => {
-                Some(Self::IdleConnection)
-            }
-            _ => None,
+        if is_passthrough && line.sent < SHORT_REPLY_BYTES {
+            Some(Self::ShortReply)
+        } else if line.close_reason.contains("idle_timeout") && line.milliseconds < ABANDONED_MILLISECONDS {
+            Some(Self::IdleConnection)
+        } else {
+            None
         }
     }
 

@@ -10,8 +10,9 @@ use crate::reports::facts::evidence::{AdminFacts, EndpointFailure};
 use crate::reports::facts::provenance::clusters;
 use crate::reports::facts::requests::{EndpointAttempts, MIN_STREAK, OutcomeGroup, RuleRequests};
 use crate::reports::findings::ENDPOINT_FAILS;
+use crate::reports::fix::Fix;
 use crate::reports::layers::endpoints::failing_endpoints;
-use crate::reports::report::Finding;
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 /// The share of requests, in percent, that may need a retry before that is reported without an endpoint to blame.
@@ -22,46 +23,61 @@ const MIN_FAILURES: u64 = 3;
 
 /// The endpoints of `rule` that fail nearly all attempts, each with how many failed.
 fn failing(rule: &ServedRule<'_>, requests: &RuleRequests, admins: &[&AdminFacts]) -> Vec<(String, u64)> {
-    let fails = |it: &&EndpointAttempts| {
-        it.failed >= MIN_STREAK as u64
-            && is_at_least_percent(it.failed, it.failed + it.succeeded, NEARLY_ALL_PERCENT)
-            && requests.last_success.is_some_and(|success| success < it.first)
-    };
-    let mut found: Vec<_> = requests
-        .endpoints
-        .iter()
-        .filter(fails)
-        .map(|it| (it.address.clone(), it.failed))
-        .collect();
-    // Envoy doesn't log the endpoint of an attempt that was retried, but counts it.
-    if found.is_empty()
-        && requests.retried >= MIN_STREAK as u64
-        && admins.iter().any(|admin| endpoint_count(rule, admin) > 1)
-    {
-        for cluster in clusters(rule.ir) {
-            let refusing = admins
-                .iter()
-                .flat_map(|admin| failing_endpoints(admin, &cluster))
-                .filter(|it| it.used);
-            found.extend(refusing.filter_map(|it| match it.what {
-                EndpointFailure::Refuses { attempts, seconds: _ } | EndpointFailure::MayRefuse { attempts } => {
-                    Some((it.address.clone(), attempts))
-                }
-                EndpointFailure::Fails { requests } => {
-                    (requests >= MIN_FAILURES).then(|| (it.address.clone(), requests))
-                }
-            }));
+    let mut logged = Vec::new();
+    for attempts in &requests.endpoints {
+        if fails_while_others_work(attempts, requests) {
+            logged.push((attempts.address.clone(), attempts.failed));
         }
-        found.sort();
-        found.dedup_by(|a, b| a.0 == b.0);
     }
+
+    // Envoy doesn't log the endpoint of an attempt that was retried, but counts it.
+    let has_retries = requests.retried >= MIN_STREAK as u64;
+    if logged.is_empty() && has_retries && admins.iter().any(|admin| endpoint_count(rule, admin) > 1) {
+        return failing_by_counters(rule, admins);
+    }
+    logged
+}
+
+/// Whether nearly all `attempts` at one endpoint have failed, and one of `requests` has succeeded since they began.
+fn fails_while_others_work(attempts: &EndpointAttempts, requests: &RuleRequests) -> bool {
+    let EndpointAttempts {
+        address: _,
+        failed,
+        succeeded,
+        first,
+    } = *attempts;
+    // The times are ages, so the lower one is later.
+    let has_later_success = requests.last_success.is_some_and(|success| success < first);
+    failed >= MIN_STREAK as u64
+        && is_at_least_percent(failed, failed + succeeded, NEARLY_ALL_PERCENT)
+        && has_later_success
+}
+
+/// The endpoints of `rule` that fail according to Envoy's counters, each with how many attempts failed.
+fn failing_by_counters(rule: &ServedRule<'_>, admins: &[&AdminFacts]) -> Vec<(String, u64)> {
+    let mut found = Vec::new();
+    for cluster in clusters(rule.ir) {
+        for endpoint in admins.iter().flat_map(|admin| failing_endpoints(admin, &cluster)) {
+            let failed = match endpoint.what {
+                EndpointFailure::Refuses { attempts, seconds: _ } | EndpointFailure::MayRefuse { attempts } => attempts,
+                EndpointFailure::Fails { requests } if requests >= MIN_FAILURES => requests,
+                EndpointFailure::Fails { .. } => continue,
+            };
+            if endpoint.used {
+                found.push((endpoint.address.clone(), failed));
+            }
+        }
+    }
+    found.sort();
+    found.dedup_by(|(address, _), (previous, _)| address == previous);
     found
 }
 
 /// How many endpoints Envoy has for the rule.
 fn endpoint_count(rule: &ServedRule<'_>, admin: &AdminFacts) -> usize {
     clusters(rule.ir)
-        .filter_map(|it| Some(admin.endpoints.get(&it)?.total))
+        .filter_map(|cluster| admin.endpoints.get(&cluster))
+        .map(|count| count.total)
         .sum()
 }
 
@@ -71,58 +87,84 @@ pub(super) fn finding<'f>(
     requests: &RuleRequests,
     admins: &[&AdminFacts],
 ) -> Option<(Finding, Option<RuleBackend<'f>>)> {
-    let failing = failing(rule, requests, admins);
-    let answered = requests.answered();
-    let addresses: Vec<String> = failing.iter().map(|(address, _)| address.clone()).collect();
+    let (addresses, failed_attempts): (Vec<String>, Vec<u64>) = failing(rule, requests, admins).into_iter().unzip();
     let backend = rule.backend(&OutcomeGroup {
         endpoints: addresses.clone(),
         ..OutcomeGroup::default()
     });
-    let object = backend.as_ref().map_or_else(|| rule.subject(), |it| it.object.clone());
+    let object = match &backend {
+        Some(backend) => backend.object.clone(),
+        None => rule.subject(),
+    };
     let total = match &backend {
         Some(backend) if rule.settings().len() > 1 => backend.setting.endpoints.len(),
         _ => admins.first().map_or(0, |admin| endpoint_count(rule, admin)),
     };
-    let retries = format!("{} of {answered} recent requests needed a retry", requests.retried);
-    let is_hidden = requests.retried > 0 && requests.failed() < requests.retried;
+
     // The finding for the requests' own cause names a backend that fails as a whole.
-    if failing.is_empty() || (failing.len() >= total && !is_hidden) {
-        let is_notable = requests.retried >= MIN_STREAK as u64
-            && is_at_least_percent(requests.retried, answered, NOTABLE_RETRY_PERCENT);
-        let finding = ENDPOINT_FAILS.found(object, format!("retries hide failed attempts: {retries}"));
-        return is_notable.then(|| (finding.fix("read the application's log"), backend));
+    let is_hidden_by_retries = requests.failed() < requests.retried;
+    if addresses.is_empty() || (addresses.len() >= total && !is_hidden_by_retries) {
+        return Some((frequent_retries_finding(object, requests)?, backend));
     }
-    let names = list(&addresses, "and");
-    let attempts = failing.iter().map(|(_, failed)| failed).sum::<u64>();
-    let fail = if failing.len() == 1 {
+
+    let mut cause = describe_failing(&object, &addresses, total, failed_attempts.iter().sum());
+    if is_hidden_by_retries {
+        cause = format!("{cause}; retries hide that: {}", describe_retries(requests));
+    }
+    let pods = pods(rule.context, &object, &addresses);
+    let fix = format!("fix {}, or remove it from {object}", list(&addresses, "and"));
+    let mut finding = ENDPOINT_FAILS
+        .found(object, cause)
+        .fix(fix)
+        .fixes(outlier_detection_fix(rule));
+    if !pods.is_empty() {
+        finding = finding.fact("pods", list(&pods, "and"));
+    }
+    Some((finding, backend))
+}
+
+/// The finding on `object` if a notable share of `requests` needed a retry.
+fn frequent_retries_finding(object: ReportedObject, requests: &RuleRequests) -> Option<Finding> {
+    let is_notable = requests.retried >= MIN_STREAK as u64
+        && is_at_least_percent(requests.retried, requests.answered(), NOTABLE_RETRY_PERCENT);
+    if !is_notable {
+        return None;
+    }
+    let cause = format!("retries hide failed attempts: {}", describe_retries(requests));
+    Some(ENDPOINT_FAILS.found(object, cause).fix("read the application's log"))
+}
+
+fn describe_retries(requests: &RuleRequests) -> String {
+    format!(
+        "{} of {} recent requests needed a retry",
+        requests.retried,
+        requests.answered()
+    )
+}
+
+/// Says that the endpoints with these `addresses`, among the `total` of `object`, have failed `attempts`.
+fn describe_failing(object: &ReportedObject, addresses: &[String], total: usize, attempts: u64) -> String {
+    let number = addresses.len();
+    let names = list(addresses, "and");
+    let fail = if number == 1 {
         "fails nearly all its"
     } else {
         "fail nearly all their"
     };
-    let cause = format!(
-        "{} of {total} endpoints of {object}, {names}, {fail} attempts ({attempts} lately), while others work{}",
-        failing.len(),
-        if is_hidden {
-            format!("; retries hide that: {retries}")
-        } else {
-            String::new()
-        }
-    );
-    let mut finding = ENDPOINT_FAILS
-        .found(object.clone(), cause)
-        .fix(format!("fix {names}, or remove it from {object}"));
-    let pods = pods(rule.context, &object, &addresses);
-    if !pods.is_empty() {
-        finding = finding.fact("pods", list(&pods, "and"));
+    format!(
+        "{number} of {total} endpoints of {object}, {names}, {fail} attempts ({attempts} lately), while others work"
+    )
+}
+
+/// The fix that enables outlier detection, if the rule has none.
+fn outlier_detection_fix(rule: &ServedRule<'_>) -> Option<Fix> {
+    const PATH: &str = "spec.healthCheck.passive";
+    if rule.setting(BackendTrafficPolicy, PATH).is_some() {
+        return None;
     }
-    const PASSIVE: &str = "spec.healthCheck.passive";
-    let ejection = json!({"consecutive5XxErrors": 3, "baseEjectionTime": "30s", "maxEjectionPercent": 50});
-    let eject = rule
-        .setting(BackendTrafficPolicy, PASSIVE)
-        .is_none()
-        .then(|| rule.set_in_policy(PASSIVE, ejection));
-    Some((
-        finding.fixes(eject.map(|fix| fix.with("so that outlier detection ejects it"))),
-        backend,
-    ))
+    let settings = json!({"consecutive5XxErrors": 3, "baseEjectionTime": "30s", "maxEjectionPercent": 50});
+    Some(
+        rule.set_in_policy(PATH, settings)
+            .with("so that outlier detection ejects it"),
+    )
 }

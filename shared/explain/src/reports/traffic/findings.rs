@@ -1,22 +1,23 @@
 //! Turns the recent requests and the proxies' endpoint health into findings, once for a whole response.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::DestinationSetting;
-use gateway_translate::decision::RouteKind;
+use gateway_translate::decision::{RouteFragment, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 use gateway_xds::request_log::RequestLogLine;
+use serde_json::Value;
 
-use super::cause::{Cause, CauseEffect};
+use super::cause::Cause;
 use super::health::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
 use super::layer4::{tcp, udp};
 use super::listeners::request_headers;
 use super::rule::{RuleBackend, ServedRule};
 use super::{backend_tls, backends, endpoints, history, limits, refusals, scripts, services, stages};
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::evidence::{AdminFacts, EndpointFailure};
+use crate::reports::facts::evidence::AdminFacts;
 use crate::reports::facts::localities::panic_threshold_in;
 use crate::reports::facts::provenance::clusters;
 use crate::reports::facts::requests::{
@@ -25,17 +26,17 @@ use crate::reports::facts::requests::{
 use crate::reports::facts::traffic::{RuleFinding, RuleFindings};
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
-use crate::reports::layers::endpoints::failing_endpoints;
-use crate::reports::report::{Finding, Severity};
+use crate::reports::layers::endpoints::dead_endpoints;
+use crate::reports::report::{Finding, ReportedObject, Severity};
 
 /// The findings about the traffic of all queried Routes.
 pub(crate) fn rule_findings<'f>(context: &'f ExplainContext<'_>) -> &'f RuleFindings {
     context.symptoms.get_or_init(|| {
-        let mut all = RuleFindings::new();
-        from_requests(context, &mut all);
-        from_datagrams(context, &mut all);
-        from_endpoints(context, &mut all);
-        all
+        let mut findings = RuleFindings::new();
+        add_request_findings(context, &mut findings);
+        add_datagram_findings(context, &mut findings);
+        add_endpoint_findings(context, &mut findings);
+        findings
     })
 }
 
@@ -45,204 +46,270 @@ pub(crate) fn requests_of<'f>(
     ir_key: &Arc<str>,
     route: &RouteId,
 ) -> impl Iterator<Item = (&'f RuleId, &'f RuleRequests)> + use<'f> {
-    let first = RuleId {
+    // The IDs of a Route's rules have a common prefix, so they are adjacent in the map.
+    let prefix = RuleId {
         ir_key: Arc::clone(ir_key),
         rule: RuleId::of_route(route.kind.kind(), &route.key).into(),
     };
-    let after = context
-        .live
-        .and_then(|live| live.requests.as_ref())
-        .map(|all| all.range(first.clone()..));
-    after
-        .into_iter()
-        .flatten()
-        .take_while(move |(id, _)| id.ir_key == first.ir_key && id.rule.starts_with(&*first.rule))
+    let recent = context.live.and_then(|live| live.requests.as_ref());
+    let from_prefix = recent.map(|recent| recent.range(&prefix..)).unwrap_or_default();
+    from_prefix.take_while(move |(id, _)| id.ir_key == prefix.ir_key && id.rule.starts_with(&*prefix.rule))
 }
 
-fn from_requests(context: &ExplainContext<'_>, all: &mut RuleFindings) {
-    for (id, requests) in context
-        .live
-        .and_then(|live| live.requests.as_ref())
-        .into_iter()
-        .flatten()
-    {
+/// Adds the findings from the request log.
+fn add_request_findings(context: &ExplainContext<'_>, findings: &mut RuleFindings) {
+    let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) else {
+        return;
+    };
+    for (id, requests) in recent {
         let Some(route) = RuleId::route(&id.rule) else { continue };
         let found = match context.outcome.translation.routes.get(&route) {
             Some(fragment) if !route.kind.is_http() => tcp::rule_findings(context, fragment, &id.ir_key, requests),
-            _ => of_rule(context, id, &route, requests).unwrap_or_default(),
+            _ => http_rule_findings(context, id, &route, requests),
         };
-        found
-            .into_iter()
-            .for_each(|rule_finding| add(all, route.clone(), rule_finding));
-    }
-}
-
-fn from_datagrams(context: &ExplainContext<'_>, all: &mut RuleFindings) {
-    for ir_key in context.live.into_iter().flat_map(|live| live.fleets.keys()) {
-        let listeners = context
-            .outcome
-            .translation
-            .xds
-            .get(ir_key)
-            .into_iter()
-            .flat_map(|xds| &xds.udp);
-        for id in listeners
-            .filter_map(|it| RuleId::route(&it.route.as_ref()?.name))
-            .filter(|it| it.kind == RouteKind::Udp)
-        {
-            let symptom = context
-                .outcome
-                .translation
-                .routes
-                .get(&id)
-                .and_then(|route| udp::rule_finding(context, route, ir_key));
-            symptom.into_iter().for_each(|symptom| add(all, id.clone(), symptom));
+        for rule_finding in found {
+            add(findings, route.clone(), rule_finding);
         }
     }
 }
 
-/// The findings for the requests of one rule. The counts decide whether there is one, and how severe it is.
-fn of_rule(
+/// Adds the findings from the counters of UDPRoutes.
+fn add_datagram_findings(context: &ExplainContext<'_>, findings: &mut RuleFindings) {
+    let Some(live) = context.live else { return };
+    let translation = &context.outcome.translation;
+    for ir_key in live.fleets.keys() {
+        let Some(ir) = translation.xds.get(ir_key) else {
+            continue;
+        };
+        for ir_route in ir.udp.iter().filter_map(|listener| listener.route.as_ref()) {
+            if let Some(id) = RuleId::route(&ir_route.name)
+                && id.kind == RouteKind::Udp
+                && let Some(route) = translation.routes.get(&id)
+                && let Some(rule_finding) = udp::rule_finding(context, route, ir_key)
+            {
+                add(findings, id, rule_finding);
+            }
+        }
+    }
+}
+
+/// The findings for the requests of one HTTP or gRPC rule. The counts decide whether there is one, and how severe it
+/// is.
+fn http_rule_findings(
     context: &ExplainContext<'_>,
     id: &RuleId,
     route: &RouteId,
-    requests: &RuleRequests,
-) -> Option<Vec<RuleFinding>> {
-    let ir_key = &id.ir_key;
+    logged: &RuleRequests,
+) -> Vec<RuleFinding> {
+    let Some(rule) = ServedRule::from_envoy_name(context, &id.ir_key, &id.rule, None) else {
+        return Vec::new();
+    };
     let admins = context.admin_facts(&id.ir_key);
-    let whole = ServedRule::named(context, ir_key, &id.rule, None)?;
-    let requests = &*history::with_counters(requests, &clusters(whole.ir).collect::<Vec<_>>(), &admins);
-    let warning = |finding, backend| RuleFinding {
-        ir_key: Arc::clone(ir_key),
-        rule: whole.index,
-        backend,
-        status: None,
-        stops_rule: false,
-        finding,
+    let requests = history::with_counters(logged, &rule, &admins);
+    let other_rules = requests_of(context, &id.ir_key, route).filter(|(other, _)| *other != id);
+    let traffic = RuleTraffic {
+        rule,
+        ir_key: &id.ir_key,
+        requests: &requests,
+        other_rules: other_rules.map(|(_, requests)| requests).collect(),
+        admins: &admins,
     };
-    let mut found = Vec::new();
-    found.extend(
-        requests
-            .outage
-            .iter()
-            .map(|it| warning(history::not_recovered(whole.subject(), "request", it), None)),
-    );
-    if requests.total() == 0 {
-        return Some(found);
-    }
-    found.extend(
-        endpoints::finding(&whole, requests, &admins).map(|(it, backend)| warning(it, backend.map(|it| it.object))),
-    );
-    found.extend(scripts::finding(&whole, ir_key, requests, &admins).map(|it| warning(it, None)));
+    traffic.findings()
+}
 
-    let health = requests.health();
-    let judged = |it: &RuleRequests| it.answered() + it.failed();
-    let others = || {
-        requests_of(context, ir_key, route)
-            .filter(|(other, _)| *other != id)
-            .map(|(_, it)| it)
-    };
-    let failing = judged(requests)
-        + others()
-            .filter(|it| it.health() == TrafficHealth::Failing)
-            .map(judged)
-            .sum::<u64>();
-    let is_broken = health == TrafficHealth::Failing
-        && is_at_least_percent(
-            failing,
-            judged(requests) + others().map(judged).sum::<u64>(),
-            NEARLY_ALL_PERCENT,
-        );
-    let is_alone = others().all(|it| it.succeeded == 0);
-    let outcomes = requests
-        .by_count()
-        .into_iter()
-        .filter(|it| it.cause().effect() != CauseEffect::Neutral);
-    for (rank, responses) in outcomes.enumerate() {
-        let rule = ServedRule::named(context, ir_key, &responses.route, None).unwrap_or(whole);
+/// The evidence on the recent requests of one rule in one fleet.
+struct RuleTraffic<'a> {
+    rule: ServedRule<'a>,
+    ir_key: &'a Arc<str>,
+    requests: &'a RuleRequests,
+    /// The requests of the Route's other rules.
+    other_rules: Vec<&'a RuleRequests>,
+    admins: &'a [&'a AdminFacts],
+}
+
+impl RuleTraffic<'_> {
+    fn findings(&self) -> Vec<RuleFinding> {
+        let Self {
+            rule,
+            ir_key,
+            requests,
+            other_rules: _,
+            admins,
+        } = self;
+        let mut findings = Vec::new();
+        if let Some(outage) = &requests.outage {
+            findings.push(self.rule_finding(history::not_recovered(rule.subject(), "request", outage), None));
+        }
+        if requests.total() == 0 {
+            return findings;
+        }
+
+        if let Some((finding, backend)) = endpoints::finding(rule, requests, admins) {
+            findings.push(self.rule_finding(finding, backend.map(|backend| backend.object)));
+        }
+        if let Some(finding) = scripts::finding(rule, ir_key, requests, admins) {
+            findings.push(self.rule_finding(finding, None));
+        }
+        for (rank, responses) in requests.judged_outcomes().enumerate() {
+            findings.extend(self.outcome_finding(responses, rank));
+        }
+        findings
+    }
+
+    /// `finding` as one that has no response status and doesn't stop the rule.
+    fn rule_finding(&self, finding: Finding, backend: Option<ReportedObject>) -> RuleFinding {
+        RuleFinding {
+            ir_key: Arc::clone(self.ir_key),
+            rule: self.rule.index,
+            backend,
+            status: None,
+            stops_rule: false,
+            finding,
+        }
+    }
+
+    /// The finding for `responses`, which are the outcome with this `rank` by frequency.
+    fn outcome_finding(&self, responses: &OutcomeGroup, rank: usize) -> Option<RuleFinding> {
+        let requests = self.requests;
         let cause = responses.cause();
-        let backend = rule
-            .backend(responses)
-            .filter(|_| cause.is_of_backend() || cause == Cause::PreflightRefused);
-        let proof = proven_backend_failure(&rule, backend.as_ref(), responses, &admins);
-        let is_last = requests.streak.length > 0 && !requests.streak.succeeded;
-        let stops_rule = (health == TrafficHealth::Failing && responses.failed)
-            || (proof.is_some() && is_last && rule.settings().len() == 1);
-        let is_total = if responses.failed { is_broken } else { stops_rule };
-        // A rule that only rejects requests is common beside others that serve.
-        let is_meant = cause == Cause::DirectResponse && !is_alone;
-        let is_reported = !is_meant && is_reported(requests, responses, rank);
-        let finding =
-            proof.or_else(|| is_reported.then(|| finding_for_outcome(&rule, backend.as_ref(), responses, requests)));
-        let Some(mut finding) = finding else { continue };
-        finding.severity = match finding.severity {
-            Severity::Error if is_total => Severity::Error,
-            _ if is_of_few_clients(requests, responses) => Severity::Info,
-            _ => Severity::Warning,
+        // The Envoy route of the responses shows their listener, whose policies may differ from those of others.
+        let rule =
+            ServedRule::from_envoy_name(self.rule.context, self.ir_key, &responses.route, None).unwrap_or(self.rule);
+        let is_from_backend = cause.is_of_backend() || cause == Cause::PreflightRefused;
+        let backend = if is_from_backend { rule.backend(responses) } else { None };
+
+        let proof = proven_backend_failure(&rule, backend.as_ref(), responses, self.admins);
+        let stops_rule = self.stops_rule(&rule, responses, proof.is_some());
+        let mut finding = match proof {
+            Some(finding) => finding,
+            None if self.calls_for_finding(responses, rank) => {
+                finding_for_outcome(&rule, backend.as_ref(), responses, requests)
+            }
+            None => return None,
         };
-        let finding = with_requests(finding, &rule, requests, responses);
-        let finding = backend
-            .iter()
-            .fold(finding, |finding, backend| with_weight(finding, &rule, backend));
-        let service = services::of(rule.ir)
-            .into_iter()
-            .find(|service| service.cause == Some(cause));
-        let backend = backend
-            .map(|it| it.object)
-            .or_else(|| Some(service.as_ref()?.backend(&rule)?.object));
-        found.push(RuleFinding {
+        finding.severity = self.severity(finding.severity, responses, stops_rule);
+        finding = with_requests(finding, &rule, requests, responses);
+        if let Some(backend) = &backend {
+            finding = with_weight(finding, &rule, backend);
+        }
+
+        let blamed = match backend {
+            Some(backend) => Some(backend.object),
+            None => service_backend(&rule, cause),
+        };
+        Some(RuleFinding {
             status: Some(responses.outcome.status),
             stops_rule,
-            ..warning(finding, backend)
-        });
+            ..self.rule_finding(finding, blamed)
+        })
     }
-    Some(found)
+
+    fn calls_for_finding(&self, responses: &OutcomeGroup, rank: usize) -> bool {
+        // A rule that only rejects requests is common beside others that serve.
+        let is_intended =
+            responses.cause() == Cause::DirectResponse && self.other_rules.iter().any(|other| other.succeeded > 0);
+        !is_intended && is_reported(self.requests, responses, rank)
+    }
+
+    /// Whether nearly all requests to `rule` fail with `responses`. `is_proven` means that other evidence shows that
+    /// their backend fails.
+    fn stops_rule(&self, rule: &ServedRule<'_>, responses: &OutcomeGroup, is_proven: bool) -> bool {
+        if responses.failed && self.requests.health() == TrafficHealth::Failing {
+            return true;
+        }
+        let streak = self.requests.streak;
+        let is_ongoing = streak.length > 0 && !streak.succeeded;
+        is_proven && is_ongoing && rule.settings().len() == 1
+    }
+
+    /// The severity of the finding for `responses`, whose type has the severity `highest`.
+    fn severity(&self, highest: Severity, responses: &OutcomeGroup, stops_rule: bool) -> Severity {
+        let is_outage = if responses.failed {
+            self.breaks_route()
+        } else {
+            stops_rule
+        };
+        if is_outage && highest == Severity::Error {
+            Severity::Error
+        } else if is_of_few_clients(self.requests, responses) {
+            Severity::Info
+        } else {
+            Severity::Warning
+        }
+    }
+
+    /// Whether the rule is failing, and the failing rules get nearly all requests of the Route.
+    fn breaks_route(&self) -> bool {
+        if self.requests.health() != TrafficHealth::Failing {
+            return false;
+        }
+        let mut failing = 0;
+        let mut total = 0;
+        for requests in self.other_rules.iter().chain([&self.requests]) {
+            let judged = requests.answered() + requests.failed();
+            total += judged;
+            if requests.health() == TrafficHealth::Failing {
+                failing += judged;
+            }
+        }
+        is_at_least_percent(failing, total, NEARLY_ALL_PERCENT)
+    }
+}
+
+/// The Service or Backend behind the service of `rule` that makes requests fail with `cause`.
+fn service_backend(rule: &ServedRule<'_>, cause: Cause) -> Option<ReportedObject> {
+    let services = services::for_route(rule.ir);
+    let service = services.iter().find(|service| service.cause == Some(cause))?;
+    Some(service.backend(rule)?.object)
 }
 
 /// Whether the counts call for a finding about `responses`, which are the outcome with this `rank` by frequency.
 fn is_reported(requests: &RuleRequests, responses: &OutcomeGroup, rank: usize) -> bool {
-    let of = |cause| {
-        requests
-            .others
-            .iter()
-            .filter(|it| it.cause() == cause)
-            .map(|it| it.count)
-            .sum::<u64>()
-    };
-    let is_main = requests.serves_none() && (rank == 0 || responses.count >= requests.scaled(MIN_STREAK as u64));
+    let min_count = requests.scaled(MIN_STREAK as u64);
+    // Hardly any request succeeds, and this outcome is one of the main reasons.
+    let is_main = requests.serves_none() && (rank == 0 || responses.count >= min_count);
+    let is_notable =
+        |count: u64| is_at_least_percent(count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered();
+
     match responses.cause() {
         cause if cause.is_failure() => requests.health() != TrafficHealth::Fine || (is_main && rank == 0),
         // Other requests to the same rule succeed without an upgrade.
         cause @ (Cause::NotUpgraded | Cause::UpgradeRefused) => {
-            is_main
-                || (of(cause) >= requests.scaled(MIN_STREAK as u64)
-                    && is_at_least_percent(of(cause), requests.total(), NOTABLE_PERCENT)
-                    && !requests.has_recovered())
+            let failed_upgrades = count_with_cause(requests, cause);
+            is_main || (failed_upgrades >= min_count && is_notable(failed_upgrades))
         }
         // Only browsers send these, so other clients' successes don't count.
         Cause::PreflightRefused => {
-            let refused = of(Cause::PreflightRefused);
-            let allowed = of(Cause::Preflight);
-            is_main
-                || (refused >= requests.scaled(MIN_STREAK as u64)
-                    && is_at_least_percent(refused, refused + allowed, NEARLY_ALL_PERCENT))
+            let refused = count_with_cause(requests, Cause::PreflightRefused);
+            let allowed = count_with_cause(requests, Cause::Preflight);
+            is_main || (refused >= min_count && is_at_least_percent(refused, refused + allowed, NEARLY_ALL_PERCENT))
         }
         // A limit affects only the large or slow requests, so a small share matters.
-        Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp => {
-            is_at_least_percent(responses.count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered()
-        }
+        Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp => is_notable(responses.count),
         _ => is_main,
     }
 }
 
-/// Whether a policy turns away a few clients, and at least as many others are served.
-fn is_of_few_clients(requests: &RuleRequests, responses: &OutcomeGroup) -> bool {
-    let denied = requests
+fn count_with_cause(requests: &RuleRequests, cause: Cause) -> u64 {
+    requests
         .others
         .iter()
-        .fold(ClientSet::default(), |all, it| ClientSet(all.0 | it.clients.0));
-    matches!(responses.cause(), Cause::Denied | Cause::RateLimited)
-        && (1..=requests.clients.without(denied).count()).contains(&denied.count())
+        .filter(|group| group.cause() == cause)
+        .map(|group| group.count)
+        .sum()
+}
+
+/// Whether a policy turns away a few clients, and at least as many others are served.
+fn is_of_few_clients(requests: &RuleRequests, responses: &OutcomeGroup) -> bool {
+    if !matches!(responses.cause(), Cause::Denied | Cause::RateLimited) {
+        return false;
+    }
+    let mut unserved = ClientSet::default();
+    for group in &requests.others {
+        unserved.0 |= group.clients.0;
+    }
+    let served = requests.clients.without(unserved);
+    unserved.count() > 0 && unserved.count() <= served.count()
 }
 
 /// The finding for responses that look as if a client caused them, if other evidence shows that the backend fails.
@@ -253,8 +320,11 @@ fn proven_backend_failure(
     admins: &[&AdminFacts],
 ) -> Option<Finding> {
     match responses.cause() {
-        Cause::BadRequest => backends::expects_tls(rule, backend?, responses)
-            .or_else(|| backends::rejects_proxy_header(rule, backend?, responses)),
+        Cause::BadRequest => {
+            let backend = backend?;
+            backends::expects_tls(rule, backend, responses)
+                .or_else(|| backends::rejects_proxy_header(rule, backend, responses))
+        }
         // Envoy logs only the new status, and counts the backend's.
         Cause::Replaced if admins.iter().any(|admin| is_down(admin, &responses.outcome.cluster)) => {
             Some(backends::hidden_errors(rule, backend, responses))
@@ -264,62 +334,69 @@ fn proven_backend_failure(
 }
 
 /// The finding for one request that didn't succeed.
-pub(crate) fn of_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Option<Finding> {
+pub(crate) fn finding_for_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Option<Finding> {
     let cause = Cause::of(line)?;
-    let endpoints = (!line.endpoint.is_empty())
-        .then(|| line.endpoint.to_owned())
-        .into_iter()
-        .collect();
-    let outcome = RequestOutcome::of(line, cause);
-    let failed = cause.is_failure();
-    let responses = OutcomeGroup {
-        outcome,
-        failed,
+    let mut responses = OutcomeGroup {
+        outcome: RequestOutcome::of(line, cause),
+        failed: cause.is_failure(),
         count: 1,
-        endpoints,
         ..OutcomeGroup::default()
     };
-    let backend = rule.backend(&responses).filter(|_| cause.is_of_backend());
-    match cause {
-        Cause::Denied | Cause::RateLimited => refusals::denied(rule, cause, &responses.outcome),
-        _ if failed || matches!(cause, Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp) => Some(
-            finding_for_outcome(rule, backend.as_ref(), &responses, &RuleRequests::default()),
-        ),
+    if !line.endpoint.is_empty() {
+        responses.endpoints.push(line.endpoint.to_owned());
+    }
+    let backend = if cause.is_of_backend() {
+        rule.backend(&responses)
+    } else {
+        None
+    };
+
+    let hit_a_limit = matches!(cause, Cause::RequestBody | Cause::RequestHeaders | Cause::ClientGaveUp);
+    if matches!(cause, Cause::Denied | Cause::RateLimited) {
+        refusals::denied(rule, cause, &responses.outcome)
+    } else if cause.is_failure() || hit_a_limit {
+        Some(finding_for_outcome(
+            rule,
+            backend.as_ref(),
+            &responses,
+            &RuleRequests::default(),
+        ))
+    } else {
         // One such response may be what the client asked for.
-        _ => proven_backend_failure(rule, backend.as_ref(), &responses, &[]),
+        proven_backend_failure(rule, backend.as_ref(), &responses, &[])
     }
 }
 
 /// Adds `rule_finding`, unless its rule has one with the same code at the same object.
-fn add(all: &mut RuleFindings, route: RouteId, rule_finding: RuleFinding) {
-    let known = all.entry(route).or_default();
-    let identity = |it: &RuleFinding| {
-        (
-            Arc::clone(&it.ir_key),
-            it.rule,
-            it.finding.code.clone(),
-            it.finding.object.clone(),
-        )
-    };
-    if known.iter().all(|other| identity(other) != identity(&rule_finding)) {
+fn add(findings: &mut RuleFindings, route: RouteId, rule_finding: RuleFinding) {
+    let known = findings.entry(route).or_default();
+    let is_known = known.iter().any(|other| {
+        other.ir_key == rule_finding.ir_key
+            && other.rule == rule_finding.rule
+            && other.finding.code == rule_finding.finding.code
+            && other.finding.object == rule_finding.finding.object
+    });
+    if !is_known {
         known.push(rule_finding);
     }
 }
 
-/// The table from cause to finding. For a cause without a row, it says where the requests stopped.
+/// The finding for `responses`. For a cause without a finding of its own, it says where the requests stopped.
 fn finding_for_outcome(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
     requests: &RuleRequests,
 ) -> Finding {
-    let finding = by_cause(rule, backend, responses, requests).unwrap_or_else(|| match responses.failed {
-        true => limits::envoy_error(rule, &responses.outcome),
-        false => refusals::no_success(rule, backend, responses),
-    });
+    let finding = match by_cause(rule, backend, responses, requests) {
+        Some(finding) => finding,
+        None if responses.failed => limits::envoy_error(rule, &responses.outcome),
+        None => refusals::no_success(rule, backend, responses),
+    };
     limits::with_abandoned_retry(finding, rule, responses)
 }
 
+/// The table from cause to finding.
 fn by_cause(
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
@@ -328,29 +405,31 @@ fn by_cause(
 ) -> Option<Finding> {
     let cause = responses.cause();
     let outcome = &responses.outcome;
-    let endpoints = |cluster: &str| {
-        admins(rule.context)
-            .find_map(|(_, admin)| admin.endpoints.get(cluster))
-            .map(|it| it.total)
-    };
-    if let Some(finding) = backends::routing_loop(rule).filter(|_| cause.is_failure()) {
+    if cause.is_failure()
+        && let Some(finding) = backends::routing_loop(rule)
+    {
         return Some(finding);
     }
+
+    let probe = backends::probe(rule.context, &responses.endpoints);
     Some(match cause {
         Cause::Application | Cause::GrpcError => backends::application_error(rule, backend, responses),
         Cause::Connect => backends::connect_failure(rule, backend, responses),
-        Cause::Reset => backend
-            .and_then(|backend| {
-                backend_tls::lacks_certificate(rule, backend, backends::probe(rule.context, &responses.endpoints)?)
-            })
-            .unwrap_or_else(|| backends::reset(rule, backend, responses, requests.succeeded > 0)),
+        Cause::Reset => {
+            if let (Some(backend), Some(probe)) = (backend, probe)
+                && let Some(finding) = backend_tls::lacks_certificate(rule, backend, probe)
+            {
+                return Some(finding);
+            }
+            backends::reset(rule, backend, responses, requests.succeeded > 0)
+        }
         Cause::Tls => {
-            let certificate =
-                backends::probe(rule.context, &responses.endpoints).and_then(|it| it.certificate.as_ref());
+            let certificate = probe.and_then(|probe| probe.certificate.as_ref());
             backend_tls::handshake_failure(rule, backend, responses, certificate)
         }
         Cause::NoHealthyUpstream => {
-            backends::unhealthy(rule, &in_cluster(rule, &outcome.cluster), endpoints(&outcome.cluster))
+            let endpoints = endpoint_total(rule.context, &outcome.cluster);
+            backends::unhealthy(rule, &in_cluster(rule, &outcome.cluster), endpoints)
         }
         Cause::RouteTimeout | Cause::PerTryTimeout | Cause::IdleTimeout | Cause::StreamDuration => {
             limits::timeout(rule, cause, outcome)
@@ -358,291 +437,325 @@ fn by_cause(
         Cause::ClientGaveUp => limits::client_gave_up(rule),
         Cause::Overflow => limits::overflow(rule),
         Cause::RequestBody | Cause::Response => limits::too_large(rule, cause, outcome),
-        Cause::RequestHeaders if outcome.details.contains("header") => {
-            let gateways = rule
-                .context
-                .outcome
-                .translation
-                .fleets
-                .values()
-                .flat_map(|fleet| &fleet.gateways);
-            let listeners =
-                gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
-            request_headers::too_large(rule.context, listeners, outcome)?
-        }
+        Cause::RequestHeaders if outcome.details.contains("header") => headers_too_large(rule, outcome)?,
         // A filter responds with 431.
         Cause::RequestHeaders => return None,
         Cause::ExtProc if outcome.details.contains("timeout") => services::slow_processor(rule)?,
         Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc => {
-            let mut candidates: Vec<_> = services::of(rule.ir)
-                .into_iter()
-                .filter(|it| it.cause == Some(cause))
-                .collect();
-            // Of several providers or processors, the one whose endpoints fail is the likeliest.
-            candidates.sort_by_key(|it| !admins(rule.context).any(|(_, admin)| is_down(admin, &it.cluster)));
-            match candidates.first() {
-                Some(service) => service.unavailable(rule, endpoints(&service.cluster) == Some(0)),
-                None => limits::envoy_error(rule, outcome),
-            }
+            unavailable_service(rule, cause).unwrap_or_else(|| limits::envoy_error(rule, outcome))
         }
-        Cause::RateLimitService => {
-            let definition = catalogue::NOBODY_COUNTS;
-            let policy = RawKind::BackendTrafficPolicy;
-            let limit = rule.setting(policy, "spec.rateLimit.global")?;
-            let cause = "the rate limit service or its Redis is unavailable, and `rateLimit.failClosed` is set";
-            definition.found(limit.object, cause).at(limit.path).fix(definition.fix)
-        }
+        Cause::RateLimitService => unavailable_rate_limit_service(rule)?,
         Cause::Anonymous | Cause::Denied | Cause::RateLimited => refusals::denied(rule, cause, outcome)?,
         Cause::PreflightRefused => refusals::preflight(rule, backend, outcome),
         _ => return None,
     })
 }
 
+/// The finding for request headers over the limit of the rule's listener.
+fn headers_too_large(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Finding> {
+    let fleets = rule.context.outcome.translation.fleets.values();
+    let gateways = fleets.flat_map(|fleet| &fleet.gateways);
+    let listeners = gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
+    request_headers::too_large(rule.context, listeners, outcome)
+}
+
+/// The finding for the service of `rule` that makes requests fail with `cause`.
+fn unavailable_service(rule: &ServedRule<'_>, cause: Cause) -> Option<Finding> {
+    let mut candidates = services::for_route(rule.ir);
+    candidates.retain(|service| service.cause == Some(cause));
+
+    // Of several providers or processors, the one whose endpoints fail is the likeliest.
+    let admins = all_admin_facts(rule.context);
+    let down = candidates
+        .iter()
+        .find(|service| admins.iter().any(|(_, admin)| is_down(admin, &service.cluster)));
+    let service = down.or(candidates.first())?;
+    let is_unresolved = endpoint_total(rule.context, &service.cluster) == Some(0);
+    Some(service.unavailable(rule, is_unresolved))
+}
+
+fn unavailable_rate_limit_service(rule: &ServedRule<'_>) -> Option<Finding> {
+    let definition = catalogue::NOBODY_COUNTS;
+    let limit = rule.setting(RawKind::BackendTrafficPolicy, "spec.rateLimit.global")?;
+    let cause = "the rate limit service or its Redis is unavailable, and `rateLimit.failClosed` is set";
+    Some(definition.found(limit.object, cause).at(limit.path).fix(definition.fix))
+}
+
+/// How many endpoints `cluster` has at the first proxy that has it.
+fn endpoint_total(context: &ExplainContext<'_>, cluster: &str) -> Option<usize> {
+    let count = all_admin_facts(context)
+        .into_iter()
+        .find_map(|(_, admin)| admin.endpoints.get(cluster))?;
+    Some(count.total)
+}
+
 /// Adds how many requests had the outcome, since when, and what changed before.
 fn with_requests(
-    finding: Finding,
+    mut finding: Finding,
     rule: &ServedRule<'_>,
     requests: &RuleRequests,
     responses: &OutcomeGroup,
 ) -> Finding {
-    let rules = rule.route.parents.first().map_or(1, |parent| parent.rules);
-    let of_rule = if rules > 1 {
-        format!(" to spec.rules[{}]", rule.index)
-    } else {
-        String::new()
-    };
-    let share = stages::describe_share("request", requests, responses);
-    let got = stages::describe_response(responses);
-    let mut finding = Finding {
-        cause: format!("{}; {share}{of_rule} got {got}", finding.cause),
-        ..finding
-    };
-    if matches!(responses.cause(), Cause::Denied | Cause::RateLimited) && responses.clients.count() > 0 {
-        let denied = responses.clients.count();
-        let served = requests.clients.without(responses.clients).count();
-        let addresses = if denied == 1 {
-            "1 address".to_owned()
-        } else {
-            format!("at least {denied} addresses")
-        };
-        let others = if served == 0 {
-            "no other is served"
-        } else {
-            "others are served"
-        };
-        finding = finding.fact("clients", format!("{addresses}, and {others}"));
+    let mut share = stages::describe_share("request", requests, responses);
+    let has_several_rules = rule.route.parents.first().is_some_and(|parent| parent.rules > 1);
+    if has_several_rules {
+        share = format!("{share} to spec.rules[{}]", rule.index);
     }
-    history::with_last_change(
-        stages::with_evidence(finding, responses),
-        rule.context,
-        responses,
-        || rule.objects(),
-    )
+    finding.cause = format!(
+        "{}; {share} got {}",
+        finding.cause,
+        stages::describe_response(responses)
+    );
+
+    if matches!(responses.cause(), Cause::Denied | Cause::RateLimited) && responses.clients.count() > 0 {
+        finding = finding.fact("clients", describe_denied_clients(requests, responses));
+    }
+    let finding = stages::with_evidence(finding, responses);
+    history::with_last_change(finding, rule.context, responses, || rule.objects())
+}
+
+/// `1 address, and others are served`.
+fn describe_denied_clients(requests: &RuleRequests, denials: &OutcomeGroup) -> String {
+    let addresses = match denials.clients.count() {
+        1 => "1 address".to_owned(),
+        number => format!("at least {number} addresses"),
+    };
+    let others = match requests.clients.without(denials.clients).count() {
+        0 => "no other is served",
+        _ => "others are served",
+    };
+    format!("{addresses}, and {others}")
 }
 
 /// If `backend` is one of several, names its backendRef and weight, and offers to take it out of the rotation.
-fn with_weight(finding: Finding, rule: &ServedRule<'_>, backend: &RuleBackend<'_>) -> Finding {
-    let references = rule
-        .field("backendRefs")
-        .and_then(|it| it.value.as_array().cloned())
-        .unwrap_or_default();
-    let weight = |it: &serde_json::Value| it.get("weight").and_then(serde_json::Value::as_u64).unwrap_or(1);
-    let port = backend
-        .setting
-        .metadata
-        .as_ref()
-        .map(|it| it.section_name.as_str())
-        .unwrap_or_default();
-    let is_it = |it: &serde_json::Value| {
-        it.get("name").is_some_and(|name| *name == *backend.object.name)
-            && it
-                .get("port")
-                .is_none_or(|it| port.is_empty() || it.as_u64() == port.parse().ok())
-    };
-    let total: u64 = references.iter().map(weight).sum();
-    let found = references
-        .iter()
-        .enumerate()
-        .find(|(_, it)| is_it(it) && weight(it) < total);
-    let Some((index, reference)) = found else {
+fn with_weight(mut finding: Finding, rule: &ServedRule<'_>, backend: &RuleBackend<'_>) -> Finding {
+    let Some(Value::Array(references)) = rule.field("backendRefs").map(|setting| setting.value) else {
         return finding;
     };
-    let path = rule.path(&format!("backendRefs[{index}]"));
-    let cause = format!(
-        "{}; it is {path}, with weight {} of {total}",
-        finding.cause,
-        weight(reference)
-    );
-    let drain = Fix::set(&rule.subject(), &format!("{path}.weight"), 0).with("until the backend works");
-    Finding { cause, ..finding }.fix(drain)
+    let weight_of = |reference: &Value| reference.get("weight").and_then(Value::as_u64).unwrap_or(1);
+    let total: u64 = references.iter().map(weight_of).sum();
+
+    for (index, reference) in references.iter().enumerate() {
+        let weight = weight_of(reference);
+        if backend.is_named_by(reference) && weight < total {
+            let path = rule.path(&format!("backendRefs[{index}]"));
+            finding.cause = format!("{}; it is {path}, with weight {weight} of {total}", finding.cause);
+            let drain = Fix::set(&rule.subject(), &format!("{path}.weight"), 0).with("until the backend works");
+            return finding.fix(drain);
+        }
+    }
+    finding
 }
 
-/// The admin data of the proxies that responded, by fleet.
-fn admins<'f>(context: &ExplainContext<'f>) -> impl Iterator<Item = (&'f Arc<str>, &'f AdminFacts)> + use<'f> {
-    let keys = context.live.into_iter().flat_map(|live| live.fleets.keys());
-    keys.flat_map(|ir_key| {
-        context
-            .admin_facts(ir_key)
-            .into_iter()
-            .map(move |admin| (ir_key, admin))
-    })
-    .collect::<Vec<_>>()
-    .into_iter()
+/// The admin data of the proxies that responded, each with its fleet.
+fn all_admin_facts<'f>(context: &ExplainContext<'f>) -> Vec<(&'f Arc<str>, &'f AdminFacts)> {
+    let Some(live) = context.live else {
+        return Vec::new();
+    };
+    let mut admins = Vec::new();
+    for ir_key in live.fleets.keys() {
+        for admin in context.admin_facts(ir_key) {
+            admins.push((ir_key, admin));
+        }
+    }
+    admins
 }
 
 /// Whether no endpoint of `cluster` works, according to its health and its counters.
 fn is_down(admin: &AdminFacts, cluster: &str) -> bool {
-    let dead =
-        failing_endpoints(admin, cluster).filter(|it| it.used && !matches!(it.what, EndpointFailure::MayRefuse { .. }));
-    admin
-        .endpoints
-        .get(cluster)
-        .is_some_and(|count| count.healthy <= dead.count())
+    let count = admin.endpoints.get(cluster);
+    count.is_some_and(|count| count.healthy <= dead_endpoints(admin, cluster).count())
 }
 
 /// The backends of `rule` that are in `cluster`.
 fn in_cluster<'f>(rule: &ServedRule<'f>, cluster: &str) -> Vec<&'f DestinationSetting> {
-    let all = rule.settings();
-    let has_own = all.iter().any(|(name, _)| ***name == *cluster);
-    all.into_iter()
-        .filter(|(name, _)| !has_own || ***name == *cluster)
-        .map(|(_, setting)| setting)
-        .collect()
+    let mut settings = rule.settings();
+    // Either a backend has this cluster to itself, or all backends share it.
+    if settings.iter().any(|(name, _)| ***name == *cluster) {
+        settings.retain(|(name, _)| ***name == *cluster);
+    }
+    settings.into_iter().map(|(_, setting)| setting).collect()
 }
 
-/// The rules that use a cluster that is down at some proxy, each with its fleet.
-fn rules_with_down_clusters<'f>(
-    context: &'f ExplainContext<'f>,
-) -> Vec<(&'f Arc<str>, &'f AdminFacts, ServedRule<'f>)> {
+/// A rule at one proxy of a fleet.
+struct RuleAtProxy<'f> {
+    rule: ServedRule<'f>,
+    ir_key: &'f Arc<str>,
+    admin: &'f AdminFacts,
+}
+
+/// The rules that use a cluster that is down, once for each proxy where it is.
+fn rules_with_down_clusters<'f>(context: &'f ExplainContext<'f>) -> Vec<RuleAtProxy<'f>> {
     let mut found = Vec::new();
-    for (ir_key, admin) in admins(context) {
+    for (ir_key, admin) in all_admin_facts(context) {
         let down: BTreeSet<&str> = admin
             .endpoints
             .keys()
             .map(String::as_str)
             .filter(|name| *name != gateway_xds::EMPTY_CLUSTER && is_down(admin, name))
             .collect();
-        let routes = &context.outcome.translation.routes;
-        // A cluster that isn't named after a Route may be used by any.
-        let named: Option<BTreeMap<RouteId, usize>> = down.iter().map(|name| RuleId::parse(name)).collect();
-        let candidates: Vec<_> = match &named {
-            Some(named) => named.keys().filter_map(|id| routes.get(id)).collect(),
-            None => routes.values().collect(),
-        };
-        let rules = candidates
-            .into_iter()
-            .flat_map(|route| ServedRule::all(context, route, ir_key));
-        let uses = |rule: &ServedRule<'_>| {
-            clusters(rule.ir)
-                .chain(services::of(rule.ir).into_iter().map(|it| it.cluster))
-                .any(|it| down.contains(it.as_str()))
-        };
-        found.extend(rules.filter(uses).map(|rule| (ir_key, admin, rule)));
+        for route in possible_users(context, &down) {
+            for rule in ServedRule::in_fleet(context, route, ir_key) {
+                if uses_any(&rule, &down) {
+                    found.push(RuleAtProxy { rule, ir_key, admin });
+                }
+            }
+        }
     }
     found
 }
 
+/// The Routes that may use one of `clusters`.
+fn possible_users<'f>(context: &ExplainContext<'f>, clusters: &BTreeSet<&str>) -> Vec<&'f RouteFragment> {
+    let routes = &context.outcome.translation.routes;
+    let mut ids = BTreeSet::new();
+    for cluster in clusters {
+        let Some((id, _)) = RuleId::parse(cluster) else {
+            // A cluster that isn't named after a Route may be used by any.
+            return routes.values().map(Arc::as_ref).collect();
+        };
+        ids.insert(id);
+    }
+    ids.iter().filter_map(|id| routes.get(id)).map(Arc::as_ref).collect()
+}
+
+/// Whether one of the backends or services of `rule` is in one of the clusters `names`.
+fn uses_any(rule: &ServedRule<'_>, names: &BTreeSet<&str>) -> bool {
+    clusters(rule.ir).any(|cluster| names.contains(cluster.as_str()))
+        || services::for_route(rule.ir)
+            .iter()
+            .any(|service| names.contains(service.cluster.as_str()))
+}
+
 /// The clusters of a rule's own backends that have no healthy endpoint, each with its number of endpoints.
 fn unhealthy_clusters(admin: &AdminFacts, rule: &ServedRule<'_>) -> Vec<(String, usize)> {
-    let own = clusters(rule.ir).filter(|name| rule.ir.mirrors.iter().all(|mirror| *mirror.destination.name != **name));
-    let counted = own.filter_map(|name| admin.endpoints.get(&name).map(|count| (name, *count)));
     // A dynamic resolver has no endpoints until a request names a host.
-    counted
-        .filter(|(_, count)| count.healthy == 0 && !rule.ir.is_dynamic_resolver())
-        .map(|(name, count)| (name, count.total))
-        .collect()
+    if rule.ir.is_dynamic_resolver() {
+        return Vec::new();
+    }
+    let mut unhealthy = Vec::new();
+    for cluster in clusters(rule.ir) {
+        let is_mirror = rule
+            .ir
+            .mirrors
+            .iter()
+            .any(|mirror| *mirror.destination.name == *cluster);
+        if !is_mirror
+            && let Some(count) = admin.endpoints.get(&cluster)
+            && count.healthy == 0
+        {
+            unhealthy.push((cluster, count.total));
+        }
+    }
+    unhealthy
 }
 
 /// The backends that have no healthy endpoint, with their rule.
 pub(super) fn without_healthy_endpoints<'f>(
     context: &'f ExplainContext<'f>,
 ) -> Vec<(ServedRule<'f>, Vec<&'f DestinationSetting>)> {
-    let each = |(_, admin, rule)| {
-        unhealthy_clusters(admin, &rule)
-            .into_iter()
-            .map(move |(name, _)| (rule, in_cluster(&rule, &name)))
-    };
-    rules_with_down_clusters(context).into_iter().flat_map(each).collect()
+    let mut found = Vec::new();
+    for RuleAtProxy { rule, ir_key: _, admin } in rules_with_down_clusters(context) {
+        for (cluster, _) in unhealthy_clusters(admin, &rule) {
+            found.push((rule, in_cluster(&rule, &cluster)));
+        }
+    }
+    found
 }
 
-/// The findings that need no request: backends without a healthy endpoint, and services that are down.
-fn from_endpoints(context: &ExplainContext<'_>, all: &mut RuleFindings) {
-    for (ir_key, admin, rule) in rules_with_down_clusters(context) {
+/// Adds the findings that need no request: backends without a healthy endpoint, and services that are down.
+fn add_endpoint_findings(context: &ExplainContext<'_>, findings: &mut RuleFindings) {
+    for affected in rules_with_down_clusters(context) {
         let route = RouteId {
-            kind: rule.route.kind,
-            key: rule.route.key.clone(),
+            kind: affected.rule.route.kind,
+            key: affected.rule.route.key.clone(),
         };
-        let id = RuleId {
-            ir_key: Arc::clone(ir_key),
-            rule: RuleId::prefix(&rule.ir.name).into(),
-        };
-        let requests = context
-            .live
-            .and_then(|live| live.requests.as_ref()?.get(&id))
-            .filter(|it| it.total() > 0);
-        // With few healthy endpoints Envoy uses all of them, and it caches a JWKS, so requests may still succeed.
-        let succeeds = requests.is_some_and(|it| it.answered() > 0 && it.health() != TrafficHealth::Failing);
-        let mut note = |finding: Finding, backend, may_pass: bool| {
-            let severity = if may_pass || succeeds {
-                Severity::Warning
-            } else {
-                finding.severity
-            };
-            let finding = Finding { severity, ..finding };
-            let stops_rule = severity == Severity::Error;
+        for (cluster, endpoints) in unhealthy_clusters(affected.admin, &affected.rule) {
             add(
-                all,
+                findings,
                 route.clone(),
-                RuleFinding {
-                    ir_key: Arc::clone(ir_key),
-                    rule: rule.index,
-                    backend,
-                    status: None,
-                    stops_rule,
-                    finding,
-                },
+                affected.unhealthy_backend_finding(&cluster, endpoints),
             );
-        };
-        for (cluster, endpoints) in unhealthy_clusters(admin, &rule) {
-            let settings = in_cluster(&rule, &cluster);
-            let backend = settings
-                .first()
-                .and_then(|it| RuleBackend::of(context, it))
-                .map(|it| it.object);
-            let threshold = context
-                .table(ir_key)
-                .ok()
-                .and_then(|table| panic_threshold_in(table, &cluster));
-            let panics = endpoints > 0 && threshold.is_none_or(|it| it > 0.0);
-            let finding = backends::unhealthy(&rule, &settings, Some(endpoints));
-            let finding = if panics {
-                finding.fact(
-                    "panic mode",
-                    "Envoy sends requests to the unhealthy endpoints anyway, unless `healthCheck.panicThreshold` is 0",
-                )
-            } else {
-                finding
-            };
-            note(finding, backend, panics || settings.len() < rule.settings().len());
         }
-        for service in services::of(rule.ir)
-            .into_iter()
-            .filter(|service| is_down(admin, &service.cluster))
-        {
-            let count = admin.endpoints.get(&service.cluster).copied().unwrap_or_default();
+        for rule_finding in affected.down_service_findings() {
+            add(findings, route.clone(), rule_finding);
+        }
+    }
+}
+
+impl RuleAtProxy<'_> {
+    /// The finding for the backends in `cluster`, none of whose `endpoints` is healthy.
+    fn unhealthy_backend_finding(&self, cluster: &str, endpoints: usize) -> RuleFinding {
+        let context = self.rule.context;
+        let settings = in_cluster(&self.rule, cluster);
+        let mut finding = backends::unhealthy(&self.rule, &settings, Some(endpoints));
+
+        let threshold = context
+            .table(self.ir_key)
+            .ok()
+            .and_then(|table| panic_threshold_in(table, cluster));
+        let is_in_panic_mode = endpoints > 0 && threshold.is_none_or(|threshold| threshold > 0.0);
+        if is_in_panic_mode {
+            let effect =
+                "Envoy sends requests to the unhealthy endpoints anyway, unless `healthCheck.panicThreshold` is 0";
+            finding = finding.fact("panic mode", effect);
+        }
+
+        let backend = settings
+            .first()
+            .and_then(|setting| RuleBackend::from_setting(context, setting));
+        let has_other_backends = settings.len() < self.rule.settings().len();
+        self.rule_finding(finding, backend, is_in_panic_mode || has_other_backends)
+    }
+
+    /// A finding for each service of the rule that is down.
+    fn down_service_findings(&self) -> Vec<RuleFinding> {
+        let mut findings = Vec::new();
+        for service in services::for_route(self.rule.ir) {
+            if !is_down(self.admin, &service.cluster) {
+                continue;
+            }
+            let count = self.admin.endpoints.get(&service.cluster).copied().unwrap_or_default();
             // Counters only change with requests, apart from those of a JWKS, which Envoy fetches in the background.
             let is_current = count.healthy == 0
-                || requests.is_some()
+                || self.recent_requests().is_some()
                 || service.cause == Some(Cause::Jwks)
-                || !context.has_request_log(ir_key);
+                || !self.rule.context.has_request_log(self.ir_key);
             if is_current {
+                let finding = service.unavailable(&self.rule, count.total == 0);
                 let may_pass = matches!(service.cause, None | Some(Cause::Jwks | Cause::Oidc));
-                note(
-                    service.unavailable(&rule, count.total == 0),
-                    service.backend(&rule).map(|it| it.object),
-                    may_pass,
-                );
+                findings.push(self.rule_finding(finding, service.backend(&self.rule), may_pass));
             }
+        }
+        findings
+    }
+
+    /// The rule's requests, if it has any recent ones.
+    fn recent_requests(&self) -> Option<&RuleRequests> {
+        let id = RuleId {
+            ir_key: Arc::clone(self.ir_key),
+            rule: RuleId::prefix(&self.rule.ir.name).into(),
+        };
+        let requests = self.rule.context.live?.requests.as_ref()?.get(&id)?;
+        (requests.total() > 0).then_some(requests)
+    }
+
+    /// `finding` about `backend`. It is only a warning if requests `may_pass` nevertheless, or are seen to.
+    fn rule_finding(&self, mut finding: Finding, backend: Option<RuleBackend<'_>>, may_pass: bool) -> RuleFinding {
+        // With few healthy endpoints Envoy uses all of them, and it caches a JWKS, so requests may still succeed.
+        let requests_succeed = self
+            .recent_requests()
+            .is_some_and(|requests| requests.answered() > 0 && requests.health() != TrafficHealth::Failing);
+        if may_pass || requests_succeed {
+            finding.severity = Severity::Warning;
+        }
+        RuleFinding {
+            ir_key: Arc::clone(self.ir_key),
+            rule: self.rule.index,
+            backend: backend.map(|backend| backend.object),
+            status: None,
+            stops_rule: finding.severity == Severity::Error,
+            finding,
         }
     }
 }

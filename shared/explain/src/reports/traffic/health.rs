@@ -1,7 +1,7 @@
 //! The verdict on recent requests. It comes from counts alone, and every command judges traffic by it.
 
 use super::cause::CauseEffect;
-use crate::reports::facts::requests::{MIN_STREAK, RuleRequests, TrafficHealth};
+use crate::reports::facts::requests::{MIN_STREAK, OutcomeGroup, RuleRequests, TrafficHealth};
 
 /// The share of requests, in percent, that is nearly all of them.
 pub(super) const NEARLY_ALL_PERCENT: u64 = 80;
@@ -18,8 +18,10 @@ pub(crate) const fn is_at_least_percent(part: u64, whole: u64, percent: u64) -> 
     part.saturating_mul(100) >= whole.saturating_mul(percent)
 }
 
-/// Whether a `run` of equal results is very unlikely after the results before it: `alike` includes the run.
+/// Whether a `run` of equal results is very unlikely after the results before it. `alike` is the number of all such
+/// results, including the run, and `others` the number of the opposite ones.
 fn is_significant_streak(run: u64, alike: u64, others: u64) -> bool {
+    // The chance of one such result, estimated from the earlier ones by Laplace's rule of succession.
     let before = alike.saturating_sub(run) as f64;
     let chance = (before + 1.0) / (before + others as f64 + 2.0);
     run >= MIN_STREAK as u64 && chance.powf(run as f64) < 0.001
@@ -36,32 +38,44 @@ impl RuleRequests {
         self.total() - self.succeeded - self.with_effect(CauseEffect::Neutral)
     }
 
-    /// `count` in requests, if the log has to have that many successes to show them.
+    /// The outcomes other than success that count in a verdict, the most frequent first.
+    pub(super) fn judged_outcomes(&self) -> impl Iterator<Item = &OutcomeGroup> {
+        self.by_count()
+            .into_iter()
+            .filter(|group| group.cause().effect() != CauseEffect::Neutral)
+    }
+
+    /// A threshold of `count` requests, raised by the factor by which the log leaves out successes.
     pub(super) fn scaled(&self, count: u64) -> u64 {
         count.saturating_mul(self.sampling.max(1))
     }
 
-    /// The verdict on failures of the gateway or the backend. A run of equal results outweighs the requests before it if
-    /// those make it very unlikely, so the verdict follows an outage or a recovery, and stays steady while a share of the
-    /// requests fails.
+    /// The verdict on failures of the gateway or the backend. A run of equal results outweighs the requests before it
+    /// if those make it very unlikely, so the verdict follows an outage or a recovery, and stays steady while a share
+    /// of the requests fails.
     pub fn health(&self) -> TrafficHealth {
         let failed = self.failed();
         let answered = self.answered();
+        if failed == 0 || is_significant_streak(self.successes_in_a_row, answered, failed) {
+            return TrafficHealth::Fine;
+        }
+        // A sampled log has too few of the successes to show what share a few failures are.
+        let is_sampled = self.sampling > 1;
+        if is_sampled && failed < MIN_STREAK as u64 {
+            return TrafficHealth::Fine;
+        }
+
         let run = self.failures_in_a_row();
-        let has_begun = run >= self.scaled(MIN_STREAK as u64) && is_significant_streak(run, failed, answered);
-        // A sample may have missed the successes among a few failures.
-        let is_sure = self.sampling <= 1 || failed >= self.scaled(2 * MIN_STREAK as u64);
+        let is_sudden = run >= self.scaled(MIN_STREAK as u64) && is_significant_streak(run, failed, answered);
+        let is_sudden_outage = is_sudden && run >= self.scaled(OUTAGE_STREAK).min(answered);
         let is_nearly_all =
             is_at_least_percent(failed, failed + answered, NEARLY_ALL_PERCENT) && self.successes_in_a_row == 0;
-        // Nor does it show the rate of a rare failure.
-        let is_rare = self.sampling > 1 && failed < MIN_STREAK as u64;
-        if failed == 0 || is_rare || is_significant_streak(self.successes_in_a_row, answered, failed) {
-            TrafficHealth::Fine
-        } else if (is_nearly_all && is_sure)
-            || (has_begun && run >= self.scaled(OUTAGE_STREAK).min(answered) && is_sure)
-        {
+        // A sample may have missed the successes among the failures, unless those are many.
+        let is_sure = !is_sampled || failed >= self.scaled(2 * MIN_STREAK as u64);
+
+        if is_sure && (is_nearly_all || is_sudden_outage) {
             TrafficHealth::Failing
-        } else if has_begun || is_at_least_percent(failed, failed + answered, NOTABLE_PERCENT) {
+        } else if is_sudden || is_at_least_percent(failed, failed + answered, NOTABLE_PERCENT) {
             TrafficHealth::Degraded
         } else {
             TrafficHealth::Fine
@@ -89,7 +103,7 @@ impl RuleRequests {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome, Streak};
+    use crate::reports::facts::requests::{RequestOutcome, Streak};
     use crate::reports::traffic::cause::Cause;
 
     /// The requests of `history`, oldest first: `x` failed, `4` got 404 from the backend, and `.` succeeded.
@@ -99,10 +113,10 @@ mod tests {
                 .chars()
                 .rev()
                 .zip(1..)
-                .filter(move |(it, _)| wanted.contains(*it))
+                .filter(move |(mark, _)| wanted.contains(*mark))
                 .map(|(_, ago)| ago)
         };
-        let run = |wanted: &str| history.chars().rev().take_while(|it| wanted.contains(*it)).count() as u64;
+        let run = |wanted: &str| history.chars().rev().take_while(|mark| wanted.contains(*mark)).count() as u64;
         let responses = |mark, cause: Cause| OutcomeGroup {
             outcome: RequestOutcome {
                 cause: Some(cause),

@@ -4,10 +4,13 @@ use std::borrow::Cow;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 
+use super::rule::ServedRule;
 use super::stages;
 use crate::reports::facts::ExplainContext;
+use crate::reports::facts::counters::LastIncrease;
 use crate::reports::facts::evidence::AdminFacts;
-use crate::reports::facts::requests::{OutcomeGroup, RuleRequests};
+use crate::reports::facts::provenance::clusters;
+use crate::reports::facts::requests::{ObjectChange, OutcomeGroup, RuleRequests};
 use crate::reports::findings::NOT_RECOVERED;
 use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::age;
@@ -19,36 +22,40 @@ pub(super) fn with_last_change(
     responses: &OutcomeGroup,
     objects: impl Fn() -> Vec<(String, ObjectKey)>,
 ) -> Finding {
-    let earlier = context
-        .live
-        .into_iter()
-        .flat_map(|live| &live.changes)
-        .filter(|change| change.age >= responses.first);
-    let mut earlier = earlier.peekable();
-    let objects = if earlier.peek().is_some() {
-        objects()
-    } else {
-        Vec::new()
-    };
-    let own = earlier.filter(|it| {
-        objects
-            .iter()
-            .any(|(kind, key)| kind == it.kind.kind() && *key == it.key)
-    });
-    let Some(change) = own.min_by_key(|change| change.age) else {
+    let Some(change) = last_change_before(context, responses.first, objects) else {
         return finding;
     };
-    let object = match context.may_name(change.kind.row(), &change.key) {
-        true => context.subject_of(change.kind, &change.key).to_string(),
-        false => format!("a {}", change.kind.kind()),
+    let object = if context.may_name(change.kind.row(), &change.key) {
+        context.subject_of(change.kind, &change.key).to_string()
+    } else {
+        format!("a {}", change.kind.kind())
     };
-    finding.fact(
-        "changed",
-        format!(
-            "{object}, {} before this began",
-            age((change.age - responses.first) / 1000)
-        ),
-    )
+    let interval = age((change.age - responses.first) / 1000);
+    finding.fact("changed", format!("{object}, {interval} before this began"))
+}
+
+/// The last change of one of `objects` that is at least `min_age` milliseconds old.
+fn last_change_before<'f>(
+    context: &ExplainContext<'f>,
+    min_age: u64,
+    objects: impl Fn() -> Vec<(String, ObjectKey)>,
+) -> Option<&'f ObjectChange> {
+    let mut earlier = context
+        .live?
+        .changes
+        .iter()
+        .filter(|change| change.age >= min_age)
+        .peekable();
+    // Listing the objects is costly, so don't if nothing has changed.
+    earlier.peek()?;
+    let objects = objects();
+    earlier
+        .filter(|change| {
+            objects
+                .iter()
+                .any(|(kind, key)| kind == change.kind.kind() && *key == change.key)
+        })
+        .min_by_key(|change| change.age)
 }
 
 /// The finding for a Route whose last requests or connections failed, and that has had none since.
@@ -61,35 +68,41 @@ pub(super) fn not_recovered(route: ReportedObject, unit: &str, outage: &OutcomeG
     stages::with_evidence(NOT_RECOVERED.found(route, cause), outage).fix(NOT_RECOVERED.fix)
 }
 
-/// `requests`, corrected by the counters of their `clusters`. A busy proxy logs only a few successes of a quiet rule.
+/// The `requests` of `rule`, corrected by the success counters of its clusters. A busy proxy logs only a few successes
+/// of a quiet rule.
 pub(super) fn with_counters<'r>(
     requests: &'r RuleRequests,
-    clusters: &[String],
+    rule: &ServedRule<'_>,
     admins: &[&AdminFacts],
 ) -> Cow<'r, RuleRequests> {
-    let mut requests = Cow::Borrowed(requests);
-    if requests.sampling <= 1 || admins.is_empty() || clusters.is_empty() {
-        return requests;
+    let mut corrected = Cow::Borrowed(requests);
+    if requests.sampling <= 1 || admins.is_empty() || clusters(rule.ir).next().is_none() {
+        return corrected;
     }
-    let growths = || {
-        admins
+    let mut increases: Vec<&LastIncrease> = Vec::new();
+    for cluster in clusters(rule.ir) {
+        increases.extend(admins.iter().filter_map(|admin| admin.counters.successes.get(&cluster)));
+    }
+
+    // All times are ages, so the lower one is later.
+    let last_failure = requests.last_failures.first();
+    let has_later_success = last_failure.is_some_and(|failure| {
+        increases
             .iter()
-            .flat_map(|admin| clusters.iter().filter_map(|it| admin.counters.successes.get(it)))
+            .any(|increase| increase.at_most.is_some_and(|age| age <= *failure))
+    });
+    let has_missed_no_success = match requests.last_failures.iter().take(3).next_back() {
+        // No counter has grown during the last three failures.
+        Some(failure) => increases.iter().all(|increase| increase.at_least >= *failure),
+        None => increases.is_empty(),
     };
-    let (Some(&last), Some(&earlier)) = (
-        requests.last_failures.first(),
-        requests.last_failures.iter().take(3).next_back(),
-    ) else {
-        if growths().next().is_none() {
-            requests.to_mut().sampling = 1;
-        }
-        return requests;
-    };
-    if growths().any(|growth| growth.at_most.is_some_and(|time| time <= last)) {
-        let requests = requests.to_mut();
-        (requests.outage, requests.successes_in_a_row) = (None, requests.successes_in_a_row.max(1));
-    } else if growths().all(|growth| growth.at_least >= earlier) {
-        requests.to_mut().sampling = 1;
+
+    if has_later_success {
+        let corrected = corrected.to_mut();
+        corrected.outage = None;
+        corrected.successes_in_a_row = requests.successes_in_a_row.max(1);
+    } else if has_missed_no_success {
+        corrected.to_mut().sampling = 1;
     }
-    requests
+    corrected
 }

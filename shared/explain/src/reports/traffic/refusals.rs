@@ -9,7 +9,7 @@ use super::stages;
 use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome};
 use crate::reports::findings::{ALL_DENIED, NO_SUCCESS, PREFLIGHT_REFUSED};
 use crate::reports::fix::Fix;
-use crate::reports::report::Finding;
+use crate::reports::report::{Finding, ReportedObject};
 use crate::reports::words::list;
 
 const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
@@ -17,14 +17,17 @@ const CLIENT_IP_DETECTION: &str = "spec.clientIPDetection";
 const CLIENT_IP_DETECTION_FIX: &str = "only if every client passes a load balancer that sets X-Forwarded-For, set \
     `spec.clientIPDetection.xForwardedFor` in a ClientTrafficPolicy; a client that connects directly can forge the header";
 
-/// The first filter of the rule that sets `field`, such as `urlRewrite`.
+/// The first filter of the rule that sets `field`, such as `urlRewrite`, to something other than 0.
 pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
-    let filters = rule.field("filters")?.value.as_array()?.len();
-    let mut all = (0..filters).filter_map(|index| rule.field(&format!("filters[{index}].{field}")));
-    all.find(|setting| setting.value != 0)
+    let filter_count = rule.field("filters")?.value.as_array()?.len();
+    (0..filter_count)
+        .filter_map(|index| rule.field(&format!("filters[{index}].{field}")))
+        .find(|setting| setting.value != 0)
 }
 
-/// What the details of a denial say, and the field of the SecurityPolicy that causes it.
+const OIDC_LOGIN_FAILS: &str = "the OIDC login fails";
+
+/// A part of the response code details of a denial, what it means, and the field of the SecurityPolicy that causes it.
 const DENIALS: &[(&str, &str, &str)] = &[
     ("Jwt_is_missing", "they have no token", "jwt.providers"),
     (
@@ -76,16 +79,14 @@ const DENIALS: &[(&str, &str, &str)] = &[
         "basicAuth.users",
     ),
     ("csrf", "the origin isn't allowed", "csrf"),
-    ("oauth", "the OIDC login fails", "oidc"),
+    ("oauth", OIDC_LOGIN_FAILS, "oidc"),
 ];
 
 /// Why requests are denied, and the setting that denies them.
 fn denial(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<(&'static str, Setting)> {
     if cause == Cause::RateLimited {
-        return Some((
-            "the rate limit is exceeded",
-            rule.setting(BackendTrafficPolicy, "spec.rateLimit")?,
-        ));
+        let limit = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
+        return Some(("the rate limit is exceeded", limit));
     }
     if outcome.details.contains("ext_authz")
         && let Some(filter) = filter_setting(rule, "externalAuth")
@@ -96,79 +97,104 @@ fn denial(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Opti
         };
         return Some((why, filter));
     }
-    let known = DENIALS.iter().filter(|(part, ..)| outcome.details.contains(part));
-    // The OIDC filter has many details of its own.
-    let oidc = DENIALS.last().filter(|_| !outcome.details.contains("lua"));
-    known
-        .chain(oidc)
-        .find_map(|(_, why, field)| Some((*why, rule.setting(SecurityPolicy, &format!("spec.{field}"))?)))
+
+    for &(part, why, field) in DENIALS {
+        if outcome.details.contains(part)
+            && let Some(setting) = rule.setting(SecurityPolicy, &format!("spec.{field}"))
+        {
+            return Some((why, setting));
+        }
+    }
+
+    // The OIDC filter has many details of its own, so it is assumed for any other denial except a script's.
+    if outcome.details.contains("lua") {
+        return None;
+    }
+    Some((OIDC_LOGIN_FAILS, rule.setting(SecurityPolicy, "spec.oidc")?))
 }
 
 /// The finding for requests that a policy denies; `None` if no policy of the rule is known to.
 pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<Finding> {
     let (why, setting) = denial(rule, cause, outcome)?;
-    let Setting { object, path, value } = &setting;
+    let Setting { object, path, value: _ } = &setting;
     let mut finding = ALL_DENIED
         .found(object.clone(), format!("{object} denies requests: {why}"))
         .at(path);
-    let places = (0..value.as_array().map_or(0, Vec::len))
-        .filter_map(|index| rule.setting(SecurityPolicy, &format!("spec.jwt.providers[{index}].extractFrom")));
-    if let Some(place) = places
-        .into_iter()
-        .next()
-        .filter(|_| outcome.details.contains("Jwt_is_missing"))
+
+    if outcome.details.contains("Jwt_is_missing")
+        && let Some(location) = token_location(rule, &setting)
     {
-        let cause = format!(
+        finding.cause = format!(
             "{} in {}, and the policy ignores other places",
             finding.cause,
-            place.text()
+            location.value_text()
         );
-        let fix = Fix::remove(object, &place.path).with("if clients send the token in the Authorization header");
-        finding = Finding { cause, ..finding }.at(place.path).fix(fix);
+        let fix = Fix::remove(object, &location.path).with("if clients send the token in the Authorization header");
+        finding = finding.at(location.path).fix(fix);
     }
     finding = finding.fix(format!(
         "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
     ));
-    let text = value.to_string();
-    if (text.contains("\"clientCIDRs\"") || text.contains("\"sourceCIDR\""))
-        && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none()
-    {
-        let used = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
-        finding = finding.fact("address", used).fix(CLIENT_IP_DETECTION_FIX);
+
+    if selects_by_address(&setting) && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none() {
+        let address = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
+        finding = finding.fact("address", address).fix(CLIENT_IP_DETECTION_FIX);
     }
     Some(finding)
 }
 
+/// The first `extractFrom` among the JWT `providers` of the rule.
+fn token_location(rule: &ServedRule<'_>, providers: &Setting) -> Option<Setting> {
+    let provider_count = providers.value.as_array()?.len();
+    (0..provider_count)
+        .find_map(|index| rule.setting(SecurityPolicy, &format!("spec.jwt.providers[{index}].extractFrom")))
+}
+
+/// Whether authorization rules or rate limits depend on the client's address.
+fn selects_by_address(setting: &Setting) -> bool {
+    let json = setting.value.to_string();
+    json.contains("\"clientCIDRs\"") || json.contains("\"sourceCIDR\"")
+}
+
 /// The finding for preflight requests whose response doesn't allow their origin.
 pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, outcome: &RequestOutcome) -> Finding {
-    let found = |object, why: String| PREFLIGHT_REFUSED.found(object, format!("browsers can't use the Route: {why}"));
-    let origins =
-        filter_setting(rule, "cors.allowOrigins").or_else(|| rule.setting(SecurityPolicy, "spec.cors.allowOrigins"));
-    if let Some(origins) = origins.filter(|_| outcome.details == "cors_response") {
+    // Envoy's CORS filter has responded.
+    if outcome.details == "cors_response"
+        && let Some(origins) = allowed_origins(rule)
+    {
         let why = format!(
             "the origin of their CORS preflight requests isn't among {}",
-            origins.text()
+            origins.value_text()
         );
-        let fix = format!(
-            "add the origin to `{}` of {}; its scheme and port must match too",
-            origins.path, origins.object
-        );
-        return found(origins.object, why).at(origins.path).fix(fix);
+        let Setting { object, path, value: _ } = origins;
+        let fix = format!("add the origin to `{path}` of {object}; its scheme and port must match too");
+        return preflight_finding(object, &why).at(path).fix(fix);
     }
-    if let Some((_, setting)) = denial(rule, Cause::Denied, outcome).filter(|_| outcome.details != "via_upstream") {
-        let why = format!(
-            "{} denies CORS preflight requests, which never have credentials",
-            setting.object
-        );
-        let fix = format!("add `spec.cors` with the allowed origins to {}", setting.object);
-        return found(setting.object, why).at(setting.path).fix(fix);
+
+    // Another filter has responded.
+    if outcome.details != "via_upstream"
+        && let Some((_, Setting { object, path, value: _ })) = denial(rule, Cause::Denied, outcome)
+    {
+        let why = format!("{object} denies CORS preflight requests, which never have credentials");
+        let fix = format!("add `spec.cors` with the allowed origins to {object}");
+        return preflight_finding(object, &why).at(path).fix(fix);
     }
-    let from = backend.map_or_else(String::new, |it| format!(" from {}", it.object));
-    found(
-        rule.subject(),
-        format!("the response to CORS preflight requests{from} doesn't allow their origin"),
-    )
-    .fix("allow the origin in the application, or add a CORS filter to the rule")
+
+    let from = match backend {
+        Some(backend) => format!(" from {}", backend.object),
+        None => String::new(),
+    };
+    let why = format!("the response to CORS preflight requests{from} doesn't allow their origin");
+    preflight_finding(rule.subject(), &why).fix("allow the origin in the application, or add a CORS filter to the rule")
+}
+
+/// The `allowOrigins` of the rule's CORS filter, or else of its SecurityPolicy.
+fn allowed_origins(rule: &ServedRule<'_>) -> Option<Setting> {
+    filter_setting(rule, "cors.allowOrigins").or_else(|| rule.setting(SecurityPolicy, "spec.cors.allowOrigins"))
+}
+
+fn preflight_finding(object: ReportedObject, why: &str) -> Finding {
+    PREFLIGHT_REFUSED.found(object, format!("browsers can't use the Route: {why}"))
 }
 
 /// The finding for requests whose upgrade Envoy refuses.
@@ -183,7 +209,7 @@ fn upgrade_refused(rule: &ServedRule<'_>) -> Finding {
     let cause = "clients ask for an upgrade that the rule doesn't allow";
     let fix = "add the clients' `Upgrade` type to `spec.httpUpgrade` of a BackendTrafficPolicy";
     match rule.setting(BackendTrafficPolicy, "spec.httpUpgrade") {
-        Some(it) => NO_SUCCESS.found(it.object, cause).at(it.path).fix(fix),
+        Some(setting) => NO_SUCCESS.found(setting.object, cause).at(setting.path).fix(fix),
         None => NO_SUCCESS.found(rule.subject(), cause).fix(fix),
     }
 }
@@ -194,78 +220,93 @@ pub(super) fn no_success(
     backend: Option<&RuleBackend<'_>>,
     responses: &OutcomeGroup,
 ) -> Finding {
-    let name = backend.map_or_else(|| "the backend".to_owned(), |it| it.object.to_string());
+    let name = match backend {
+        Some(backend) => backend.object.to_string(),
+        None => "the backend".to_owned(),
+    };
     let status = stages::status(&responses.outcome);
-    let found = |cause: String| NO_SUCCESS.found(rule.subject(), cause);
     let finding = match responses.cause() {
-        Cause::Redirect => {
-            let finding = found(format!("{name} responds with redirects, so clients may loop"));
-            let is_plain = rule.context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
-            let is_plain = { is_plain }.any(|it| *it.core.name == *rule.listener.ir_name && it.tls.is_none());
-            if is_plain && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none() {
-                finding
-                    .fact(
-                        "scheme",
-                        "Envoy sets x-forwarded-proto to http, whatever the client sent",
-                    )
-                    .fix("if the backend redirects to HTTPS, serve the Route on an HTTPS listener")
-                    .fix(CLIENT_IP_DETECTION_FIX)
-            } else {
-                finding
-            }
-        }
-        Cause::ClientError | Cause::BadRequest => match filter_setting(rule, "urlRewrite") {
-            Some(Setting { object, path, value }) => {
-                let parts = [("path", "path"), ("hostname", "host")].into_iter();
-                let what = list(
-                    parts
-                        .filter(|(field, _)| value.get(field).is_some())
-                        .map(|(_, word)| word),
-                    "and",
-                );
-                let remove = Fix::remove(&object, path.trim_end_matches(".urlRewrite"));
-                found(format!(
-                    "{name} responds with {status}, and the rule rewrites the {what}"
-                ))
-                .at(path)
-                .fix(remove.with(&format!("if the backend expects the original {what}")))
-            }
-            None => found(format!("{name} itself responds with {status}")).at(rule.path("backendRefs")),
-        },
-        Cause::Replaced => match rule.setting(BackendTrafficPolicy, "spec.responseOverride") {
-            Some(it) => NO_SUCCESS
-                .found(
-                    it.object,
-                    format!("`responseOverride` replaces the responses of {name}"),
-                )
-                .at(it.path),
-            None => found(format!("Envoy replaces the responses of {name}")),
-        },
-        Cause::DirectResponse => found("the rule has a direct response with an error status".to_owned()),
-        Cause::NoReply => found(format!("{name} closes each WebSocket before it sends anything")),
-        Cause::NotUpgraded => found(format!(
-            "{name} responds to WebSocket handshakes with {status} instead of 101"
-        ))
+        Cause::Redirect => only_redirects(rule, &name),
+        Cause::ClientError | Cause::BadRequest => only_client_errors(rule, &name, &status),
+        Cause::Replaced => replaced_responses(rule, &name),
+        Cause::DirectResponse => on_route(rule, "the rule has a direct response with an error status"),
+        Cause::NoReply => on_route(rule, format!("{name} closes each WebSocket before it sends anything")),
+        Cause::NotUpgraded => on_route(
+            rule,
+            format!("{name} responds to WebSocket handshakes with {status} instead of 101"),
+        )
         .at(rule.path("backendRefs"))
         .fix("route the WebSocket path to a backend that accepts WebSockets"),
         Cause::UpgradeRefused => upgrade_refused(rule),
-        Cause::SlowClient => match rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT) {
-            Some(it) => NO_SUCCESS
-                .found(
-                    it.object.clone(),
-                    format!("clients don't send their whole request within {}", it.text()),
-                )
-                .at(it.path)
-                .fix(format!(
-                    "raise `{RECEIVED_TIMEOUT}`, only if your own clients need that"
-                )),
-            None => found("clients stop sending before their request is complete".to_owned()),
-        },
-        Cause::Cancelled => found("clients cancel their requests before a response".to_owned()),
-        _ => found(format!(
-            "requests stop at the {} stage",
-            stages::stop(responses).stage.label()
-        )),
+        Cause::SlowClient => slow_clients(rule),
+        Cause::Cancelled => on_route(rule, "clients cancel their requests before a response"),
+        _ => {
+            let stage = stages::stop(responses).stage.label();
+            on_route(rule, format!("requests stop at the {stage} stage"))
+        }
     };
     finding.fix("if that isn't intended, run `kubectl gateway trace URL --live` with a client's request")
+}
+
+/// A finding on the Route of `rule` that its requests get no success.
+fn on_route(rule: &ServedRule<'_>, cause: impl Into<String>) -> Finding {
+    NO_SUCCESS.found(rule.subject(), cause)
+}
+
+/// The finding for the `backend` that only redirects. Behind a plain listener, it may redirect to HTTPS for ever.
+fn only_redirects(rule: &ServedRule<'_>, backend: &str) -> Finding {
+    let finding = on_route(rule, format!("{backend} responds with redirects, so clients may loop"));
+    let mut listeners = rule.context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
+    let is_plain = listeners.any(|listener| *listener.core.name == *rule.listener.ir_name && listener.tls.is_none());
+    if !is_plain || rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_some() {
+        return finding;
+    }
+    finding
+        .fact(
+            "scheme",
+            "Envoy sets x-forwarded-proto to http, whatever the client sent",
+        )
+        .fix("if the backend redirects to HTTPS, serve the Route on an HTTPS listener")
+        .fix(CLIENT_IP_DETECTION_FIX)
+}
+
+/// The finding for the `backend` that only responds with a `status` that blames the client. A rewrite may be the cause.
+fn only_client_errors(rule: &ServedRule<'_>, backend: &str, status: &str) -> Finding {
+    let Some(Setting { object, path, value }) = filter_setting(rule, "urlRewrite") else {
+        return on_route(rule, format!("{backend} itself responds with {status}")).at(rule.path("backendRefs"));
+    };
+    let mut parts = Vec::new();
+    if value.get("path").is_some() {
+        parts.push("path");
+    }
+    if value.get("hostname").is_some() {
+        parts.push("host");
+    }
+    let rewritten = list(parts, "and");
+
+    let remove_filter = Fix::remove(&object, path.trim_end_matches(".urlRewrite"));
+    on_route(
+        rule,
+        format!("{backend} responds with {status}, and the rule rewrites the {rewritten}"),
+    )
+    .at(path)
+    .fix(remove_filter.with(&format!("if the backend expects the original {rewritten}")))
+}
+
+fn replaced_responses(rule: &ServedRule<'_>, backend: &str) -> Finding {
+    let Some(setting) = rule.setting(BackendTrafficPolicy, "spec.responseOverride") else {
+        return on_route(rule, format!("Envoy replaces the responses of {backend}"));
+    };
+    let cause = format!("`responseOverride` replaces the responses of {backend}");
+    NO_SUCCESS.found(setting.object, cause).at(setting.path)
+}
+
+fn slow_clients(rule: &ServedRule<'_>) -> Finding {
+    let Some(timeout) = rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT) else {
+        return on_route(rule, "clients stop sending before their request is complete");
+    };
+    let cause = format!("clients don't send their whole request within {}", timeout.value_text());
+    NO_SUCCESS.found(timeout.object, cause).at(timeout.path).fix(format!(
+        "raise `{RECEIVED_TIMEOUT}`, only if your own clients need that"
+    ))
 }

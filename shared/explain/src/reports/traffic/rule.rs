@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use gateway_api::duration::Duration;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::{RawId, RawKind};
 use gateway_ir::destination::DestinationSetting;
@@ -12,7 +13,7 @@ use serde_json::{Value, json};
 
 use crate::reports::facts::requests::{OutcomeGroup, RuleId};
 use crate::reports::facts::{ExplainContext, value_at};
-use crate::reports::fix::Fix;
+use crate::reports::fix::{Fix, flow_yaml};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::ReportedObject;
 use crate::reports::subjects::effective_policies;
@@ -36,9 +37,14 @@ pub(crate) struct Setting {
 }
 
 impl Setting {
+    /// The value, if it is a duration.
+    pub(super) fn duration(&self) -> Option<Duration> {
+        self.value.as_str()?.parse().ok()
+    }
+
     /// The value as a manifest has it.
-    pub(crate) fn text(&self) -> String {
-        crate::reports::fix::flow_yaml(&self.value).replace('"', "")
+    pub(crate) fn value_text(&self) -> String {
+        flow_yaml(&self.value).replace('"', "")
     }
 }
 
@@ -52,7 +58,8 @@ pub(super) struct RuleBackend<'f> {
 }
 
 impl<'f> RuleBackend<'f> {
-    pub(super) fn of(context: &ExplainContext<'_>, setting: &'f DestinationSetting) -> Option<Self> {
+    /// The backend that `setting` is made from; `None` if that object doesn't exist.
+    pub(super) fn from_setting(context: &ExplainContext<'_>, setting: &'f DestinationSetting) -> Option<Self> {
         let ResourceMetadata {
             kind, name, namespace, ..
         } = setting.metadata.as_deref()?;
@@ -76,63 +83,93 @@ impl<'f> RuleBackend<'f> {
             return Some(format!("{}.targetPort", self.port_path()?));
         }
         let is_service = value_at(&self.manifest, "spec.kubernetesService").is_some();
-        Some(
-            if is_service {
-                "spec.kubernetesService"
-            } else {
-                "spec.endpoints"
-            }
-            .to_owned(),
-        )
+        let path = if is_service {
+            "spec.kubernetesService"
+        } else {
+            "spec.endpoints"
+        };
+        Some(path.to_owned())
     }
 
     /// The path of the port of a Service or ServiceImport.
     pub(super) fn port_path(&self) -> Option<String> {
-        let port = &self.setting.metadata.as_ref()?.section_name;
-        let is_it = |it: &Value| it.get("port").is_some_and(|it| it.as_u64() == port.parse().ok());
-        Some(format!(
-            "spec.ports[{}]",
-            value_at(&self.manifest, "spec.ports")?
-                .as_array()?
-                .iter()
-                .position(is_it)?
-        ))
+        let number: Option<u64> = self.setting.metadata.as_ref()?.section_name.parse().ok();
+        let ports = value_at(&self.manifest, "spec.ports")?.as_array()?;
+        let index = ports
+            .iter()
+            .position(|port| port.get("port").is_some_and(|port| port.as_u64() == number))?;
+        Some(format!("spec.ports[{index}]"))
+    }
+
+    /// Whether a backendRef has this backend's name and, if both have a port, its port.
+    pub(super) fn is_named_by(&self, reference: &Value) -> bool {
+        let has_name = reference.get("name").and_then(Value::as_str) == Some(self.object.name.as_str());
+        let has_port = match (reference.get("port"), &self.setting.metadata) {
+            (Some(port), Some(metadata)) if !metadata.section_name.is_empty() => {
+                port.as_u64() == metadata.section_name.parse().ok()
+            }
+            _ => true,
+        };
+        has_name && has_port
     }
 }
 
 /// The addresses of a backend's endpoints, as Envoy logs them.
 pub(super) fn addresses(setting: &DestinationSetting) -> impl Iterator<Item = String> {
-    setting.endpoints.iter().map(|it| match it.host.contains(':') {
-        true => format!("[{}]:{}", it.host, it.port),
-        false => format!("{}:{}", it.host, it.port),
+    setting.endpoints.iter().map(|endpoint| {
+        let is_ipv6 = endpoint.host.contains(':');
+        if is_ipv6 {
+            format!("[{}]:{}", endpoint.host, endpoint.port)
+        } else {
+            format!("{}:{}", endpoint.host, endpoint.port)
+        }
     })
+}
+
+/// The parents of `route` that the fleet `ir_key` serves.
+pub(super) fn parents_in_fleet<'f>(route: &'f RouteFragment, ir_key: &str) -> impl Iterator<Item = &'f ParentDecision> {
+    route
+        .parents
+        .iter()
+        .filter(move |parent| matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if **key == *ir_key))
+}
+
+/// The one of `settings` that `matches`; `None` if none or several do.
+fn only_match<'f>(
+    settings: &[(&Arc<str>, &'f DestinationSetting)],
+    matches: impl Fn(&DestinationSetting) -> bool,
+) -> Option<&'f DestinationSetting> {
+    let mut found = settings
+        .iter()
+        .map(|(_, setting)| *setting)
+        .filter(|setting| matches(setting));
+    let first = found.next()?;
+    found.next().is_none().then_some(first)
 }
 
 impl<'f> ServedRule<'f> {
     /// The rules of `route` in the fleet `ir_key`, once for each of their Envoy routes.
-    pub(crate) fn all(
+    pub(crate) fn in_fleet(
         context: &'f ExplainContext<'f>,
         route: &'f RouteFragment,
         ir_key: &str,
     ) -> impl Iterator<Item = Self> {
-        let parents = route.parents.iter().filter(
-            move |parent| matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if **key == *ir_key),
-        );
-        parents.flat_map(move |parent| Self::under(context, route, parent))
+        parents_in_fleet(route, ir_key).flat_map(move |parent| Self::at_parent(context, route, parent))
     }
 
     /// The rules of `route` under one of its parents, once for each of their Envoy routes.
-    pub(crate) fn under(
+    pub(crate) fn at_parent(
         context: &'f ExplainContext<'f>,
         route: &'f RouteFragment,
         parent: &'f ParentDecision,
     ) -> impl Iterator<Item = Self> {
         parent.attachments().flat_map(move |(listener, _, routes)| {
             routes.iter().filter_map(move |ir| {
+                let (_, index) = RuleId::parse(&ir.name)?;
                 Some(Self {
                     context,
                     route,
-                    index: RuleId::parse(&ir.name)?.1,
+                    index,
                     listener,
                     ir,
                 })
@@ -141,19 +178,20 @@ impl<'f> ServedRule<'f> {
     }
 
     /// The rule that an Envoy route or cluster is named after, preferably at the Gateway's `listener`.
-    pub(crate) fn named(
+    pub(crate) fn from_envoy_name(
         context: &'f ExplainContext<'f>,
         ir_key: &str,
         name: &str,
         listener: Option<&str>,
     ) -> Option<Self> {
         let (id, index) = RuleId::parse(name)?;
-        let rules = Self::all(context, context.outcome.translation.routes.get(&id)?, ir_key);
-        rules.filter(|rule| rule.index == index).min_by_key(|rule| {
-            (
-                listener.is_some_and(|listener| rule.listener.listener != listener),
-                *rule.ir.name != *name,
-            )
+        let route = context.outcome.translation.routes.get(&id)?;
+        let candidates = Self::in_fleet(context, route, ir_key).filter(|rule| rule.index == index);
+        // `false` sorts first, so the listener counts most, and then the exact name.
+        candidates.min_by_key(|rule| {
+            let is_other_listener = listener.is_some_and(|listener| rule.listener.listener != listener);
+            let is_other_name = *rule.ir.name != *name;
+            (is_other_listener, is_other_name)
         })
     }
 
@@ -183,102 +221,108 @@ impl<'f> ServedRule<'f> {
         if matches!(kind, RawKind::ClientTrafficPolicy | RawKind::BackendTlsPolicy) {
             return effective_policies::ids_of_route(self.context, self.route, kind);
         }
-        let applied = self
-            .listener
-            .policies
-            .get(self.index)
-            .into_iter()
-            .flatten()
-            .filter(|it| it.policy.kind == kind);
-        applied
-            .flat_map(|it| [Some(&it.policy), it.merged_with.as_ref()])
-            .flatten()
-            .cloned()
-            .collect()
+        let Some(rule_policies) = self.listener.policies.get(self.index) else {
+            return Vec::new();
+        };
+        let mut ids = Vec::new();
+        for applied in rule_policies.iter().filter(|applied| applied.policy.kind == kind) {
+            ids.push(applied.policy.clone());
+            ids.extend(applied.merged_with.clone());
+        }
+        ids
     }
 
     /// The Route, and the policies and backends of the rule, each with its kind.
     pub(super) fn objects(&self) -> Vec<(String, ObjectKey)> {
-        use RawKind::{
-            BackendTlsPolicy, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
-        };
-        let kinds = [
-            SecurityPolicy,
-            BackendTrafficPolicy,
-            EnvoyExtensionPolicy,
-            ClientTrafficPolicy,
-            BackendTlsPolicy,
+        let policy_kinds = [
+            RawKind::SecurityPolicy,
+            RawKind::BackendTrafficPolicy,
+            RawKind::EnvoyExtensionPolicy,
+            RawKind::ClientTrafficPolicy,
+            RawKind::BackendTlsPolicy,
         ];
-        let policies = kinds
-            .into_iter()
-            .flat_map(|kind| self.policies(kind))
-            .map(|id| (id.kind.names().kind.to_owned(), id.key));
-        let backends = self
-            .settings()
-            .into_iter()
-            .filter_map(|(_, setting)| setting.metadata.as_deref());
-        let backends = backends.map(|it| (it.kind.to_string(), ObjectKey::new(&it.namespace, &it.name)));
-        policies
-            .chain(backends)
-            .chain([(self.route.kind.kind().to_owned(), self.route.key.clone())])
-            .collect()
+        let mut objects = Vec::new();
+        for id in policy_kinds.into_iter().flat_map(|kind| self.policies(kind)) {
+            objects.push((id.kind.names().kind.to_owned(), id.key));
+        }
+        for (_, setting) in self.settings() {
+            if let Some(backend) = &setting.metadata {
+                objects.push((backend.kind.clone(), ObjectKey::new(&backend.namespace, &backend.name)));
+            }
+        }
+        objects.push((self.route.kind.kind().to_owned(), self.route.key.clone()));
+        objects
     }
 
     /// The policies of `kind` on the backends whose shared clusters the rule uses.
     fn policies_of_backends(&self, kind: RawKind) -> Vec<RawId> {
-        let used = self
-            .ir
-            .destination
-            .iter()
-            .flat_map(|destination| &destination.backend_cluster_refs);
-        let clusters = used.filter_map(|to| self.listener.clusters.iter().find(|cluster| cluster.name == to.name));
-        let noted = clusters
-            .flat_map(|cluster| &cluster.metadata)
-            .flat_map(|metadata| &metadata.policies);
-        let of_kind = noted.filter(|policy| policy.kind == kind.names().kind);
-        of_kind
-            .map(|policy| RawId {
-                kind,
-                key: ObjectKey::new(&policy.namespace, &policy.name),
-            })
-            .collect()
+        let Some(destination) = &self.ir.destination else {
+            return Vec::new();
+        };
+        let mut ids = Vec::new();
+        for reference in &destination.backend_cluster_refs {
+            let cluster = self
+                .listener
+                .clusters
+                .iter()
+                .find(|cluster| cluster.name == reference.name);
+            let Some(metadata) = cluster.and_then(|cluster| cluster.metadata.as_ref()) else {
+                continue;
+            };
+            for policy in metadata
+                .policies
+                .iter()
+                .filter(|policy| policy.kind == kind.names().kind)
+            {
+                let key = ObjectKey::new(&policy.namespace, &policy.name);
+                ids.push(RawId { kind, key });
+            }
+        }
+        ids
     }
 
     /// The field at `path` of the most specific policy of `kind` that sets it.
     pub(crate) fn setting(&self, kind: RawKind, path: &str) -> Option<Setting> {
-        self.policies_of_backends(kind)
-            .iter()
-            .chain(&self.policies(kind))
-            .find_map(|id| {
-                let policy = self.context.outcome.resources.raw_objects().with_id(id)?;
-                let value = value_at(&policy.spec, path.strip_prefix("spec.")?)?.clone();
-                Some(Setting {
+        let path_in_spec = path.strip_prefix("spec.")?;
+        for id in self.policies_of_backends(kind).into_iter().chain(self.policies(kind)) {
+            if let Some(policy) = self.context.outcome.resources.raw_objects().with_id(&id)
+                && let Some(value) = value_at(&policy.spec, path_in_spec)
+            {
+                return Some(Setting {
                     object: self.context.subject_of(ExplainKind::Raw(kind), &id.key),
                     path: path.to_owned(),
-                    value,
-                })
-            })
+                    value: value.clone(),
+                });
+            }
+        }
+        None
     }
 
     /// The fix that sets a field of the rule's BackendTrafficPolicy, and creates the policy if there is none.
     pub(super) fn set_in_policy(&self, path: &str, value: Value) -> Fix {
         let kind = RawKind::BackendTrafficPolicy;
-        let policies = self.policies(kind);
-        if let Some(policy) = policies
-            .first()
-            .and_then(|id| self.context.outcome.resources.raw_objects().with_id(id))
+        if let Some(id) = self.policies(kind).first()
+            && let Some(policy) = self.context.outcome.resources.raw_objects().with_id(id)
         {
-            let object = self.context.subject_of(ExplainKind::Raw(kind), &policy.id.key);
+            let object = self.context.subject_of(ExplainKind::Raw(kind), &id.key);
             return Fix::set_within(&object, &policy.manifest(), path, value);
         }
-        let mut policy = path.rsplit('.').fold(value, |value, field| json!({field: value}));
-        let names = self.route.kind.object_kind().names();
+        self.create_policy(kind, path, value)
+    }
+
+    /// The fix that creates a policy of `kind` for the Route, with `value` at `path`.
+    fn create_policy(&self, kind: RawKind, path: &str, value: Value) -> Fix {
+        // `spec.a.b` becomes `{spec: {a: {b: value}}}`.
+        let mut policy = value;
+        for field in path.rsplit('.') {
+            policy = json!({field: policy});
+        }
+
+        let route = self.route.kind.object_kind().names();
         let key = &self.route.key;
         if let Some(Value::Object(spec)) = policy.get_mut("spec") {
-            spec.insert(
-                "targetRefs".to_owned(),
-                json!([{"group": names.group, "kind": names.kind, "name": &*key.name}]),
-            );
+            let target = json!({"group": route.group, "kind": route.kind, "name": &*key.name});
+            spec.insert("targetRefs".to_owned(), json!([target]));
         }
         Fix::create(json!({
             "apiVersion": kind.names().api_version(),
@@ -293,46 +337,48 @@ impl<'f> ServedRule<'f> {
         let Some(destination) = self.ir.destination.as_deref() else {
             return Vec::new();
         };
-        let shared = self.listener.clusters.iter();
-        let shared = shared.filter(|cluster| {
-            destination
-                .backend_cluster_refs
-                .iter()
-                .any(|it| it.name == cluster.name)
-        });
-        let shared = shared.filter_map(|cluster| Some((&cluster.name, cluster.setting.as_ref()?)));
-        destination
+        let mut settings: Vec<_> = destination
             .settings
             .iter()
             .map(|setting| (&setting.name, setting))
-            .chain(shared)
-            .collect()
+            .collect();
+        for shared in &self.listener.clusters {
+            let is_used = destination
+                .backend_cluster_refs
+                .iter()
+                .any(|reference| reference.name == shared.name);
+            if is_used && let Some(setting) = &shared.setting {
+                settings.push((&shared.name, setting));
+            }
+        }
+        settings
     }
 
     /// The backend that `responses` came from, if it is a single one.
     pub(super) fn backend(&self, responses: &OutcomeGroup) -> Option<RuleBackend<'f>> {
-        let all = self.settings();
-        let own = all.iter().find(|(cluster, _)| ***cluster == *responses.outcome.cluster);
-        let only = |is_it: &dyn Fn(&DestinationSetting, &String) -> bool| {
-            let mut found = all
-                .iter()
-                .filter(|(_, it)| responses.endpoints.iter().any(|address| is_it(it, address)));
-            found.next().filter(|_| found.next().is_none())
+        RuleBackend::from_setting(self.context, self.responding_setting(responses)?)
+    }
+
+    /// Identifies the backend of `responses` by their cluster, or else by their endpoints.
+    fn responding_setting(&self, responses: &OutcomeGroup) -> Option<&'f DestinationSetting> {
+        let settings = self.settings();
+        if let [(_, only)] = settings.as_slice() {
+            return Some(only);
+        }
+        if let Some((_, setting)) = settings
+            .iter()
+            .find(|(cluster, _)| ***cluster == *responses.outcome.cluster)
+        {
+            return Some(setting);
+        }
+
+        let logged = &responses.endpoints;
+        let has_address = |setting: &DestinationSetting| addresses(setting).any(|address| logged.contains(&address));
+        // Envoy logs the address that a name resolved to, so only the port of such a backend can match.
+        let has_port = |setting: &DestinationSetting| {
+            let mut suffixes = setting.endpoints.iter().map(|endpoint| format!(":{}", endpoint.port));
+            suffixes.any(|suffix| logged.iter().any(|address| address.ends_with(&suffix)))
         };
-        let by_address = || only(&|setting, address| addresses(setting).any(|it| it == *address));
-        // Envoy logs the address that a name resolved to.
-        let by_port = || {
-            only(&|setting, address| {
-                setting
-                    .endpoints
-                    .iter()
-                    .any(|it| address.ends_with(&format!(":{}", it.port)))
-            })
-        };
-        let (_, setting) = own
-            .or_else(|| all.first().filter(|_| all.len() == 1))
-            .or_else(by_address)
-            .or_else(by_port)?;
-        RuleBackend::of(self.context, setting)
+        only_match(&settings, has_address).or_else(|| only_match(&settings, has_port))
     }
 }

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 
 use gateway_api::raw_object::RawKind::EnvoyExtensionPolicy;
+use gateway_ir::listener::CoreListenerDetails;
+use gateway_ir::listener::http::HttpListener;
 use gateway_ir::route::http::HttpRoute;
 
 use super::rule::ServedRule;
@@ -24,17 +26,21 @@ fn scripts(route: &HttpRoute) -> impl Iterator<Item = &str> {
     route
         .envoy_extensions
         .iter()
-        .flat_map(|it| &it.luas)
+        .flat_map(|extensions| &extensions.luas)
         .filter_map(|lua| lua.code.as_deref())
 }
 
-/// Whether errors with these `ages` are not recent, or are those of the script before it `changed`. Envoy runs that one
-/// for a moment longer, so a few of the `requests` since the change may have met it.
+/// Whether errors with these `ages` are not recent, or are those of the script before it `changed`. Envoy runs the old
+/// script for a moment after a change, so a few of the `requests` since then may have met it.
 fn errors_are_outdated(ages: &[u64], changed: Option<u64>, requests: u64) -> bool {
     let Some(&latest) = ages.first() else { return false };
-    let since = |changed| ages.iter().filter(|age| **age <= changed).count() as u64;
-    latest > WINDOW_SECONDS * 1000
-        || changed.is_some_and(|it| latest + APPLIED_MILLISECONDS > it && since(it) * 2 < requests)
+    if latest > WINDOW_SECONDS * 1000 {
+        return true;
+    }
+    let Some(changed) = changed else { return false };
+    let ended_with_the_change = latest + APPLIED_MILLISECONDS > changed;
+    let errors_since_change = ages.iter().filter(|age| **age <= changed).count() as u64;
+    ended_with_the_change && errors_since_change * 2 < requests
 }
 
 /// The finding for `rule`, which has these recent `requests`, if a script on its port fails.
@@ -44,68 +50,84 @@ pub(super) fn finding(
     requests: &RuleRequests,
     admins: &[&AdminFacts],
 ) -> Option<Finding> {
-    scripts(rule.ir).next()?;
+    let rule_scripts: BTreeSet<&str> = scripts(rule.ir).collect();
+    if rule_scripts.is_empty() {
+        return None;
+    }
     let listeners = &rule.context.outcome.translation.xds.get(ir_key)?.http;
-    let core = &listeners
+    let listener = &listeners
         .iter()
-        .find(|it| *it.core.name == *rule.listener.ir_name)?
+        .find(|listener| *listener.core.name == *rule.listener.ir_name)?
         .core;
-    let is_of_port = |prefix: &str| {
-        [core.port, core.external_port]
-            .iter()
-            .any(|it| prefix.ends_with(&format!("-{it}")))
-    };
-    let periods = admins
-        .iter()
-        .flat_map(|admin| &admin.counters.scripts)
-        .filter(|(prefix, _)| is_of_port(prefix));
-    let errors: u64 = periods
-        .filter(|(_, period)| period.is_recent)
-        .map(|(_, period)| period.errors)
-        .sum();
-    let setting = rule.setting(EnvoyExtensionPolicy, "spec.lua").filter(|_| errors > 0)?;
-    // The counters have no times, and the log has.
-    let latest = admins.iter().find_map(|admin| admin.counters.script_error.as_ref());
+    let errors = recent_errors(admins, listener);
+    if errors == 0 {
+        return None;
+    }
+    let setting = rule.setting(EnvoyExtensionPolicy, "spec.lua")?;
+
+    // Only Envoy's own log shows when the errors happened.
+    let latest_error = admins.iter().find_map(|admin| admin.counters.script_error.as_ref());
     let changed = requests.restarted.map(|age| age + QUERY_MILLISECONDS);
-    if latest.is_some_and(|error| errors_are_outdated(&error.ages, changed, requests.total())) {
+    if latest_error.is_some_and(|error| errors_are_outdated(&error.ages, changed, requests.total())) {
         return None;
     }
 
     // Envoy counts the errors of all scripts on a port together, and its log doesn't name the script.
-    let of_port = listeners
-        .iter()
-        .filter(|it| it.core.port == core.port)
-        .flat_map(|it| it.routes.iter());
-    let own: BTreeSet<&str> = scripts(rule.ir).collect();
-    let is_only = of_port
-        .flat_map(|route| scripts(route))
-        .all(|script| own.contains(script));
-    let which = match is_only {
-        true => format!("the Lua script of {}", setting.object),
-        false => format!(
+    let mut on_port = listeners.iter().filter(|other| other.core.port == listener.port);
+    let script = if on_port.all(|other| runs_only(other, &rule_scripts)) {
+        format!("the Lua script of {}", setting.object)
+    } else {
+        format!(
             "a Lua script on port {}, maybe that of {},",
-            core.external_port, setting.object
-        ),
+            listener.external_port, setting.object
+        )
     };
     let times = if errors == 1 {
         "once".to_owned()
     } else {
         format!("{errors} times")
     };
-    let cause = format!("{which} has failed {times} lately, and those requests passed unchecked");
+    let cause = format!("{script} has failed {times} lately, and those requests passed unchecked");
     let mut finding = SCRIPT_FAILS.found(setting.object, cause).at(setting.path);
-    let mut all = listeners
-        .iter()
-        .flat_map(|it| it.routes.iter())
-        .flat_map(|route| scripts(route));
-    // The log is that of all ports, and another policy's error is not for this caller.
-    if let Some(ScriptError { line, message, ages: _ }) = latest
-        && all.all(|script| own.contains(script))
+
+    // The log covers all ports, and the caller must not see the error of another policy's script.
+    if let Some(error) = latest_error
+        && listeners.iter().all(|other| runs_only(other, &rule_scripts))
     {
-        let is_safe =
-            LUA_ERROR_PREFIXES.iter().any(|it| message.starts_with(it)) || own.iter().any(|it| it.contains(message));
-        let message = if is_safe { message } else { "the script's own error" };
-        finding = finding.fact("error", format!("line {line}: {message}"));
+        finding = finding.fact("error", describe_error(error, &rule_scripts));
     }
     Some(finding.fix("correct the script; `kubectl gateway logs` for the Gateway shows each error"))
+}
+
+/// How many errors the scripts on the port of `listener` have raised lately, at all proxies.
+fn recent_errors(admins: &[&AdminFacts], listener: &CoreListenerDetails) -> u64 {
+    let port_suffixes = [listener.port, listener.external_port].map(|port| format!("-{port}"));
+    let mut errors = 0;
+    for (stat_prefix, period) in admins.iter().flat_map(|admin| &admin.counters.scripts) {
+        if period.is_recent && port_suffixes.iter().any(|suffix| stat_prefix.ends_with(suffix)) {
+            errors += period.errors;
+        }
+    }
+    errors
+}
+
+/// Whether the routes of `listener` have no script other than the `known` ones.
+fn runs_only(listener: &HttpListener, known: &BTreeSet<&str>) -> bool {
+    listener
+        .routes
+        .iter()
+        .flat_map(|route| scripts(route))
+        .all(|script| known.contains(script))
+}
+
+/// The line and message of an `error` of one of `scripts`. A message that may contain a request's data is left out.
+fn describe_error(error: &ScriptError, scripts: &BTreeSet<&str>) -> String {
+    let ScriptError { line, message, ages: _ } = error;
+    let is_from_lua = LUA_ERROR_PREFIXES.iter().any(|prefix| message.starts_with(prefix));
+    let is_literal = scripts.iter().any(|script| script.contains(message));
+    if is_from_lua || is_literal {
+        format!("line {line}: {message}")
+    } else {
+        format!("line {line}: the script's own error")
+    }
 }

@@ -8,28 +8,27 @@ use crate::reports::words::{age, list};
 
 /// `503`, or `gRPC status UNAVAILABLE`.
 pub(super) fn status(outcome: &RequestOutcome) -> String {
-    match outcome
-        .grpc_status
-        .filter(|status| *status > 0 && outcome.status == 200)
-    {
-        Some(number) => match crate::grpc_status::name(number.into()) {
+    // A failed gRPC call has HTTP status 200.
+    match outcome.grpc_status {
+        Some(number) if number > 0 && outcome.status == 200 => match crate::grpc_status::name(number.into()) {
             Some(name) => format!("gRPC status {name}"),
             None => format!("gRPC status {number}"),
         },
-        None => outcome.status.to_string(),
+        _ => outcome.status.to_string(),
     }
 }
 
 /// What clients got, to follow `got`.
 pub(super) fn describe_response(responses: &OutcomeGroup) -> String {
     let outcome = &responses.outcome;
-    match outcome.status {
-        0 => "no response".to_owned(),
-        _ if responses.failed && outcome.is_cut() && responses.cause() != Cause::Fault => {
-            "a response that was cut off".to_owned()
-        }
-        _ if outcome.flags.contains("URX") => format!("{} after all retries", status(outcome)),
-        _ => status(outcome),
+    if outcome.status == 0 {
+        "no response".to_owned()
+    } else if responses.failed && outcome.is_cut() && responses.cause() != Cause::Fault {
+        "a response that was cut off".to_owned()
+    } else if outcome.flags.contains("URX") {
+        format!("{} after all retries", status(outcome))
+    } else {
+        status(outcome)
     }
 }
 
@@ -90,46 +89,59 @@ const fn stage_and_label(cause: Cause) -> (Stage, &'static str) {
 
 /// Where `responses` stopped, and what they got.
 pub(super) fn stop(responses: &OutcomeGroup) -> Stop {
-    let cause = responses.cause();
-    let (stage, words) = stage_and_label(cause);
-    let outcome = match (stage, cause) {
-        (_, Cause::Silent) if responses.outcome.status > 0 => format!("got {}", describe_response(responses)),
-        (Stage::Connection | Stage::ProxyHeader, _)
-        | (_, Cause::NoRequest | Cause::ShortReply | Cause::IdleConnection) => words.to_owned(),
-        (_, Cause::NoRoute) if responses.outcome.status == 421 => "got 421 (misdirected)".to_owned(),
-        (Stage::Handshake, _) => format!("failed the TLS handshake ({words})"),
-        (_, Cause::Denied | Cause::RateLimited) if responses.clients.count() == 1 => {
-            format!(
-                "got {} ({words}, all from one client address)",
-                describe_response(responses)
-            )
-        }
-        _ => format!("got {} ({words})", describe_response(responses)),
-    };
-    let is_cut = responses.failed && responses.outcome.is_cut() && stage == Stage::Upstream;
+    let (stage, label) = stage_and_label(responses.cause());
+    let is_cut_upstream = stage == Stage::Upstream && responses.failed && responses.outcome.is_cut();
     Stop {
-        stage: if is_cut { Stage::Response } else { stage },
+        stage: if is_cut_upstream { Stage::Response } else { stage },
         count: responses.count,
-        outcome,
+        outcome: describe_stop(responses, stage, label),
+    }
+}
+
+/// What happened to `responses`, whose cause has this `stage` and `label`: `got 503 (no healthy endpoint)`.
+fn describe_stop(responses: &OutcomeGroup, stage: Stage, label: &str) -> String {
+    let response = describe_response(responses);
+    let status = responses.outcome.status;
+    match responses.cause() {
+        Cause::Silent if status > 0 => format!("got {response}"),
+        // These labels are whole phrases.
+        Cause::NoRequest | Cause::ShortReply | Cause::IdleConnection => label.to_owned(),
+        _ if matches!(stage, Stage::Connection | Stage::ProxyHeader) => label.to_owned(),
+        _ if stage == Stage::Handshake => format!("failed the TLS handshake ({label})"),
+        Cause::NoRoute if status == 421 => "got 421 (misdirected)".to_owned(),
+        Cause::Denied | Cause::RateLimited if responses.clients.count() == 1 => {
+            format!("got {response} ({label}, all from one client address)")
+        }
+        _ => format!("got {response} ({label})"),
     }
 }
 
 /// The distribution of `requests`, at `listener` or at a Route; `None` if there are none.
 pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) -> Option<Distribution> {
+    if requests.total() == 0 {
+        return None;
+    }
+
+    let mut passed = requests.succeeded;
     let mut stops: Vec<Stop> = Vec::new();
-    let (preflights, others): (Vec<_>, Vec<_>) = requests.others.iter().partition(|it| it.cause() == Cause::Preflight);
-    for stop in others.into_iter().map(stop) {
+    for responses in &requests.others {
+        if responses.cause() == Cause::Preflight {
+            passed += responses.count;
+            continue;
+        }
+        let stop = stop(responses);
         match stops.iter_mut().find(|known| known.outcome == stop.outcome) {
             Some(known) => known.count += stop.count,
             None => stops.push(stop),
         }
     }
     stops.sort_by_key(|stop| (stop.stage, std::cmp::Reverse(stop.count)));
-    (requests.total() > 0).then(|| Distribution {
+
+    Some(Distribution {
         listener: listener.to_owned(),
         unit: unit.to_owned(),
         total: requests.total(),
-        passed: requests.succeeded + preflights.iter().map(|it| it.count).sum::<u64>(),
+        passed,
         stops,
         estimated: requests.sampling > 1,
     })
@@ -139,20 +151,39 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
 pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &OutcomeGroup) -> String {
     let number = responses.count;
     let total = requests.total();
+    if number == total {
+        return if total == 1 {
+            format!("the only recent {unit}")
+        } else {
+            format!("all {total} recent {unit}s")
+        };
+    }
+
+    let about = if requests.sampling > 1 { "about " } else { "" };
+    if number >= 2 && number * 2 < total && are_the_latest(requests, responses) {
+        return format!("the last {number} of {about}{total} {unit}s");
+    }
+    let rounded_percent = (number * 100 + total / 2) / total.max(1);
+    if rounded_percent == 0 {
+        return format!("{number} of {about}{total} recent {unit}s");
+    }
+    format!(
+        "{about}{} % of recent {unit}s ({number} of {total})",
+        rounded_percent.min(99)
+    )
+}
+
+/// Whether `requests` end with a run without a success that is long enough to contain all `responses`.
+fn are_the_latest(requests: &RuleRequests, responses: &OutcomeGroup) -> bool {
+    if requests.streak.succeeded || responses.cause().effect() == CauseEffect::Neutral {
+        return false;
+    }
     let run = if responses.failed {
         requests.failures_in_a_row()
     } else {
         requests.streak.length
     };
-    let is_run = !requests.streak.succeeded && responses.cause().effect() != CauseEffect::Neutral && run >= number;
-    let about = if requests.sampling > 1 { "about " } else { "" };
-    match (number, (number * 100 + total / 2) / total.max(1)) {
-        (1, _) if total == 1 => format!("the only recent {unit}"),
-        _ if number == total => format!("all {total} recent {unit}s"),
-        (2.., _) if is_run && number * 2 < total => format!("the last {number} of {about}{total} {unit}s"),
-        (_, 0) => format!("{number} of {about}{total} recent {unit}s"),
-        (_, percent) => format!("{about}{} % of recent {unit}s ({number} of {total})", percent.min(99)),
-    }
+    run >= responses.count
 }
 
 /// Adds when `responses` were seen, and Envoy's own words for them.
@@ -164,17 +195,28 @@ pub(super) fn with_evidence(finding: Finding, responses: &OutcomeGroup) -> Findi
         endpoints,
         ..
     } = responses;
-    let seen = match (age(first.max(last) / 1000), age(last / 1000)) {
-        (first, last) if first == last => format!("{last} ago"),
-        (first, last) => format!("from {first} ago until {last} ago"),
+    let began = age(first.max(last) / 1000);
+    let ended = age(last / 1000);
+    let seen = if began == ended {
+        format!("{ended} ago")
+    } else {
+        format!("from {began} ago until {ended} ago")
     };
-    let words = [&outcome.flags, &outcome.details, &outcome.reason]
-        .map(String::as_str)
-        .into_iter();
-    let words = words.filter(|it| !it.is_empty()).collect::<Vec<_>>().join(" ");
-    let evidence = [("seen", seen), ("Envoy", words), ("sent to", list(endpoints, "and"))];
-    evidence
-        .into_iter()
-        .filter(|(_, text)| !text.is_empty())
-        .fold(finding, |finding, (label, text)| finding.fact(label, text))
+    let mut finding = finding.fact("seen", seen);
+
+    let mut logged = vec![
+        outcome.flags.as_str(),
+        outcome.details.as_str(),
+        outcome.reason.as_str(),
+    ];
+    logged.retain(|field| !field.is_empty());
+    if !logged.is_empty() {
+        finding = finding.fact("Envoy", logged.join(" "));
+    }
+
+    let endpoints = list(endpoints, "and");
+    if !endpoints.is_empty() {
+        finding = finding.fact("sent to", endpoints);
+    }
+    finding
 }

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::core::v3::config_source::ConfigSourceSpecifier;
 use envoy_types::pb::envoy::config::core::v3::{TransportSocket, transport_socket};
-use envoy_types::pb::envoy::config::listener::v3::Listener;
+use envoy_types::pb::envoy::config::listener::v3::{FilterChain, Listener};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::common_tls_context::ValidationContextType;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{
-    DownstreamTlsContext, SdsSecretConfig, UpstreamTlsContext,
+    CommonTlsContext, DownstreamTlsContext, SdsSecretConfig, UpstreamTlsContext,
 };
 
 use gateway_xds::table::{ResourceType, XdsResources};
@@ -25,7 +25,10 @@ use crate::reports::report::{Finding, ReportedObject, Severity};
 use crate::reports::words::list;
 
 /// What Envoy waits for, and the fix.
-type WaitReason = (String, &'static str);
+struct WaitReason {
+    what: String,
+    fix: &'static str,
+}
 
 const DNS_FIX: &str =
     "make the DNS server in the proxy's /etc/resolv.conf reachable, and check that it resolves the name";
@@ -36,77 +39,131 @@ const RETRY_FIX: &str = "retry in a moment; `kubectl gateway proxies` shows what
 /// The `findings` of the proxy `node`, where those about warming resources say what Envoy waits for.
 pub(in crate::reports) fn with_causes(
     context: &ExplainContext<'_>,
-    (ir_key, generated): (&str, &GeneratedResources),
-    (node, admin): (&str, &AdminFacts),
+    ir_key: &str,
+    generated: &GeneratedResources,
+    node: &str,
+    admin: &AdminFacts,
     mut findings: Vec<Finding>,
 ) -> Vec<Finding> {
-    let (Ok(table), Some(subject)) = (context.table(ir_key), findings.first().map(|it| it.object.clone())) else {
+    let Some(first) = findings.first() else { return findings };
+    let Ok(table) = context.table(ir_key) else {
         return findings;
     };
-    let found = |definition: FindingType, lead: &str, (what, fix): WaitReason| {
-        definition
-            .found(subject.clone(), format!("{lead} waits for {what}"))
-            .fact("proxy", node)
-            .fix(fix)
+    let proxy = WaitingProxy {
+        context,
+        table,
+        generated,
+        node,
+        admin,
+        subject: first.object.clone(),
     };
-    let own = || of_clusters(context, table, generated.clusters.intersection(&admin.warming_clusters));
+
     if is_starting(admin) {
-        let wait = of_start(context, table, node, admin);
-        let wait = own().filter(|(_, fix)| *fix == wait.1).unwrap_or(wait);
-        let finding = found(
+        let mut finding = proxy.blocked_start();
+        // A proxy without listeners isn't ready, so the others get all requests.
+        if another_listens(context, ir_key) {
+            finding.severity = Severity::Warning;
+        }
+        return vec![finding];
+    }
+
+    replace_findings(&mut findings, catalogue::CLUSTER_WARMING, || proxy.warming_cluster());
+    replace_findings(&mut findings, catalogue::NO_HEALTHY_ENDPOINT, || {
+        proxy.unresolved_clusters()
+    });
+    replace_findings(&mut findings, catalogue::LISTENER_WARMING, || proxy.warming_listener());
+    findings
+}
+
+/// Replaces all `findings` of one type with the one that `explain` gives, which comes first and keeps their severity.
+fn replace_findings(findings: &mut Vec<Finding>, definition: FindingType, explain: impl FnOnce() -> Option<Finding>) {
+    let code = definition.code();
+    let Some(replaced) = findings.iter().find(|finding| finding.code == code) else {
+        return;
+    };
+    let severity = replaced.severity;
+    if let Some(explained) = explain() {
+        findings.retain(|finding| finding.code != code);
+        findings.insert(0, Finding { severity, ..explained });
+    }
+}
+
+/// One proxy, and the resources of an object that it may wait for.
+struct WaitingProxy<'a> {
+    context: &'a ExplainContext<'a>,
+    table: &'a XdsResources,
+    generated: &'a GeneratedResources,
+    node: &'a str,
+    admin: &'a AdminFacts,
+    subject: ReportedObject,
+}
+
+impl WaitingProxy<'_> {
+    /// The finding whose cause is `lead`, followed by what Envoy waits for.
+    fn finding(&self, definition: FindingType, lead: &str, reason: WaitReason) -> Finding {
+        definition
+            .found(self.subject.clone(), format!("{lead} waits for {}", reason.what))
+            .fact("proxy", self.node)
+            .fix(reason.fix)
+    }
+
+    /// What the object's own warming clusters wait for.
+    fn own_clusters_wait(&self) -> Option<WaitReason> {
+        let warming = self.generated.clusters.intersection(&self.admin.warming_clusters);
+        clusters_wait(self.context, self.table, warming)
+    }
+
+    /// The finding for a proxy that still initializes its clusters.
+    fn blocked_start(&self) -> Finding {
+        let general = start_wait(self.context, self.table, self.node, self.admin);
+        // Name only the object's own clusters if they wait for the same kind of thing.
+        let reason = match self.own_clusters_wait() {
+            Some(specific) if specific.fix == general.fix => specific,
+            _ => general,
+        };
+        self.finding(
             catalogue::LISTENER_WARMING,
             "Envoy doesn't listen yet, because it",
-            wait,
-        );
-        // A proxy without listeners isn't ready, so the others get all requests.
-        let severity = if another_listens(context, ir_key) {
-            Severity::Warning
-        } else {
-            finding.severity
-        };
-        return vec![Finding { severity, ..finding }];
+            reason,
+        )
     }
-    let mut replace = |definition: FindingType, better: &dyn Fn() -> Option<Finding>| {
-        if let Some(severity) = findings
-            .iter()
-            .find(|it| it.code == definition.code())
-            .map(|it| it.severity)
-            && let Some(better) = better()
-        {
-            findings.retain(|it| it.code != definition.code());
-            findings.insert(0, Finding { severity, ..better });
+
+    fn warming_cluster(&self) -> Option<Finding> {
+        let reason = self.own_clusters_wait()?;
+        Some(self.finding(catalogue::CLUSTER_WARMING, "a cluster is still warming: Envoy", reason))
+    }
+
+    /// The finding for the clusters without a healthy endpoint, if all of them wait for DNS.
+    fn unresolved_clusters(&self) -> Option<Finding> {
+        let mut unresolved = Vec::new();
+        for name in &self.generated.clusters {
+            let Some(count) = self.admin.endpoints.get(name) else {
+                continue;
+            };
+            if count.healthy > 0 {
+                continue;
+            }
+            let cluster = decode_cluster(self.table, name)?;
+            if count.total > 0 || !uses_dns(&cluster) {
+                return None;
+            }
+            unresolved.push(cluster);
         }
-    };
-    replace(catalogue::CLUSTER_WARMING, &|| {
-        Some(found(
-            catalogue::CLUSTER_WARMING,
-            "a cluster is still warming: Envoy",
-            own()?,
-        ))
-    });
-    replace(catalogue::NO_HEALTHY_ENDPOINT, &|| {
-        let down = generated
-            .clusters
-            .iter()
-            .filter_map(|name| Some((name, admin.endpoints.get(name)?)));
-        let unresolved = down
-            .filter(|(_, count)| count.healthy == 0)
-            .map(|(name, count)| cluster(table, name).filter(|it| count.total == 0 && dns_names(it).next().is_some()));
-        let names = hostnames(context, unresolved.collect::<Option<Vec<Cluster>>>()?.iter());
-        let wait = (format!("DNS to resolve {names}"), DNS_FIX);
-        Some(found(catalogue::NO_HEALTHY_ENDPOINT, "Envoy has no endpoint: it", wait))
-    });
-    replace(catalogue::LISTENER_WARMING, &|| {
-        let mut new = generated.listeners.intersection(&admin.warming_listeners);
-        let name = new.find(|name| !admin.active_listeners.contains(name))?;
+        let reason = WaitReason {
+            what: format!("DNS to resolve {}", hostnames(self.context, unresolved.iter())),
+            fix: DNS_FIX,
+        };
+        Some(self.finding(catalogue::NO_HEALTHY_ENDPOINT, "Envoy has no endpoint: it", reason))
+    }
+
+    /// The finding for the first listener that is warming and has no active version.
+    fn warming_listener(&self) -> Option<Finding> {
+        let mut warming = self.generated.listeners.intersection(&self.admin.warming_listeners);
+        let name = warming.find(|name| !self.admin.active_listeners.contains(name))?;
+        let reason = listener_wait(self.context, self.table, self.admin, name)?;
         let lead = format!("listener {name} is still warming: it");
-        Some(found(
-            catalogue::LISTENER_WARMING,
-            &lead,
-            of_listener(context, table, admin, name)?,
-        ))
-    });
-    findings
+        Some(self.finding(catalogue::LISTENER_WARMING, &lead, reason))
+    }
 }
 
 /// A resource of `kind` that is warming at a proxy, and what it waits for.
@@ -116,21 +173,21 @@ pub(in crate::reports) fn first_warming<'a>(
     admin: &'a AdminFacts,
     kind: ResourceType,
 ) -> Option<(&'a str, String)> {
-    let (name, wait) = match kind {
+    match kind {
         ResourceType::Cluster => {
-            let mut names = admin.warming_clusters.iter();
-            let name = names
-                .find(|name| !has_eds(table, name))
-                .or(admin.warming_clusters.first())?;
-            (name, of_clusters(context, table, std::iter::once(name)))
+            // Clusters with EDS may only be waiting for the others.
+            let without_eds = admin.warming_clusters.iter().find(|name| !has_eds(table, name));
+            let name = without_eds.or(admin.warming_clusters.first())?;
+            let reason = clusters_wait(context, table, std::iter::once(name))?;
+            Some((name, reason.what))
         }
         ResourceType::Listener => {
             let name = admin.warming_listeners.first()?;
-            (name, of_listener(context, table, admin, name))
+            let reason = listener_wait(context, table, admin, name)?;
+            Some((name, reason.what))
         }
-        _ => return None,
-    };
-    Some((name, wait?.0))
+        _ => None,
+    }
 }
 
 /// Whether Envoy still initializes its clusters. It requests listeners only afterwards.
@@ -144,19 +201,23 @@ fn another_listens(context: &ExplainContext<'_>, ir_key: &str) -> bool {
     };
     proxies
         .iter()
-        .any(|it| matches!(&it.admin, Some(MaybeKnown::Is(admin)) if !admin.active_listeners.is_empty()))
+        .any(|proxy| matches!(&proxy.admin, Some(MaybeKnown::Is(admin)) if !admin.active_listeners.is_empty()))
 }
 
-/// What blocks the start of the proxy `node`. It is the same for every Route, and takes a pass over all clusters.
-fn of_start(context: &ExplainContext<'_>, table: &XdsResources, node: &str, admin: &AdminFacts) -> WaitReason {
-    let find =
-        || of_clusters(context, table, admin.warming_clusters.iter()).unwrap_or(("its clusters".into(), RETRY_FIX));
-    context
-        .blocked_starts
-        .borrow_mut()
-        .entry(node.to_owned())
-        .or_insert_with(find)
-        .clone()
+/// What blocks the start of the proxy `node`. It is cached, since it is the same for every Route and takes a pass over
+/// all clusters.
+fn start_wait(context: &ExplainContext<'_>, table: &XdsResources, node: &str, admin: &AdminFacts) -> WaitReason {
+    let mut cache = context.blocked_starts.borrow_mut();
+    let (what, fix) = cache.entry(node.to_owned()).or_insert_with(|| {
+        match clusters_wait(context, table, admin.warming_clusters.iter()) {
+            Some(WaitReason { what, fix }) => (what, fix),
+            None => ("its clusters".to_owned(), RETRY_FIX),
+        }
+    });
+    WaitReason {
+        what: what.clone(),
+        fix,
+    }
 }
 
 fn has_eds(table: &XdsResources, cluster: &str) -> bool {
@@ -164,40 +225,71 @@ fn has_eds(table: &XdsResources, cluster: &str) -> bool {
 }
 
 /// What warming clusters wait for. DNS comes first: a starting Envoy initializes the other clusters after it.
-fn of_clusters<'n>(
+fn clusters_wait<'n>(
     context: &ExplainContext<'_>,
     table: &XdsResources,
     names: impl Iterator<Item = &'n String>,
 ) -> Option<WaitReason> {
-    let clusters: Vec<Cluster> = names.filter_map(|name| cluster(table, name)).collect();
-    let sockets = clusters.iter().flat_map(|cluster| {
-        let each = cluster
-            .transport_socket_matches
-            .iter()
-            .filter_map(|it| it.transport_socket.as_ref());
-        cluster.transport_socket.iter().chain(each)
-    });
-    if let Some(wait) = of_secrets(table, sockets) {
-        return Some(wait);
+    let clusters: Vec<Cluster> = names.filter_map(|name| decode_cluster(table, name)).collect();
+    if clusters.is_empty() {
+        return None;
     }
-    let with_dns: Vec<&Cluster> = clusters.iter().filter(|it| dns_names(it).next().is_some()).collect();
+    if let Some(reason) = secrets_wait(table, clusters.iter().flat_map(cluster_sockets)) {
+        return Some(reason);
+    }
+
+    let with_dns: Vec<&Cluster> = clusters.iter().filter(|cluster| uses_dns(cluster)).collect();
     if !with_dns.is_empty() {
-        let names = hostnames(context, with_dns.iter().copied());
+        let mut what = format!("DNS to resolve {}", hostnames(context, with_dns.iter().copied()));
         // Envoy doesn't show which of the two is outstanding.
-        let checked = with_dns.iter().any(|it| !it.health_checks.is_empty());
-        let or_check = if checked { ", or for the first health check" } else { "" };
-        return Some((format!("DNS to resolve {names}{or_check}"), DNS_FIX));
+        if with_dns.iter().any(|cluster| !cluster.health_checks.is_empty()) {
+            what.push_str(", or for the first health check");
+        }
+        return Some(WaitReason { what, fix: DNS_FIX });
     }
-    let names = |all: &mut dyn Iterator<Item = &Cluster>| list(all.map(|it| it.name.as_str()), "and");
-    match names(&mut clusters.iter().filter(|it| !it.health_checks.is_empty())) {
-        _ if clusters.is_empty() => None,
-        checked if checked.is_empty() => Some((format!("the endpoints of {}", names(&mut clusters.iter())), RETRY_FIX)),
-        checked => Some((format!("the first health check of {checked}"), HEALTH_FIX)),
+
+    let with_checks = clusters.iter().filter(|cluster| !cluster.health_checks.is_empty());
+    let checked_names = list(with_checks.map(|cluster| &cluster.name), "and");
+    if !checked_names.is_empty() {
+        let what = format!("the first health check of {checked_names}");
+        return Some(WaitReason { what, fix: HEALTH_FIX });
     }
+
+    let what = format!(
+        "the endpoints of {}",
+        list(clusters.iter().map(|cluster| &cluster.name), "and")
+    );
+    Some(WaitReason { what, fix: RETRY_FIX })
 }
 
-fn cluster(table: &XdsResources, name: &str) -> Option<Cluster> {
+fn uses_dns(cluster: &Cluster) -> bool {
+    dns_names(cluster).next().is_some()
+}
+
+/// The transport sockets of a cluster: its default one, and those for single endpoints.
+fn cluster_sockets(cluster: &Cluster) -> impl Iterator<Item = &TransportSocket> {
+    let for_endpoints = cluster
+        .transport_socket_matches
+        .iter()
+        .filter_map(|entry| entry.transport_socket.as_ref());
+    cluster.transport_socket.iter().chain(for_endpoints)
+}
+
+/// All filter chains of a listener, including the default one.
+fn filter_chains(listener: &Listener) -> impl Iterator<Item = &FilterChain> {
+    listener.filter_chains.iter().chain(&listener.default_filter_chain)
+}
+
+fn listener_sockets(listener: &Listener) -> impl Iterator<Item = &TransportSocket> {
+    filter_chains(listener).filter_map(|chain| chain.transport_socket.as_ref())
+}
+
+fn decode_cluster(table: &XdsResources, name: &str) -> Option<Cluster> {
     Cluster::decode(table.of(ResourceType::Cluster).get(name)?.body.as_ref()).ok()
+}
+
+fn decode_listener(table: &XdsResources, name: &str) -> Option<Listener> {
+    Listener::decode(table.of(ResourceType::Listener).get(name)?.body.as_ref()).ok()
 }
 
 /// The DNS names of `clusters`, each with its backend.
@@ -212,33 +304,37 @@ fn hostnames<'c>(context: &ExplainContext<'_>, clusters: impl Iterator<Item = &'
     list(names.collect::<BTreeSet<_>>(), "and")
 }
 
-fn of_listener(
+/// What the warming listener `name` waits for.
+fn listener_wait(
     context: &ExplainContext<'_>,
     table: &XdsResources,
     admin: &AdminFacts,
     name: &str,
 ) -> Option<WaitReason> {
-    let listener = Listener::decode(table.of(ResourceType::Listener).get(name)?.body.as_ref()).ok()?;
-    let chains = || listener.filter_chains.iter().chain(&listener.default_filter_chain);
-    if let Some(wait) = of_secrets(table, chains().filter_map(|chain| chain.transport_socket.as_ref())) {
-        return Some(wait);
+    let listener = decode_listener(table, name)?;
+    if let Some(reason) = secrets_wait(table, listener_sockets(&listener)) {
+        return Some(reason);
     }
-    let Some(routes) = chains()
-        .flat_map(route_configurations)
-        .find(|name| !admin.routes.contains(name))
-    else {
-        let fix =
-            "check that the proxy can reach the servers that the listener's policies name; its log has the errors";
-        return Some((
-            "a certificate, or the first download of a JWKS or Wasm module".to_owned(),
-            fix,
-        ));
+
+    let mut configurations = filter_chains(&listener).flat_map(route_configurations);
+    let Some(missing) = configurations.find(|name| !admin.routes.contains(name)) else {
+        return Some(WaitReason {
+            what: "a certificate, or the first download of a JWKS or Wasm module".to_owned(),
+            fix: "check that the proxy can reach the servers that the listener's policies name; its log has the errors",
+        });
     };
-    let routes = format!("route configuration {}", plain_name(&routes));
+
     // The agent sends routes after the clusters that they use are warm.
-    Some(match of_clusters(context, table, admin.warming_clusters.iter()) {
-        Some((what, fix)) => (format!("{routes}, which waits for {what}"), fix),
-        None => (routes, RETRY_FIX),
+    let routes = format!("route configuration {}", plain_name(&missing));
+    Some(match clusters_wait(context, table, admin.warming_clusters.iter()) {
+        Some(WaitReason { what, fix }) => WaitReason {
+            what: format!("{routes}, which waits for {what}"),
+            fix,
+        },
+        None => WaitReason {
+            what: routes,
+            fix: RETRY_FIX,
+        },
     })
 }
 
@@ -250,75 +346,83 @@ pub(in crate::reports) fn without_secrets(
     admin: &AdminFacts,
     subject: &ReportedObject,
 ) -> Vec<Finding> {
-    let is_missing = |secret: &SdsSecretConfig| {
-        let source = secret
-            .sds_config
-            .as_ref()
-            .and_then(|it| it.config_source_specifier.as_ref());
-        matches!(source, Some(ConfigSourceSpecifier::Ads(_)))
-            && table.of(ResourceType::Secret).get(&secret.name).is_none()
-    };
-    let found = |name: &String| {
-        let listener = Listener::decode(table.of(ResourceType::Listener).get(name)?.body.as_ref()).ok()?;
-        let chains = listener.filter_chains.iter().chain(&listener.default_filter_chain);
-        let secret = secrets_of(chains.filter_map(|chain| chain.transport_socket.as_ref()))
-            .find(is_missing)?
-            .name;
-        let cause =
-            format!("listener {name} closes the TLS connections that need secret {secret}, which doesn't exist");
-        let fix = "correct the EnvoyPatchPolicy or extension server that refers to the secret or removes it";
-        Some(Finding {
-            severity: Severity::Warning,
-            ..catalogue::NOT_LOADED.found(subject.clone(), cause).fix(fix)
-        })
-    };
-    generated
-        .listeners
-        .iter()
-        .filter(|name| admin.active_listeners.contains(name))
-        .filter_map(found)
-        .collect()
+    let mut findings = Vec::new();
+    for name in &generated.listeners {
+        if admin.active_listeners.contains(name)
+            && let Some(secret) = first_missing_secret(table, name)
+        {
+            let cause =
+                format!("listener {name} closes the TLS connections that need secret {secret}, which doesn't exist");
+            let fix = "correct the EnvoyPatchPolicy or extension server that refers to the secret or removes it";
+            let finding = catalogue::NOT_LOADED.found(subject.clone(), cause).fix(fix);
+            findings.push(Finding {
+                severity: Severity::Warning,
+                ..finding
+            });
+        }
+    }
+    findings
+}
+
+/// The name of the first secret of a `listener` that the agent should serve and doesn't.
+fn first_missing_secret(table: &XdsResources, listener: &str) -> Option<String> {
+    let listener = decode_listener(table, listener)?;
+    let secret = secrets_of(listener_sockets(&listener)).find(|secret| is_missing_at_agent(table, secret))?;
+    Some(secret.name)
+}
+
+/// Where Envoy requests `secret` from.
+fn secret_source(secret: &SdsSecretConfig) -> Option<&ConfigSourceSpecifier> {
+    secret.sds_config.as_ref()?.config_source_specifier.as_ref()
+}
+
+/// Whether Envoy requests `secret` from the agent, which doesn't have it.
+fn is_missing_at_agent(table: &XdsResources, secret: &SdsSecretConfig) -> bool {
+    matches!(secret_source(secret), Some(ConfigSourceSpecifier::Ads(_)))
+        && table.of(ResourceType::Secret).get(&secret.name).is_none()
 }
 
 /// The certificates and CAs that `sockets` get through SDS.
 fn secrets_of<'s>(sockets: impl Iterator<Item = &'s TransportSocket>) -> impl Iterator<Item = SdsSecretConfig> {
-    let tls_context = |socket: &TransportSocket| {
-        let transport_socket::ConfigType::TypedConfig(config) = socket.config_type.as_ref()?;
-        match config.type_url.rsplit_once('.')?.1 {
-            "DownstreamTlsContext" => {
-                DownstreamTlsContext::decode(config.value.as_slice())
-                    .ok()?
-                    .common_tls_context
-            }
-            "UpstreamTlsContext" => {
-                UpstreamTlsContext::decode(config.value.as_slice())
-                    .ok()?
-                    .common_tls_context
-            }
-            _ => None,
-        }
-    };
     sockets.filter_map(tls_context).flat_map(|tls| {
-        let authority = match tls.validation_context_type {
+        let ca = match tls.validation_context_type {
             Some(ValidationContextType::ValidationContextSdsSecretConfig(secret)) => Some(secret),
             Some(ValidationContextType::CombinedValidationContext(both)) => both.validation_context_sds_secret_config,
             _ => None,
         };
-        tls.tls_certificate_sds_secret_configs.into_iter().chain(authority)
+        tls.tls_certificate_sds_secret_configs.into_iter().chain(ca)
     })
 }
 
-/// The wait for the secrets of `sockets` that the agent doesn't serve.
-fn of_secrets<'s>(table: &XdsResources, sockets: impl Iterator<Item = &'s TransportSocket>) -> Option<WaitReason> {
-    let missing = secrets_of(sockets).filter_map(|secret| match secret.sds_config?.config_source_specifier? {
-        ConfigSourceSpecifier::Ads(_) if table.of(ResourceType::Secret).get(&secret.name).is_none() => {
-            Some(format!("secret {}, which doesn't exist", secret.name))
-        }
-        ConfigSourceSpecifier::ApiConfigSource(_) => Some(format!("secret {} from its SDS server", secret.name)),
+/// The TLS settings of `socket`; `None` if it is of another type.
+fn tls_context(socket: &TransportSocket) -> Option<CommonTlsContext> {
+    let transport_socket::ConfigType::TypedConfig(config) = socket.config_type.as_ref()?;
+    let (_, type_name) = config.type_url.rsplit_once('.')?;
+    let encoded = config.value.as_slice();
+    match type_name {
+        "DownstreamTlsContext" => DownstreamTlsContext::decode(encoded).ok()?.common_tls_context,
+        "UpstreamTlsContext" => UpstreamTlsContext::decode(encoded).ok()?.common_tls_context,
         _ => None,
-    });
-    let missing: BTreeSet<String> = missing.collect();
-    (!missing.is_empty()).then(|| (list(missing, "and"), SECRET_FIX))
+    }
+}
+
+/// The wait for the secrets of `sockets` that the agent doesn't serve.
+fn secrets_wait<'s>(table: &XdsResources, sockets: impl Iterator<Item = &'s TransportSocket>) -> Option<WaitReason> {
+    let mut awaited = BTreeSet::new();
+    for secret in secrets_of(sockets) {
+        if is_missing_at_agent(table, &secret) {
+            awaited.insert(format!("secret {}, which doesn't exist", secret.name));
+        } else if let Some(ConfigSourceSpecifier::ApiConfigSource(_)) = secret_source(&secret) {
+            awaited.insert(format!("secret {} from its SDS server", secret.name));
+        }
+    }
+    if awaited.is_empty() {
+        return None;
+    }
+    Some(WaitReason {
+        what: list(awaited, "and"),
+        fix: SECRET_FIX,
+    })
 }
 
 #[cfg(test)]
@@ -392,7 +496,7 @@ mod tests {
             table.of_mut(kind).insert(Arc::new(from_json(kind, resource).unwrap()));
             without_secrets(&table, &generated, &admin, &subject)
                 .into_iter()
-                .map(|it| it.cause)
+                .map(|finding| finding.cause)
                 .collect()
         };
         let cause = "listener x closes the TLS connections that need secret a, which doesn't exist";

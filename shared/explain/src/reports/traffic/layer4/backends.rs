@@ -1,11 +1,27 @@
 //! The backends of a TCP, TLS or UDP Route.
 
+use std::sync::Arc;
+
 use gateway_ir::destination::DestinationSetting;
-use gateway_translate::decision::{ParentOutcome, RouteFragment};
+use gateway_translate::decision::{ParentDecision, RouteFragment};
 
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::provenance::only_cluster;
-use crate::reports::traffic::rule::{RuleBackend, addresses};
+use crate::reports::facts::traffic::RuleFinding;
+use crate::reports::report::{Finding, Severity};
+use crate::reports::traffic::rule::{RuleBackend, addresses, parents_in_fleet};
+
+/// `finding` about `backend`, for the only rule of a TCP, TLS or UDP Route. Its clients get no status.
+pub(super) fn only_rule_finding(ir_key: &Arc<str>, finding: Finding, backend: Option<RuleBackend<'_>>) -> RuleFinding {
+    RuleFinding {
+        ir_key: Arc::clone(ir_key),
+        rule: 0,
+        backend: backend.map(|backend| backend.object),
+        status: Some(0),
+        stops_rule: finding.severity == Severity::Error,
+        finding,
+    }
+}
 
 /// Where a Route sends its traffic in one fleet.
 #[derive(Default)]
@@ -15,33 +31,31 @@ pub(super) struct Destination<'f> {
 }
 
 impl<'f> Destination<'f> {
-    pub(super) fn of(route: &'f RouteFragment, ir_key: &str) -> Self {
-        let parents = route.parents.iter();
-        let ours =
-            parents.filter(|it| matches!(&it.outcome, ParentOutcome::Ours { ir_key: key, .. } if **key == *ir_key));
-        let Some((listener, route)) = ours.flat_map(|parent| parent.layer4_routes()).next() else {
+    /// The destination of `route` at its first ready listener in the fleet `ir_key`.
+    pub(super) fn in_fleet(route: &'f RouteFragment, ir_key: &str) -> Self {
+        let mut layer4_routes = parents_in_fleet(route, ir_key).flat_map(ParentDecision::layer4_routes);
+        let Some((listener, layer4_route)) = layer4_routes.next() else {
             return Self::default();
         };
-        let shared = listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref());
-        let own = route
-            .destination()
-            .into_iter()
-            .flat_map(|destination| &destination.settings);
-        Self {
-            clusters: route.destination().and_then(only_cluster).into_iter().collect(),
-            settings: own.chain(shared).collect(),
+
+        let mut found = Self::default();
+        if let Some(destination) = layer4_route.destination() {
+            found.clusters.extend(only_cluster(destination));
+            found.settings.extend(&destination.settings);
         }
+        let shared = listener.clusters.iter().filter_map(|cluster| cluster.setting.as_ref());
+        found.settings.extend(shared);
+        found
     }
 
     /// The backend that has one of `endpoints`, or the only one.
     pub(super) fn backend(&self, context: &ExplainContext<'_>, endpoints: &[String]) -> Option<RuleBackend<'f>> {
-        let found = self
-            .settings
-            .iter()
-            .find(|it| addresses(it).any(|address| endpoints.contains(&address)));
-        RuleBackend::of(
-            context,
-            found.or(self.settings.first().filter(|_| self.settings.len() == 1))?,
-        )
+        let has_endpoint =
+            |setting: &&&DestinationSetting| addresses(setting).any(|address| endpoints.contains(&address));
+        let setting = match self.settings.as_slice() {
+            [only] => only,
+            several => several.iter().find(has_endpoint)?,
+        };
+        RuleBackend::from_setting(context, setting)
     }
 }

@@ -4,47 +4,43 @@ use std::sync::Arc;
 
 use gateway_translate::decision::RouteFragment;
 
-use super::backends::Destination;
+use super::backends::{Destination, only_rule_finding};
 use crate::reports::distribution::{Distribution, Stage, Stop};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::counters::{CounterPeriod, stat_name};
 use crate::reports::facts::requests::MIN_STREAK;
 use crate::reports::facts::traffic::RuleFinding;
 use crate::reports::findings::{ALL_DENIED, NO_REPLY, NOT_RECOVERED};
-use crate::reports::report::{Finding, Severity};
+use crate::reports::report::{Finding, ReportedObject, Severity};
 use crate::reports::traffic::health::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
 use crate::reports::traffic::rule::{RuleBackend, addresses};
 use crate::reports::words::list;
 
 /// The latest datagrams to `destination`, at all proxies: the recent ones, or else the last.
 fn datagrams(context: &ExplainContext<'_>, ir_key: &str, destination: &Destination<'_>) -> CounterPeriod {
-    let stat_name = |name: &String| {
-        context
-            .table(ir_key)
-            .map_or_else(|_| name.clone(), |table| stat_name(table, name))
+    let admins = context.admin_facts(ir_key);
+    let mut periods: Vec<&CounterPeriod> = Vec::new();
+    for cluster in &destination.clusters {
+        let name = match context.table(ir_key) {
+            Ok(table) => stat_name(table, cluster),
+            Err(_) => cluster.clone(),
+        };
+        periods.extend(admins.iter().filter_map(|admin| admin.counters.datagrams.get(&name)));
+    }
+
+    let is_recent = periods.iter().any(|period| period.is_recent);
+    let mut sum = CounterPeriod {
+        is_recent,
+        ..CounterPeriod::default()
     };
-    let (names, admins): (Vec<String>, _) = (
-        destination.clusters.iter().map(stat_name).collect(),
-        context.admin_facts(ir_key),
-    );
-    let periods = || {
-        admins
-            .iter()
-            .flat_map(|admin| names.iter().filter_map(|name| admin.counters.datagrams.get(name)))
-    };
-    let is_recent = periods().any(|it| it.is_recent);
-    periods().filter(|it| it.is_recent == is_recent).fold(
-        CounterPeriod {
-            is_recent,
-            ..CounterPeriod::default()
-        },
-        |sum, it| CounterPeriod {
-            attempts: sum.attempts + it.attempts,
-            errors: sum.errors + it.errors,
-            replies: sum.replies + it.replies,
-            ..sum
-        },
-    )
+    for period in periods {
+        if period.is_recent == is_recent {
+            sum.attempts += period.attempts;
+            sum.errors += period.errors;
+            sum.replies += period.replies;
+        }
+    }
+    sum
 }
 
 /// What became of the recent datagrams of `route`.
@@ -55,26 +51,32 @@ pub(crate) fn distribution(context: &ExplainContext<'_>, route: &RouteFragment, 
         replies,
         is_recent,
         is_short: _,
-    } = datagrams(context, ir_key, &Destination::of(route, ir_key));
+    } = datagrams(context, ir_key, &Destination::in_fleet(route, ir_key));
+    if !is_recent || attempts == 0 {
+        return None;
+    }
+
     let failed = errors.min(attempts);
     let passed = replies.min(attempts - failed);
-    let stops = [
-        (Stage::Upstream, failed, "failed at the backend"),
-        (Stage::Response, attempts - failed - passed, "got no reply"),
+    let mut stops = vec![
+        Stop {
+            stage: Stage::Upstream,
+            count: failed,
+            outcome: "failed at the backend".to_owned(),
+        },
+        Stop {
+            stage: Stage::Response,
+            count: attempts - failed - passed,
+            outcome: "got no reply".to_owned(),
+        },
     ];
-    let stops = stops.into_iter().filter(|(_, count, _)| *count > 0);
-    (is_recent && attempts > 0).then(|| Distribution {
+    stops.retain(|stop| stop.count > 0);
+    Some(Distribution {
         listener: String::new(),
         unit: "datagram".to_owned(),
         total: attempts,
         passed,
-        stops: stops
-            .map(|(stage, count, outcome)| Stop {
-                stage,
-                count,
-                outcome: outcome.to_owned(),
-            })
-            .collect(),
+        stops,
         estimated: false,
     })
 }
@@ -85,57 +87,22 @@ pub(in crate::reports::traffic) fn rule_finding(
     route: &RouteFragment,
     ir_key: &Arc<str>,
 ) -> Option<RuleFinding> {
-    let destination = Destination::of(route, ir_key);
-    let CounterPeriod {
-        attempts,
-        errors,
-        replies,
-        is_recent,
-        is_short: _,
-    } = datagrams(context, ir_key, &destination);
+    let destination = Destination::in_fleet(route, ir_key);
+    let counts = datagrams(context, ir_key, &destination);
     let subject = context.subject(route.kind.kind(), &route.key);
     let backend = destination.backend(context, &[]);
-    let object = backend.as_ref().map_or_else(|| subject.clone(), |it| it.object.clone());
-    let at = list(destination.settings.iter().flat_map(|it| addresses(it)), "or");
-    // The backend's kernel limits its ICMP errors, so a closed port may report only a few datagrams.
-    let has_one_endpoint = destination.settings.iter().map(|it| it.endpoints.len()).sum::<usize>() == 1;
-    let is_down = replies == 0
-        && errors > 0
-        && (is_at_least_percent(errors, attempts, NEARLY_ALL_PERCENT)
-            || (has_one_endpoint && errors >= MIN_STREAK as u64));
-    let warning = |finding: Finding| Finding {
-        severity: Severity::Warning,
-        ..finding
-    };
-    let finding = if is_down && !is_recent {
-        let cause = format!("no datagram has got a reply since an outage: the last {errors} failed");
+
+    let finding = if counts.is_recent {
+        recent_datagrams_finding(subject, backend.as_ref(), &destination, counts)?
+    } else if is_down(&destination, counts) {
+        let cause = format!(
+            "no datagram has got a reply since an outage: the last {} failed",
+            counts.errors
+        );
         NOT_RECOVERED
             .found(subject, cause)
             .fix("send a datagram; the warning ends when one gets a reply")
-    } else if is_recent && (is_down || (errors > 0 && is_at_least_percent(errors, attempts, NOTABLE_PERCENT))) {
-        let cause = format!(
-            "the UDP port of {object} is closed or unreachable at {at}; {errors} of {attempts} recent datagrams failed"
-        );
-        let finding = NO_REPLY
-            .found(object, cause)
-            .fix(format!("start the application at {at}, or correct the port"));
-        let finding = backend
-            .as_ref()
-            .and_then(RuleBackend::address_path)
-            .into_iter()
-            .fold(finding, Finding::at);
-        if is_down { finding } else { warning(finding) }
-    } else if is_recent && replies == 0 && attempts >= MIN_STREAK as u64 {
-        let finding = NO_REPLY.found(
-            object.clone(),
-            format!("{object} has replied to none of {attempts} recent datagrams"),
-        );
-        warning(
-            finding
-                .fix("this is intended if the protocol has no replies")
-                .fix(NO_REPLY.fix),
-        )
-    } else if !is_recent && is_denying(context, ir_key, &destination) {
+    } else if is_denying(context, ir_key, &destination) {
         let cause = "an authorization rule or the default action drops datagrams, and none has reached this Route";
         ALL_DENIED
             .found(subject, cause)
@@ -143,39 +110,90 @@ pub(in crate::reports::traffic) fn rule_finding(
     } else {
         return None;
     };
-    let backend = backend.map(|it| it.object);
-    let stops_rule = finding.severity == Severity::Error;
-    Some(RuleFinding {
-        ir_key: Arc::clone(ir_key),
-        rule: 0,
-        backend,
-        status: Some(0),
-        stops_rule,
-        finding,
-    })
+    Some(only_rule_finding(ir_key, finding, backend))
+}
+
+/// Whether no datagram gets a reply, because the backend's port is closed or unreachable.
+fn is_down(destination: &Destination<'_>, counts: CounterPeriod) -> bool {
+    let CounterPeriod {
+        attempts,
+        errors,
+        replies,
+        ..
+    } = counts;
+    if replies > 0 || errors == 0 {
+        return false;
+    }
+    // The backend's kernel limits its ICMP errors, so a closed port may report only a few datagrams.
+    let endpoints: usize = destination.settings.iter().map(|setting| setting.endpoints.len()).sum();
+    is_at_least_percent(errors, attempts, NEARLY_ALL_PERCENT) || (endpoints == 1 && errors >= MIN_STREAK as u64)
+}
+
+/// The finding for recent datagrams that fail or get no reply. It is on `backend`, or else on `route`.
+fn recent_datagrams_finding(
+    route: ReportedObject,
+    backend: Option<&RuleBackend<'_>>,
+    destination: &Destination<'_>,
+    counts: CounterPeriod,
+) -> Option<Finding> {
+    let CounterPeriod {
+        attempts,
+        errors,
+        replies,
+        ..
+    } = counts;
+    let object = backend.map_or(route, |backend| backend.object.clone());
+
+    let is_down = is_down(destination, counts);
+    if is_down || (errors > 0 && is_at_least_percent(errors, attempts, NOTABLE_PERCENT)) {
+        let endpoints = list(destination.settings.iter().flat_map(|setting| addresses(setting)), "or");
+        let cause = format!(
+            "the UDP port of {object} is closed or unreachable at {endpoints}; {errors} of {attempts} recent datagrams \
+             failed"
+        );
+        let mut finding = NO_REPLY.found(object, cause);
+        finding.path = backend.and_then(RuleBackend::address_path);
+        if !is_down {
+            finding.severity = Severity::Warning;
+        }
+        return Some(finding.fix(format!("start the application at {endpoints}, or correct the port")));
+    }
+
+    if replies == 0 && attempts >= MIN_STREAK as u64 {
+        let cause = format!("{object} has replied to none of {attempts} recent datagrams");
+        let mut finding = NO_REPLY.found(object, cause);
+        finding.severity = Severity::Warning;
+        return Some(
+            finding
+                .fix("this is intended if the protocol has no replies")
+                .fix(NO_REPLY.fix),
+        );
+    }
+    None
 }
 
 /// Whether the Route has authorization rules, and a proxy has lately dropped datagrams. Envoy counts those for all
 /// listeners together.
 fn is_denying(context: &ExplainContext<'_>, ir_key: &str, destination: &Destination<'_>) -> bool {
-    let listeners = context
-        .outcome
-        .translation
-        .xds
-        .get(ir_key)
-        .into_iter()
-        .flat_map(|xds| &xds.udp);
-    let mut guarded = listeners.filter_map(|it| {
-        it.route
-            .as_ref()
-            .filter(|it| it.authorization.is_some())?
-            .destination
-            .as_ref()
-    });
-    let denied = context
-        .admin_facts(ir_key)
-        .into_iter()
-        .map(|admin| admin.counters.denied_datagrams);
-    denied.filter(|it| it.is_recent).map(|it| it.errors).sum::<u64>() >= MIN_STREAK as u64
-        && guarded.any(|it| destination.clusters.iter().any(|name| **name == *it.name))
+    let mut dropped = 0;
+    for admin in context.admin_facts(ir_key) {
+        let denied = admin.counters.denied_datagrams;
+        if denied.is_recent {
+            dropped += denied.errors;
+        }
+    }
+    dropped >= MIN_STREAK as u64 && has_authorization(context, ir_key, destination)
+}
+
+/// Whether a UDP route with authorization rules sends to `destination`.
+fn has_authorization(context: &ExplainContext<'_>, ir_key: &str, destination: &Destination<'_>) -> bool {
+    let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+        return false;
+    };
+    ir.udp
+        .iter()
+        .filter_map(|listener| listener.route.as_ref())
+        .filter(|route| route.authorization.is_some())
+        .filter_map(|route| route.destination.as_ref())
+        .any(|protected| destination.clusters.iter().any(|name| **name == *protected.name))
 }

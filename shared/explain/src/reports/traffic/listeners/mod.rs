@@ -6,21 +6,20 @@ pub(crate) mod request_headers;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::xds::Xds;
 
-use self::handshakes::GatewayListener;
-use super::cause::{Cause, CauseEffect};
+use self::handshakes::{GatewayListener, listener_names};
+use super::cause::Cause;
 use super::health::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
 use super::{history, stages};
 use crate::reports::facts::ExplainContext;
 use crate::reports::facts::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use crate::reports::facts::traffic::ListenerTraffic;
 use crate::reports::findings::{NO_ROUTE_MATCHES, NO_SUCCESS};
-use crate::reports::report::{Finding, Severity};
-use crate::reports::words::list;
+use crate::reports::report::{Finding, ReportedObject, Severity};
 
 /// The share of the stopped traffic, in percent, from which a second cause gets a finding too.
 const SECOND_CAUSE_PERCENT: u64 = 25;
@@ -63,158 +62,235 @@ struct ListenerCounts<'f> {
     requests: RuleRequests,
 }
 
+/// The counts of each group of listeners, by their fleet and their IR names.
+type CountsByListeners<'f> = BTreeMap<(&'f Arc<str>, Vec<&'f str>), ListenerCounts<'f>>;
+
 /// The traffic of every listener that has had any.
-pub(crate) fn all<'f>(context: &'f ExplainContext<'_>) -> &'f [ListenerTraffic] {
+pub(crate) fn all_traffic<'f>(context: &'f ExplainContext<'_>) -> &'f [ListenerTraffic] {
     context.listener_traffic.get_or_init(|| {
-        let mut all: BTreeMap<(&Arc<str>, Vec<&str>), ListenerCounts<'_>> = BTreeMap::new();
-        for (id, requests) in context
-            .live
-            .and_then(|live| live.requests.as_ref())
-            .into_iter()
-            .flatten()
-        {
-            let Some(xds) = context
-                .outcome
-                .translation
-                .xds
-                .get(&id.ir_key)
-                .filter(|_| requests.total() > 0)
-            else {
-                continue;
-            };
-            // An Envoy without token buckets doesn't log the port.
-            let unknown = id.rule.is_empty().then_some(ListenerId {
-                counts_connections: false,
-                port: 0,
-                chain: "",
-            });
-            let Some(listener) = ListenerId::parse(&id.rule).or(unknown) else {
-                continue;
-            };
-            let cores = ir_listeners(xds, listener);
-            let counts = all
-                .entry((&id.ir_key, cores.iter().map(|it| it.name.as_str()).collect()))
-                .or_default();
-            counts.listeners = cores;
-            let tally = if listener.counts_connections {
-                &mut counts.connections
-            } else {
-                &mut counts.requests
-            };
-            tally.merge(requests.clone());
+        let groups = count_by_listeners(context);
+        let mut traffic = Vec::new();
+        for ((ir_key, names), counts) in &groups {
+            traffic.extend(evaluate(context, ir_key, counts, successes_at(&groups, ir_key, names)));
         }
-        let judged = all.iter().filter_map(|((ir_key, names), counts)| {
-            let near = all
-                .iter()
-                .filter(|((key, others), _)| key == ir_key && others.iter().any(|it| names.contains(it)));
-            evaluate(context, ir_key, counts, &near.map(|(_, it)| it).collect::<Vec<_>>())
-        });
-        judged.collect()
+        traffic
     })
+}
+
+/// Groups the logged connections and requests by the listeners that they were meant for.
+fn count_by_listeners<'f>(context: &ExplainContext<'f>) -> CountsByListeners<'f> {
+    let mut groups = CountsByListeners::new();
+    let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) else {
+        return groups;
+    };
+    for (id, logged) in recent.iter().filter(|(_, logged)| logged.total() > 0) {
+        let Some(xds) = context.outcome.translation.xds.get(&id.ir_key) else {
+            continue;
+        };
+        let Some(listener) = logged_listener(&id.rule) else {
+            continue;
+        };
+        let listeners = ir_listeners(xds, listener);
+        let names = listeners.iter().map(|core| core.name.as_str()).collect();
+
+        let counts = groups.entry((&id.ir_key, names)).or_default();
+        counts.listeners = listeners;
+        if listener.counts_connections {
+            counts.connections.merge(logged.clone());
+        } else {
+            counts.requests.merge(logged.clone());
+        }
+    }
+    groups
+}
+
+/// The listener that the counts with this `name` belong to; `None` if they are those of a rule.
+fn logged_listener(name: &str) -> Option<ListenerId<'_>> {
+    if name.is_empty() {
+        // An Envoy without token buckets doesn't log the port.
+        return Some(ListenerId {
+            counts_connections: false,
+            port: 0,
+            chain: "",
+        });
+    }
+    ListenerId::parse(name)
+}
+
+/// What has got past some listeners.
+#[derive(Clone, Copy, Default)]
+struct Successes {
+    accepted_connections: u64,
+    routed_requests: u64,
+}
+
+/// The successes of all `groups` of a fleet that share a listener with `names`.
+fn successes_at(groups: &CountsByListeners<'_>, ir_key: &Arc<str>, names: &[&str]) -> Successes {
+    let mut successes = Successes::default();
+    for ((other_key, other_names), counts) in groups {
+        if *other_key == ir_key && other_names.iter().any(|name| names.contains(name)) {
+            successes.accepted_connections += counts.connections.succeeded;
+            successes.routed_requests += counts.requests.succeeded;
+        }
+    }
+    successes
 }
 
 /// The IR listeners that the traffic of `id` was meant for.
 fn ir_listeners<'f>(xds: &'f Xds, id: ListenerId<'_>) -> Vec<&'f CoreListenerDetails> {
     let is_on_port = |core: &CoreListenerDetails| core.port == u32::from(id.port);
-    let http = xds.http.iter().filter(|it| id.port == 0 || is_on_port(&it.core));
-    let http = http.filter(|it| id.chain.is_empty() || it.tls.is_none() || it.core.name == id.chain);
-    let tcp = xds.tcp.iter().filter(|it| is_on_port(&it.core));
-    let tcp = tcp.filter(|it| id.chain.is_empty() || it.routes.iter().any(|route| route.name == id.chain));
-    http.map(|it| &it.core).chain(tcp.map(|it| &it.core)).collect()
+    let mut listeners = Vec::new();
+    for listener in &xds.http {
+        // Port 0 stands for any port. Listeners without TLS share a filter chain.
+        let has_port = id.port == 0 || is_on_port(&listener.core);
+        let has_chain = id.chain.is_empty() || listener.tls.is_none() || listener.core.name == id.chain;
+        if has_port && has_chain {
+            listeners.push(&listener.core);
+        }
+    }
+    for listener in xds.tcp.iter().filter(|listener| is_on_port(&listener.core)) {
+        if id.chain.is_empty() || listener.routes.iter().any(|route| route.name == id.chain) {
+            listeners.push(&listener.core);
+        }
+    }
+    listeners
 }
 
-/// Judges `counts`. `near` are all counts that may be meant for one of its listeners, including itself.
+/// Judges `counts`. `successes` include those of other counts that may be meant for one of its listeners.
 fn evaluate(
     context: &ExplainContext<'_>,
     ir_key: &Arc<str>,
     counts: &ListenerCounts<'_>,
-    near: &[&ListenerCounts<'_>],
+    successes: Successes,
 ) -> Option<ListenerTraffic> {
-    let gateways = &context.outcome.translation.fleets.get(ir_key)?.gateways;
-    let listeners: Vec<GatewayListener<'_>> = counts
-        .listeners
-        .iter()
-        .filter_map(|core| {
-            gateways
-                .iter()
-                .find_map(|gateway| Some((&**gateway, gateway.listener(&core.name)?)))
-        })
-        .collect();
-    let port = counts.listeners.first()?;
+    let listeners = gateway_listeners(context, ir_key, &counts.listeners)?;
+    let first = counts.listeners.first()?;
     let xds = context.outcome.translation.xds.get(ir_key)?;
-    let name = list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and");
-    let connections = with_proxy_headers(context, ir_key, port, &counts.connections);
-    let requests = &counts.requests;
+    let connections = with_proxy_headers(context, ir_key, first, &counts.connections);
 
-    // A connection is only logged when it ends, so those that are open count by their requests.
-    let routed: u64 = near.iter().map(|it| it.requests.succeeded).sum();
-    let accepted: u64 = near.iter().map(|it| it.connections.succeeded).sum();
-    let mut findings = Vec::new();
-    if connections.serves_none()
-        && is_at_least_percent(
-            connections.unserved(),
-            connections.unserved() + accepted + routed,
-            NEARLY_ALL_PERCENT,
-        )
-    {
-        for responses in main_causes(&connections) {
-            let finding = handshakes::finding(context, &listeners, responses.cause());
-            findings.extend(
-                finding.map(|it| with_counts(it, context, &listeners, ("connection", &connections), responses)),
-            );
-        }
-    }
-    for responses in requests.by_count() {
-        let is_main = requests.serves_none() && main_causes(requests).any(|it| std::ptr::eq(it, responses));
-        let finding = unrouted(context, &listeners, requests, responses, is_main);
-        findings.extend(finding.map(|it| with_counts(it, context, &listeners, ("request", requests), responses)));
-    }
-    findings.dedup_by(|a, b| (&a.code, &a.path) == (&b.code, &b.path));
+    let mut findings = connection_findings(context, &listeners, &connections, successes);
+    findings.extend(request_findings(context, &listeners, &counts.requests));
+    findings.dedup_by(|a, b| a.code == b.code && a.path == b.path);
 
-    let on_port = ir_listeners(
-        xds,
-        ListenerId {
-            counts_connections: true,
-            port: u16::try_from(port.port).ok()?,
-            chain: "",
-        },
-    );
-    let distributions = [("connection", &connections), ("request", requests)].into_iter();
+    let names = listener_names(&listeners);
+    let mut distributions = Vec::new();
+    distributions.extend(stages::distribution(&names, "connection", &connections));
+    distributions.extend(stages::distribution(&names, "request", &counts.requests));
+
     Some(ListenerTraffic {
         ir_key: Arc::clone(ir_key),
-        listeners: listeners.iter().map(|(_, it)| Arc::clone(&it.ir_name)).collect(),
-        parents: listeners
+        listeners: listeners
             .iter()
-            .flat_map(|(gateway, it)| {
-                [
-                    context.subject("Gateway", &gateway.gateway.key()),
-                    context.subject(it.parent.kind.kind(), &it.parent.key),
-                ]
-            })
+            .map(|(_, listener)| Arc::clone(&listener.ir_name))
             .collect(),
-        envoy_names: on_port
-            .iter()
-            .map(|it| it.name.clone())
-            .chain([format!("tcp-{}", port.external_port)])
-            .collect(),
-        reaches_routes: routed > 0,
-        distributions: distributions
-            .filter_map(|(unit, it)| stages::distribution(&name, unit, it))
-            .collect(),
+        parents: parents_of(context, &listeners),
+        envoy_names: envoy_names(xds, first)?,
+        reaches_routes: successes.routed_requests > 0,
+        distributions,
         findings,
     })
 }
 
+/// The listeners of the fleet's Gateways that `ir_listeners` are made from.
+fn gateway_listeners<'f>(
+    context: &ExplainContext<'f>,
+    ir_key: &str,
+    ir_listeners: &[&CoreListenerDetails],
+) -> Option<Vec<GatewayListener<'f>>> {
+    let gateways = &context.outcome.translation.fleets.get(ir_key)?.gateways;
+    let mut listeners = Vec::new();
+    for core in ir_listeners {
+        listeners.extend(
+            gateways
+                .iter()
+                .find_map(|gateway| Some((&**gateway, gateway.listener(&core.name)?))),
+        );
+    }
+    Some(listeners)
+}
+
+/// The Gateway of each listener, and the Gateway or ListenerSet that declares it.
+fn parents_of(context: &ExplainContext<'_>, listeners: &[GatewayListener<'_>]) -> Vec<ReportedObject> {
+    let mut parents = Vec::new();
+    for (gateway, listener) in listeners {
+        parents.push(context.subject("Gateway", &gateway.gateway.key()));
+        parents.push(context.subject(listener.parent.kind.kind(), &listener.parent.key));
+    }
+    parents
+}
+
+/// The names that the Envoy listener on the port of `listener` may have, in either naming scheme.
+fn envoy_names(xds: &Xds, listener: &CoreListenerDetails) -> Option<Vec<String>> {
+    let whole_port = ListenerId {
+        counts_connections: true,
+        port: u16::try_from(listener.port).ok()?,
+        chain: "",
+    };
+    let mut names: Vec<String> = ir_listeners(xds, whole_port)
+        .iter()
+        .map(|core| core.name.clone())
+        .collect();
+    names.push(format!("tcp-{}", listener.external_port));
+    Some(names)
+}
+
+/// The findings for the main reasons why nearly all `connections` end at `listeners`; none if they don't.
+fn connection_findings(
+    context: &ExplainContext<'_>,
+    listeners: &[GatewayListener<'_>],
+    connections: &RuleRequests,
+    successes: Successes,
+) -> Vec<Finding> {
+    if !connections.serves_none() {
+        return Vec::new();
+    }
+    // A connection is only logged when it ends, so those that are open count by their requests.
+    let total = connections.unserved() + successes.accepted_connections + successes.routed_requests;
+    if !is_at_least_percent(connections.unserved(), total, NEARLY_ALL_PERCENT) {
+        return Vec::new();
+    }
+
+    let mut findings = Vec::new();
+    for group in main_causes(connections) {
+        if let Some(finding) = handshakes::finding(context, listeners, group.cause()) {
+            findings.push(with_counts(
+                finding,
+                context,
+                listeners,
+                "connection",
+                connections,
+                group,
+            ));
+        }
+    }
+    findings
+}
+
+/// The findings for `requests` to `listeners` that reach no Route.
+fn request_findings(
+    context: &ExplainContext<'_>,
+    listeners: &[GatewayListener<'_>],
+    requests: &RuleRequests,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for responses in requests.by_count() {
+        let is_main = requests.serves_none() && main_causes(requests).any(|main| std::ptr::eq(main, responses));
+        if let Some(finding) = unrouted(context, listeners, requests, responses, is_main) {
+            findings.push(with_counts(finding, context, listeners, "request", requests, responses));
+        }
+    }
+    findings
+}
+
 /// The most frequent outcome, and others that are frequent too.
 fn main_causes(requests: &RuleRequests) -> impl Iterator<Item = &OutcomeGroup> {
-    let judged = requests
-        .by_count()
-        .into_iter()
-        .filter(|it| it.cause().effect() != CauseEffect::Neutral)
-        .enumerate();
-    judged
-        .filter(|(rank, it)| *rank == 0 || is_at_least_percent(it.count, requests.unserved(), SECOND_CAUSE_PERCENT))
-        .map(|(_, it)| it)
+    let is_frequent =
+        |group: &OutcomeGroup| is_at_least_percent(group.count, requests.unserved(), SECOND_CAUSE_PERCENT);
+    requests
+        .judged_outcomes()
+        .enumerate()
+        .filter(move |(rank, group)| *rank == 0 || is_frequent(group))
+        .map(|(_, group)| group)
 }
 
 /// `connections`, with those that lacked a required PROXY header separated from those that sent nothing. Envoy logs
@@ -226,32 +302,45 @@ fn with_proxy_headers(
     connections: &RuleRequests,
 ) -> RuleRequests {
     let mut connections = connections.clone();
-    let is_required = context.outcome.translation.xds.get(ir_key).is_some_and(|xds| {
-        let http = xds.http.iter().map(|it| (&it.core, &it.proxy_protocol));
-        let mut all = http.chain(xds.tcp.iter().map(|it| (&it.core, &it.proxy_protocol)));
-        all.any(|(other, settings)| other.port == core.port && settings.as_ref().is_some_and(|it| !it.optional))
-    });
-    let missing: u64 = context
-        .admin_facts(ir_key)
-        .iter()
-        .map(|admin| admin.counters.missing_proxy_headers)
-        .sum();
-    // Only a connection without a header gets no filter chain.
-    let silent = connections
-        .others
-        .iter_mut()
-        .filter(|it| it.cause() == Cause::Silent && it.route.is_empty());
-    for responses in silent.filter(|it| is_required && missing >= it.count.min(MIN_STREAK as u64)) {
-        responses.outcome.cause = Some(Cause::NoProxyHeader);
-        if connections.streak.succeeded && connections.streak.last > responses.last {
+    let xds = context.outcome.translation.xds.get(ir_key);
+    if !xds.is_some_and(|xds| requires_proxy_header(xds, core.port)) {
+        return connections;
+    }
+    let admins = context.admin_facts(ir_key);
+    let missing_headers: u64 = admins.iter().map(|admin| admin.counters.missing_proxy_headers).sum();
+
+    for group in &mut connections.others {
+        // Only a connection without a header gets no filter chain.
+        let has_no_chain = group.cause() == Cause::Silent && group.route.is_empty();
+        let counters_agree = missing_headers >= group.count.min(MIN_STREAK as u64);
+        if !has_no_chain || !counters_agree {
+            continue;
+        }
+        group.outcome.cause = Some(Cause::NoProxyHeader);
+        // These count in the verdict, so they end an earlier run of successes. The times are ages.
+        if connections.streak.succeeded && connections.streak.last > group.last {
             connections.streak.length = 0;
         }
     }
     connections
 }
 
-/// The finding for requests that Envoy rejects before it knows their Route. `is_main` means that they are why hardly any
-/// request reaches one.
+/// Whether a listener on `port` rejects connections without a PROXY header.
+fn requires_proxy_header(xds: &Xds, port: u32) -> bool {
+    let http = xds
+        .http
+        .iter()
+        .map(|listener| (&listener.core, &listener.proxy_protocol));
+    let tcp = xds
+        .tcp
+        .iter()
+        .map(|listener| (&listener.core, &listener.proxy_protocol));
+    http.chain(tcp)
+        .any(|(core, settings)| core.port == port && settings.as_ref().is_some_and(|settings| !settings.optional))
+}
+
+/// The finding for requests that Envoy rejects before it knows their Route. `is_main` means that they are why hardly
+/// any request reaches one.
 fn unrouted(
     context: &ExplainContext<'_>,
     listeners: &[GatewayListener<'_>],
@@ -261,73 +350,80 @@ fn unrouted(
 ) -> Option<Finding> {
     let (_, listener) = listeners.first()?;
     let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let name = list(listeners.iter().map(|(_, it)| it.listener.name.as_str()), "and");
+    let name = listener_names(listeners);
     let is_notable =
         is_at_least_percent(responses.count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered();
+
     match responses.cause() {
         // Large cookies affect a few users, so a small share matters.
         Cause::RequestHeaders if is_notable => {
             request_headers::too_large(context, listeners.iter().copied(), &responses.outcome)
         }
-        // So does one host among the many of a load balancer.
+        // A small share also matters here: it may be all requests for one of the hosts behind a load balancer.
         Cause::NoRoute if responses.outcome.status == 421 && (is_notable || is_main) => {
             let cause = format!("requests to listener {name} have a protected Host that it must not serve");
             let fix = "make clients and load balancers send the Host as the server name (SNI) and without a trailing \
                        dot, or protect the listeners of the port alike";
             Some(NO_ROUTE_MATCHES.found(parent, cause).fix(fix))
         }
-        _ if !is_main => None,
-        Cause::NoRoute => {
+        Cause::NoRoute if is_main => {
             let cause = format!("requests to listener {name} match no Route");
             Some(NO_ROUTE_MATCHES.found(parent, cause).fix(NO_ROUTE_MATCHES.fix))
         }
-        _ => {
-            let cause = format!("Envoy rejects the requests to listener {name} before it chooses a Route");
-            let row = REJECTIONS
-                .iter()
-                .find(|(part, ..)| responses.outcome.details.contains(part));
-            let Some(&(_, path, fix)) = row else {
-                let fix = "correct the clients' requests; Envoy's response code details say what is wrong with them";
-                return Some(NO_SUCCESS.found(parent, cause).fix(fix));
-            };
-            Some(match handshakes::policy_with(context, listeners, path) {
-                Some(policy) => NO_SUCCESS.found(policy, cause).at(path).fix(fix),
-                None => NO_SUCCESS.found(parent, cause).fix(fix),
-            })
-        }
+        _ if is_main => Some(rejected_requests(
+            context,
+            listeners,
+            parent,
+            &responses.outcome.details,
+        )),
+        _ => None,
     }
 }
 
-/// `finding` as a warning, with how many connections or requests had the outcome.
-fn with_counts(
-    finding: Finding,
+/// The finding for invalid requests with these response code `details`. It is on the ClientTrafficPolicy that decides
+/// about them, or else on `parent`.
+fn rejected_requests(
     context: &ExplainContext<'_>,
     listeners: &[GatewayListener<'_>],
-    (unit, all): (&str, &RuleRequests),
-    responses: &OutcomeGroup,
+    parent: ReportedObject,
+    details: &str,
 ) -> Finding {
-    let cause = format!(
-        "{}; {} {}",
-        finding.cause,
-        stages::describe_share(unit, all, responses),
-        stages::stop(responses).outcome
-    );
-    let finding = stages::with_evidence(
-        Finding {
-            severity: Severity::Warning,
-            cause,
-            ..finding
-        },
-        responses,
-    );
-    history::with_last_change(finding, context, responses, || {
-        let each = listeners.iter().flat_map(|listener| {
-            let policy =
-                handshakes::policy(context, *listener).map(|it| (ClientTrafficPolicy.names().kind, it.id.key.clone()));
-            policy
-                .into_iter()
-                .chain([(listener.1.parent.kind.kind(), listener.1.parent.key.clone())])
-        });
-        each.map(|(kind, key)| (kind.to_owned(), key)).collect()
-    })
+    let name = listener_names(listeners);
+    let cause = format!("Envoy rejects the requests to listener {name} before it chooses a Route");
+    let Some(&(_, path, fix)) = REJECTIONS.iter().find(|(part, _, _)| details.contains(part)) else {
+        let fix = "correct the clients' requests; Envoy's response code details say what is wrong with them";
+        return NO_SUCCESS.found(parent, cause).fix(fix);
+    };
+    match handshakes::policy_with(context, listeners, path) {
+        Some(policy) => NO_SUCCESS.found(policy, cause).at(path).fix(fix),
+        None => NO_SUCCESS.found(parent, cause).fix(fix),
+    }
+}
+
+/// `finding` as a warning, with how many of the connections or requests in `counts` are in `group`.
+fn with_counts(
+    mut finding: Finding,
+    context: &ExplainContext<'_>,
+    listeners: &[GatewayListener<'_>],
+    unit: &str,
+    counts: &RuleRequests,
+    group: &OutcomeGroup,
+) -> Finding {
+    let share = stages::describe_share(unit, counts, group);
+    finding.cause = format!("{}; {share} {}", finding.cause, stages::stop(group).outcome);
+    finding.severity = Severity::Warning;
+    let finding = stages::with_evidence(finding, group);
+    history::with_last_change(finding, context, group, || configuring_objects(context, listeners))
+}
+
+/// The objects that configure `listeners`, each with its kind.
+fn configuring_objects(context: &ExplainContext<'_>, listeners: &[GatewayListener<'_>]) -> Vec<(String, ObjectKey)> {
+    let mut objects = Vec::new();
+    for &(gateway, listener) in listeners {
+        if let Some(policy) = handshakes::policy(context, (gateway, listener)) {
+            objects.push((ClientTrafficPolicy.names().kind.to_owned(), policy.id.key.clone()));
+        }
+        objects.push((listener.parent.kind.kind().to_owned(), listener.parent.key.clone()));
+    }
+    objects
 }
