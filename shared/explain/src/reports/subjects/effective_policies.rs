@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::{RawId, RawKind};
-use gateway_translate::decision::{ParentOutcome, RouteFragment};
+use gateway_translate::decision::{ListenerDecision, ParentOutcome, RouteFragment};
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::Parent;
@@ -18,7 +18,7 @@ use serde_json::Value;
 use crate::redaction;
 use crate::reports::facts::ExplainContext;
 use crate::reports::question::ExplainKind;
-use crate::reports::report::{EffectivePolicy, ReportedObject};
+use crate::reports::report::EffectivePolicy;
 
 /// Fields that control where a policy applies rather than its settings.
 const ATTACHMENT_FIELDS: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "mergeType"];
@@ -31,64 +31,106 @@ struct AppliedPolicy<'t> {
     overrides: BTreeSet<&'t RawId>,
 }
 
-/// The policies that apply to an object; for a policy, every entry in which it applies, is merged or is overridden.
-pub(in crate::reports) fn of(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<EffectivePolicy> {
-    let translation = &context.outcome.translation;
-    let gateways = translation.fleets.values().flat_map(|fleet| &fleet.gateways);
-    let listeners = gateways.flat_map(|gateway| gateway.listeners.iter().map(move |listener| (gateway, listener)));
-    let mut found: BTreeMap<AppliedPolicy<'_>, BTreeSet<String>> = BTreeMap::new();
-    let mut note = |entry, place: String| found.entry(entry).or_default().extend([place]);
-    match kind {
-        ExplainKind::Route(kind) => {
-            let route = translation.routes.get(&RouteId { kind, key: key.clone() });
-            route
-                .into_iter()
-                .flat_map(|route| of_route(context, route))
-                .for_each(|(it, place)| note(it, place));
-        }
-        ExplainKind::Gateway | ExplainKind::ListenerSet => {
-            for (gateway, listener) in
-                listeners.filter(|(_, it)| it.parent.key == *key && it.parent.kind.kind() == kind.kind())
-            {
-                let place = format!("listener {}", listener.listener.name);
-                of_listener(context, gateway, listener)
-                    .into_iter()
-                    .for_each(|it| note(it, place.clone()));
-            }
-        }
-        ExplainKind::Raw(kind) => {
-            let queried = &RawId { kind, key: key.clone() };
-            let is_about = |it: &AppliedPolicy<'_>| {
-                it.policy == queried || it.merged_with == Some(queried) || it.overrides.contains(queried)
-            };
-            for (gateway, listener) in listeners {
-                let place = format!("listener {} of {}", listener.listener.name, listener.parent);
-                of_listener(context, gateway, listener)
-                    .into_iter()
-                    .filter(is_about)
-                    .for_each(|it| note(it, place.clone()));
-            }
-            // All other Routes inherit their listeners' policies.
-            let with_own: BTreeSet<&RouteId> = translation.policies.routes(kind).collect();
-            for route in with_own.into_iter().filter_map(|id| translation.routes.get(id)) {
-                let place = match context.may_name(route.kind.object_kind(), &route.key) {
-                    true => format!("{} {}", route.kind.kind(), route.key),
-                    false => "Routes that you may not list".to_owned(),
-                };
-                of_route(context, route)
-                    .into_iter()
-                    .filter(|(it, _)| is_about(it))
-                    .for_each(|(it, _)| note(it, place.clone()));
-            }
-        }
-        ExplainKind::GatewayClass | ExplainKind::Used(_) => {}
+/// The places at which each policy applies, such as `listener https`.
+type PlacesByPolicy<'t> = BTreeMap<AppliedPolicy<'t>, BTreeSet<String>>;
+
+impl AppliedPolicy<'_> {
+    /// Whether `policy` is the one that applies, is merged into it, or is overridden by it.
+    fn involves(&self, policy: &RawId) -> bool {
+        self.policy == policy || self.merged_with == Some(policy) || self.overrides.contains(policy)
     }
-    let may_read =
-        |id: &RawId| (ExplainKind::Raw(id.kind), &id.key) == (kind, key) || context.may_name(id.kind.row(), &id.key);
-    found
+}
+
+/// The policies that apply to an object; for a policy, every entry in which it applies, is merged or is overridden.
+pub(in crate::reports) fn for_object(
+    context: &ExplainContext<'_>,
+    kind: ExplainKind,
+    key: &ObjectKey,
+) -> Vec<EffectivePolicy> {
+    let places = match kind {
+        ExplainKind::Route(kind) => places_in_route(context, &RouteId { kind, key: key.clone() }),
+        ExplainKind::Gateway | ExplainKind::ListenerSet => places_in_parent(context, kind, key),
+        ExplainKind::Raw(kind) => places_of_policy(context, &RawId { kind, key: key.clone() }),
+        ExplainKind::GatewayClass | ExplainKind::Used(_) => PlacesByPolicy::new(),
+    };
+
+    // The caller is already authorized for the queried object itself.
+    let may_read = |id: &RawId| {
+        let is_queried = ExplainKind::Raw(id.kind) == kind && id.key == *key;
+        is_queried || context.may_name(id.kind.row(), &id.key)
+    };
+    places
         .into_iter()
-        .map(|(entry, places)| effective_policy(context, entry, places, may_read))
+        .map(|(applied, places)| effective_policy(context, applied, places, may_read))
         .collect()
+}
+
+/// The policies that apply to a Route.
+fn places_in_route<'t>(context: &ExplainContext<'t>, route: &RouteId) -> PlacesByPolicy<'t> {
+    let mut places = PlacesByPolicy::new();
+    if let Some(route) = context.outcome.translation.routes.get(route) {
+        for (applied, place) in route_policies(context, route) {
+            places.entry(applied).or_default().insert(place);
+        }
+    }
+    places
+}
+
+/// The policies that apply to the listeners of a Gateway or ListenerSet.
+fn places_in_parent<'t>(context: &ExplainContext<'t>, kind: ExplainKind, key: &ObjectKey) -> PlacesByPolicy<'t> {
+    let mut places = PlacesByPolicy::new();
+    for (gateway, listener) in all_listeners(context) {
+        if listener.parent.key != *key || listener.parent.kind.kind() != kind.kind() {
+            continue;
+        }
+        for applied in listener_policies(context, gateway, listener) {
+            places
+                .entry(applied)
+                .or_default()
+                .insert(format!("listener {}", listener.listener.name));
+        }
+    }
+    places
+}
+
+/// The listeners and Routes at which `policy` applies, is merged or is overridden.
+fn places_of_policy<'t>(context: &ExplainContext<'t>, policy: &RawId) -> PlacesByPolicy<'t> {
+    let mut places = PlacesByPolicy::new();
+    for (gateway, listener) in all_listeners(context) {
+        for applied in listener_policies(context, gateway, listener) {
+            if applied.involves(policy) {
+                let place = format!("listener {} of {}", listener.listener.name, listener.parent);
+                places.entry(applied).or_default().insert(place);
+            }
+        }
+    }
+
+    // All other Routes inherit their listeners' policies.
+    let translation = &context.outcome.translation;
+    let routes_with_policies: BTreeSet<&RouteId> = translation.policies.routes(policy.kind).collect();
+    for route in routes_with_policies
+        .into_iter()
+        .filter_map(|id| translation.routes.get(id))
+    {
+        let place = if context.may_name(route.kind.object_kind(), &route.key) {
+            format!("{} {}", route.kind.kind(), route.key)
+        } else {
+            "Routes that you may not list".to_owned()
+        };
+        for (applied, _) in route_policies(context, route) {
+            if applied.involves(policy) {
+                places.entry(applied).or_default().insert(place.clone());
+            }
+        }
+    }
+    places
+}
+
+/// Every listener of every fleet, with its Gateway.
+fn all_listeners<'t>(context: &ExplainContext<'t>) -> impl Iterator<Item = (&'t GatewayContext, &'t ListenerContext)> {
+    let fleets = context.outcome.translation.fleets.values();
+    let gateways = fleets.flat_map(|fleet| &fleet.gateways);
+    gateways.flat_map(|gateway| gateway.listeners.iter().map(move |listener| (&**gateway, listener)))
 }
 
 /// The policies of one kind that apply to a Route anywhere.
@@ -97,10 +139,10 @@ pub(in crate::reports) fn ids_of_route(
     route: &RouteFragment,
     kind: RawKind,
 ) -> Vec<RawId> {
-    of_route(context, route)
+    route_policies(context, route)
         .into_iter()
-        .map(|(it, _)| it.policy)
-        .filter(|it| it.kind == kind)
+        .map(|(applied, _)| applied.policy)
+        .filter(|id| id.kind == kind)
         .cloned()
         .collect()
 }
@@ -112,59 +154,80 @@ pub(in crate::reports) fn id_of_listener(
     listener: &ListenerContext,
     kind: RawKind,
 ) -> Option<RawId> {
-    of_listener(context, gateway, listener)
+    listener_policies(context, gateway, listener)
         .into_iter()
-        .map(|it| it.policy)
-        .find(|it| it.kind == kind)
+        .map(|applied| applied.policy)
+        .find(|id| id.kind == kind)
         .cloned()
 }
 
 /// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
-fn of_listener<'t>(
+fn listener_policies<'t>(
     context: &ExplainContext<'t>,
     gateway: &GatewayContext,
     listener: &ListenerContext,
 ) -> Vec<AppliedPolicy<'t>> {
-    let whole = Parent::gateway(gateway.gateway.key());
-    let distance = |decision: &PolicyDecision| {
-        let parent = Parent::named(&decision.ancestor, "")?;
-        match &decision.ancestor.section_name {
-            Some(section) => (parent == listener.parent && *section == listener.listener.name).then_some(0),
-            None if parent == listener.parent => Some(1),
-            None => (parent == whole).then_some(2),
+    let attached = attached_policies(context, gateway, listener);
+    let of_kind = |kind: RawKind| attached.iter().map(|(_, id)| *id).filter(move |id| id.kind == kind);
+
+    let mut applied = Vec::new();
+    for kind in KINDS.into_iter().chain([RawKind::ClientTrafficPolicy]) {
+        if let Some(closest) = of_kind(kind).next() {
+            applied.push(AppliedPolicy {
+                policy: closest,
+                merged_with: None,
+                overrides: of_kind(kind).filter(|other| *other != closest).collect(),
+            });
         }
+    }
+    applied.extend(of_kind(RawKind::EnvoyPatchPolicy).map(unmerged));
+    applied
+}
+
+/// What a policy that covers a listener is attached to, the most specific target first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum AttachmentLevel {
+    Listener,
+    /// The Gateway or ListenerSet that declares the listener.
+    Parent,
+    /// The Gateway of the listener's ListenerSet.
+    Gateway,
+}
+
+/// The policies that cover a listener, the most specific first.
+fn attached_policies<'t>(
+    context: &ExplainContext<'t>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> BTreeSet<(AttachmentLevel, &'t RawId)> {
+    let mut attached = BTreeSet::new();
+    let Some(fleet) = context.outcome.translation.fleets.get(&gateway.ir_key) else {
+        return attached;
     };
-    let decisions = context
-        .outcome
-        .translation
-        .fleets
-        .get(&gateway.ir_key)
-        .into_iter()
-        .flat_map(|it| &it.policies);
-    let placed = decisions.filter(|it| holds_target(it) && !it.is_partial);
-    let near: BTreeSet<(u8, &RawId)> = placed.filter_map(|it| Some((distance(it)?, &it.policy))).collect();
-    let of_kind = |kind| {
-        near.iter()
-            .map(|(_, policy)| *policy)
-            .filter(move |policy| policy.kind == kind)
-    };
-    let closest = KINDS
-        .into_iter()
-        .chain([RawKind::ClientTrafficPolicy])
-        .filter_map(|kind| {
-            let policy = of_kind(kind).next()?;
-            Some(AppliedPolicy {
-                overrides: of_kind(kind).filter(|other| *other != policy).collect(),
-                ..unmerged(policy)
-            })
-        });
-    closest
-        .chain(of_kind(RawKind::EnvoyPatchPolicy).map(unmerged))
-        .collect()
+    let whole_gateway = Parent::gateway(gateway.gateway.key());
+
+    for decision in &fleet.policies {
+        if !holds_target(decision) || decision.is_partial {
+            continue;
+        }
+        let Some(target) = Parent::from_reference(&decision.ancestor, "") else {
+            continue;
+        };
+        let level = match &decision.ancestor.section_name {
+            Some(section) if target == listener.parent && *section == listener.listener.name => {
+                AttachmentLevel::Listener
+            }
+            None if target == listener.parent => AttachmentLevel::Parent,
+            None if target == whole_gateway => AttachmentLevel::Gateway,
+            _ => continue,
+        };
+        attached.insert((level, &decision.policy));
+    }
+    attached
 }
 
 /// The policies that apply to a Route, each with where it applies.
-fn of_route<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) -> Vec<(AppliedPolicy<'t>, String)> {
+fn route_policies<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) -> Vec<(AppliedPolicy<'t>, String)> {
     let mut found = Vec::new();
     for parent in &route.parents {
         let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
@@ -173,60 +236,85 @@ fn of_route<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) -> Vec<(
         let Some(gateway) = context.outcome.translation.gateway(gateway) else {
             continue;
         };
-        for met in listeners.iter().filter(|met| met.is_attached()) {
-            let Some(listener) = gateway.listener(&met.ir_name) else {
+        for decision in listeners.iter().filter(|decision| decision.is_attached()) {
+            let Some(listener) = gateway.listener(&decision.ir_name) else {
                 continue;
             };
-            let place = format!("{}:{}", listener.parent.key, met.listener);
-            let above = of_listener(context, gateway, listener);
-            for (rule, of_rule) in met.policies.iter().enumerate() {
-                let counts = |id: &RawId| {
-                    of_rule
-                        .iter()
-                        .any(|it| it.policy == *id || it.merged_with.as_ref() == Some(id))
-                };
-                for applied in of_rule {
-                    let of_route = route
-                        .policies
-                        .iter()
-                        .filter(|it| it.overridden.is_some())
-                        .map(|it| &it.policy);
-                    let others = above
-                        .iter()
-                        .flat_map(|it| it.overrides.iter().copied().chain([it.policy]))
-                        .chain(of_route);
-                    let overrides = others
-                        .filter(|id| id.kind == applied.policy.kind && !counts(id))
-                        .collect();
-                    let is_everywhere = met
-                        .policies
-                        .iter()
-                        .all(|all| all.iter().any(|it| it.policy == applied.policy));
-                    let rules = if is_everywhere {
-                        "every rule".to_owned()
-                    } else {
-                        format!("spec.rules[{rule}]")
-                    };
-                    let entry = AppliedPolicy {
-                        policy: &applied.policy,
-                        merged_with: applied.merged_with.as_ref(),
-                        overrides,
-                    };
-                    found.push((entry, format!("{rules} at {place}")));
+            let place = format!("{}:{}", listener.parent.key, decision.listener);
+            let inherited = listener_policies(context, gateway, listener);
+            found.extend(rule_policies(route, decision, &inherited, &place));
+            for applied in inherited {
+                if applied.policy.kind == RawKind::ClientTrafficPolicy {
+                    found.push((applied, format!("clients of {place}")));
                 }
             }
-            let of_clients = above
-                .into_iter()
-                .filter(|it| it.policy.kind == RawKind::ClientTrafficPolicy);
-            found.extend(of_clients.map(|it| (it, format!("clients of {place}"))));
         }
     }
-    let of_backends = route.policies.iter().filter(|it| {
-        (it.policy.kind == RawKind::BackendTlsPolicy && holds_target(it))
-            || (it.is_about_backend && !it.is_partial && it.faults.is_empty())
-    });
-    found.extend(of_backends.map(|it| (unmerged(&it.policy), "its backends".to_owned())));
+
+    for decision in route.policies.iter().filter(|decision| applies_to_backends(decision)) {
+        found.push((unmerged(&decision.policy), "its backends".to_owned()));
+    }
     found
+}
+
+/// The policies of each rule of `route` at one listener, which is described as `place`. `inherited` are the listener's.
+fn rule_policies<'t>(
+    route: &'t RouteFragment,
+    listener: &'t ListenerDecision,
+    inherited: &[AppliedPolicy<'t>],
+    place: &str,
+) -> Vec<(AppliedPolicy<'t>, String)> {
+    let mut found = Vec::new();
+    for (rule, policies) in listener.policies.iter().enumerate() {
+        let is_in_effect = |id: &RawId| {
+            policies
+                .iter()
+                .any(|other| other.policy == *id || other.merged_with.as_ref() == Some(id))
+        };
+        for applied in policies {
+            let overrides = competing_policies(route, inherited)
+                .filter(|id| id.kind == applied.policy.kind && !is_in_effect(id))
+                .collect();
+            let rules = if applies_to_every_rule(listener, &applied.policy) {
+                "every rule".to_owned()
+            } else {
+                format!("spec.rules[{rule}]")
+            };
+            let entry = AppliedPolicy {
+                policy: &applied.policy,
+                merged_with: applied.merged_with.as_ref(),
+                overrides,
+            };
+            found.push((entry, format!("{rules} at {place}")));
+        }
+    }
+    found
+}
+
+/// The policies that a rule's policy may override: all that cover its listener, and the Route's overridden ones.
+fn competing_policies<'t>(
+    route: &'t RouteFragment,
+    inherited: &[AppliedPolicy<'t>],
+) -> impl Iterator<Item = &'t RawId> {
+    let of_listener = inherited
+        .iter()
+        .flat_map(|applied| applied.overrides.iter().copied().chain([applied.policy]));
+    let overridden = route.policies.iter().filter(|decision| decision.overridden.is_some());
+    of_listener.chain(overridden.map(|decision| &decision.policy))
+}
+
+fn applies_to_every_rule(listener: &ListenerDecision, policy: &RawId) -> bool {
+    listener
+        .policies
+        .iter()
+        .all(|rule| rule.iter().any(|applied| applied.policy == *policy))
+}
+
+/// Whether a Route's decision is about a policy that applies to one of its backends.
+fn applies_to_backends(decision: &PolicyDecision) -> bool {
+    let is_tls_policy = decision.policy.kind == RawKind::BackendTlsPolicy && holds_target(decision);
+    let is_accepted_on_backend = decision.is_about_backend && !decision.is_partial && decision.faults.is_empty();
+    is_tls_policy || is_accepted_on_backend
 }
 
 const fn unmerged(policy: &RawId) -> AppliedPolicy<'_> {
@@ -242,42 +330,28 @@ fn holds_target(decision: &PolicyDecision) -> bool {
     decision.faults.iter().all(|fault| fault.reason == INVALID)
 }
 
+/// A policy as reports show it. One that the caller may not read has neither a name nor settings.
 fn effective_policy(
     context: &ExplainContext<'_>,
-    AppliedPolicy {
-        policy,
-        merged_with,
-        overrides,
-    }: AppliedPolicy<'_>,
+    applied: AppliedPolicy<'_>,
     places: BTreeSet<String>,
     may_read: impl Fn(&RawId) -> bool,
 ) -> EffectivePolicy {
-    let subject = |id: &RawId| -> ReportedObject {
-        let nameless = ObjectKey::new("", "");
-        context.subject_of(
-            ExplainKind::Raw(id.kind),
-            if may_read(id) { &id.key } else { &nameless },
-        )
+    let settings = effective_settings(context, &applied, &may_read);
+    let subject = |id: &RawId| {
+        let kind = ExplainKind::Raw(id.kind);
+        if may_read(id) {
+            context.subject_of(kind, &id.key)
+        } else {
+            context.subject_of(kind, &ObjectKey::new("", ""))
+        }
     };
-    let spec = |id: &RawId| {
-        context
-            .outcome
-            .resources
-            .raw_objects()
-            .with_id(id)
-            .filter(|_| may_read(id))
-            .map(|it| &it.spec)
-    };
-    let mut settings = match merged_with {
-        Some(above) => spec(above)
-            .zip(spec(policy))
-            .and_then(|(above, own)| merge(above, own).ok()),
-        None => spec(policy).cloned(),
-    };
-    if let Some(Value::Object(fields)) = &mut settings {
-        fields.retain(|name, _| !ATTACHMENT_FIELDS.contains(&name.as_str()));
-    }
-    settings.iter_mut().for_each(redaction::redact_sensitive_values);
+
+    let AppliedPolicy {
+        policy,
+        merged_with,
+        overrides,
+    } = applied;
     EffectivePolicy {
         policy: subject(policy),
         covers: places.into_iter().collect(),
@@ -285,4 +359,28 @@ fn effective_policy(
         overrides: overrides.into_iter().map(subject).collect(),
         settings,
     }
+}
+
+/// The merged and redacted settings of a policy; `None` if the caller may not read one of the merged policies.
+fn effective_settings(
+    context: &ExplainContext<'_>,
+    applied: &AppliedPolicy<'_>,
+    may_read: impl Fn(&RawId) -> bool,
+) -> Option<Value> {
+    let readable_spec = |id: &RawId| {
+        let policy = context.outcome.resources.raw_objects().with_id(id)?;
+        may_read(id).then_some(&policy.spec)
+    };
+    let spec = readable_spec(applied.policy)?;
+    let mut settings = match applied.merged_with {
+        // A merge that fails is reported as a fault of the policy.
+        Some(parent) => merge(readable_spec(parent)?, spec).ok()?,
+        None => spec.clone(),
+    };
+
+    if let Value::Object(fields) = &mut settings {
+        fields.retain(|name, _| !ATTACHMENT_FIELDS.contains(&name.as_str()));
+    }
+    redaction::redact_sensitive_values(&mut settings);
+    Some(settings)
 }

@@ -1,6 +1,9 @@
 //! Explains an extension resource: which routes refer to it, and how extension servers responded.
 
+use std::collections::BTreeSet;
+
 use gateway_api::extension_server::{HookRequest, HookResponse};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_api::raw_object::RawObject;
 
 use crate::reports::facts::extension_uses::HookCall;
@@ -15,46 +18,57 @@ const UNNAMED: &str = "a Route that you may not list";
 
 /// The subject of an extension server request, such as `route httproute/shop/checkout/rule/0`; `None` if the caller may
 /// not see it.
-fn visible_subject<'q>(context: &ExplainContext<'_>, question: &'q HookRequest) -> Option<&'q str> {
-    let route = question
-        .about
-        .rsplit(' ')
-        .next()
-        .and_then(|name| provenance::source_object(context, name));
-    route
-        .is_none_or(|(route, _)| context.may_name_object(&route))
-        .then_some(&*question.about)
+fn visible_subject<'q>(context: &ExplainContext<'_>, request: &'q HookRequest) -> Option<&'q str> {
+    // The last word may be a name that is generated from a Route.
+    if let Some(name) = request.about.rsplit(' ').next()
+        && let Some((route, _)) = provenance::source_object(context, name)
+        && !context.may_name_object(&route)
+    {
+        return None;
+    }
+    Some(&*request.about)
 }
 
 /// The rules and Gateways that refer to it: `rule 0 of HTTPRoute shop/checkout`.
 pub(super) fn referring_rules(context: &ExplainContext<'_>, object: &RawObject) -> Vec<String> {
-    let mut places: Vec<String> = Vec::new();
-    for reference in context.extension_uses(object).references {
-        let Some((route, rule)) = provenance::source_object(context, &reference.route) else {
-            continue;
-        };
-        let place = match rule {
-            _ if !context.may_name_object(&route) => UNNAMED.to_owned(),
-            Some(rule) => format!("rule {rule} of {route}"),
-            None => route.to_string(),
-        };
-        if !places.contains(&place) {
-            places.push(place);
-        }
-    }
-    for reference in context.extension_uses(object).listeners {
-        let gateway = context.subject("Gateway", &reference.gateway);
-        let is_visible = context.may_name_object(&gateway);
-        let place = if is_visible {
-            gateway.to_string()
-        } else {
-            "a Gateway that you may not list".to_owned()
-        };
+    let uses = context.extension_uses(object);
+    let rules = uses
+        .references
+        .iter()
+        .filter_map(|reference| describe_rule(context, &reference.route));
+    let gateways = uses
+        .listeners
+        .iter()
+        .map(|reference| describe_gateway(context, &reference.gateway));
+
+    let mut places = Vec::new();
+    for place in rules.chain(gateways) {
         if !places.contains(&place) {
             places.push(place);
         }
     }
     places
+}
+
+/// The rule that the IR route `name` is generated from, as far as the caller may see it.
+fn describe_rule(context: &ExplainContext<'_>, name: &str) -> Option<String> {
+    let (route, rule) = provenance::source_object(context, name)?;
+    if !context.may_name_object(&route) {
+        return Some(UNNAMED.to_owned());
+    }
+    Some(match rule {
+        Some(rule) => format!("rule {rule} of {route}"),
+        None => route.to_string(),
+    })
+}
+
+fn describe_gateway(context: &ExplainContext<'_>, key: &ObjectKey) -> String {
+    let gateway = context.subject("Gateway", key);
+    if context.may_name_object(&gateway) {
+        gateway.to_string()
+    } else {
+        "a Gateway that you may not list".to_owned()
+    }
 }
 
 /// The finding for an object that is meant to be referenced, but that no route refers to.
@@ -73,75 +87,70 @@ pub(super) fn unused(subject: &ReportedObject) -> Finding {
 /// The IR layer, from the servers' responses to all requests that included the object.
 pub(super) fn ir_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> Layer {
     let hook_calls = context.extension_uses(object).hook_calls;
-    let answers = context.outcome.resources.hook_responses();
-    let (mut taken, mut findings, mut waits): (Vec<&HookRequest>, Vec<Finding>, _) = (Vec::new(), Vec::new(), None);
+    if hook_calls.is_empty() {
+        return unsent_layer(context, object, subject);
+    }
+
+    let responses = context.outcome.resources.hook_responses();
+    let mut succeeded: Vec<&HookRequest> = Vec::new();
+    let mut pending: Vec<&HookRequest> = Vec::new();
+    let mut findings = Vec::new();
     for HookCall { ir_key, id, request } in &hook_calls {
-        match answers.get(id).map(|answer| &**answer) {
-            Some(HookResponse::Given(_)) => taken.push(request),
+        match responses.get(id).map(|response| &**response) {
+            Some(HookResponse::Given(_)) => succeeded.push(request),
             Some(HookResponse::Failed { error }) => {
-                findings.push(hook_failure_finding(context, subject, ir_key, request, error))
+                findings.push(hook_failure_finding(context, subject, ir_key, request, error));
             }
-            None => waits = waits.or_else(|| Some(pending_message(context, request))),
+            None => pending.push(request),
         }
     }
     findings.sort_by_key(|finding| finding.severity);
     findings.dedup();
-    if let Some(worst) = findings.first().filter(|finding| finding.severity == Severity::Error) {
-        return Layer::no(LayerName::Ir, worst.cause.clone(), findings);
-    }
+
+    let layer = if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Layer::no(LayerName::Ir, error.cause.clone(), Vec::new())
+    } else if let Some(request) = pending.first() {
+        context.undecided_layer(LayerName::Ir, &pending_message(context, request))
+    } else {
+        Layer::yes(LayerName::Ir, describe_received(context, &succeeded))
+    };
+    Layer { findings, ..layer }
+}
+
+/// The IR layer of an object that no request has included.
+fn unsent_layer(context: &ExplainContext<'_>, object: &RawObject, subject: &ReportedObject) -> Layer {
     // Some requests are only sent once others have been answered.
-    let of_fleets = || {
-        provenance::fleets_of(context, object)
-            .into_iter()
-            .filter_map(|it| context.outcome.snapshots.get(&it))
-    };
-    let waits = waits.or_else(|| {
-        of_fleets()
-            .find_map(|it| it.open.first())
-            .filter(|_| hook_calls.is_empty())
-            .map(|it| pending_message(context, it))
-    });
-    if let Some(waits) = waits {
-        return Layer {
-            findings,
-            ..context.undecided_layer(LayerName::Ir, &waits)
-        };
-    }
-    if hook_calls.is_empty() {
-        findings.push(never_sent_finding(subject));
-        return Layer {
-            findings,
-            ..Layer::yes(LayerName::Ir, "not sent to any extension server")
-        };
-    }
-    let summary = match taken.as_slice() {
-        [] => "served without it".to_owned(),
-        [one] => format!(
-            "extension server {} received it with {}",
-            one.server,
-            visible_subject(context, one).unwrap_or(UNNAMED)
-        ),
-        [first, ..] => {
-            let mut servers: Vec<&str> = taken.iter().map(|request| &*request.server).collect();
-            servers.sort_unstable();
-            servers.dedup();
-            let resources = count(taken.len(), "resource");
-            format!(
-                "extension server {} received it with {resources}, such as {}",
-                list(servers.iter().map(|it| (*it).to_owned()), "and"),
-                visible_subject(context, first).unwrap_or(UNNAMED)
-            )
+    for ir_key in provenance::fleets_of(context, object) {
+        if let Some(snapshot) = context.outcome.snapshots.get(&ir_key)
+            && let Some(request) = snapshot.open.first()
+        {
+            return context.undecided_layer(LayerName::Ir, &pending_message(context, request));
         }
-    };
+    }
     Layer {
-        findings,
-        ..Layer::yes(LayerName::Ir, summary)
+        findings: vec![never_sent_finding(subject)],
+        ..Layer::yes(LayerName::Ir, "not sent to any extension server")
     }
 }
 
-fn pending_message(context: &ExplainContext<'_>, question: &HookRequest) -> String {
-    let about = visible_subject(context, question).unwrap_or(UNNAMED);
-    format!("extension server {} hasn't responded yet for {about}", question.server)
+/// Says which servers have received an object, given the successful `requests` that included it.
+fn describe_received(context: &ExplainContext<'_>, requests: &[&HookRequest]) -> String {
+    let Some(first) = requests.first() else {
+        return "served without it".to_owned();
+    };
+    let servers: BTreeSet<&str> = requests.iter().map(|request| &*request.server).collect();
+    let servers = list(servers, "and");
+    let example = visible_subject(context, first).unwrap_or(UNNAMED);
+    if requests.len() == 1 {
+        return format!("extension server {servers} received it with {example}");
+    }
+    let resources = count(requests.len(), "resource");
+    format!("extension server {servers} received it with {resources}, such as {example}")
+}
+
+fn pending_message(context: &ExplainContext<'_>, request: &HookRequest) -> String {
+    let about = visible_subject(context, request).unwrap_or(UNNAMED);
+    format!("extension server {} hasn't responded yet for {about}", request.server)
 }
 
 /// The finding for a failed extension server request, with its effect.
@@ -149,25 +158,30 @@ fn hook_failure_finding(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     ir_key: &str,
-    question: &HookRequest,
+    request: &HookRequest,
     error: &str,
 ) -> Finding {
-    let server = &question.server;
-    let failure = question.failure_message(error);
-    let snapshot = context.outcome.snapshots.get(ir_key);
-    let problem = snapshot.and_then(|it| it.problems.iter().find(|problem| problem.message.starts_with(&failure)));
-    let finding = problem.map(|problem| not_built(subject, problem)).unwrap_or_else(|| {
+    let server = &request.server;
+    let failure = request.failure_message(error);
+
+    // If the snapshot was published in spite of the failure, one of its problems describes the effect.
+    let mut finding = if let Some(snapshot) = context.outcome.snapshots.get(ir_key)
+        && let Some(problem) = snapshot
+            .problems
+            .iter()
+            .find(|problem| problem.message.starts_with(&failure))
+    {
+        not_built(subject, problem)
+    } else {
         let cause = format!("{failure}; the proxies of {ir_key} keep their current configuration");
         let fix = format!("check why {server} fails; the agent retries automatically");
         catalogue::SNAPSHOT_HELD_BACK.found(subject.clone(), cause).fix(fix)
-    });
-    match visible_subject(context, question) {
-        Some(_) => finding,
-        None => Finding {
-            cause: format!("extension server {server} failed at {UNNAMED}: {error}"),
-            ..finding
-        },
+    };
+
+    if visible_subject(context, request).is_none() {
+        finding.cause = format!("extension server {server} failed at {UNNAMED}: {error}");
     }
+    finding
 }
 
 /// The finding for an object that has no effect because no hook sends it to a server.

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use gateway_api::diagnostic::Diagnostic;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_infra as infra;
+use gateway_ir::xds::Xds;
 use gateway_translate::fleets::envoy_proxy;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use gateway_translate::parent::{Parent, ParentKind};
@@ -16,7 +16,7 @@ use crate::reports::findings as catalogue;
 use crate::reports::layers::attachment::conflict_finding;
 use crate::reports::layers::intermediate::{describe_fleets, listener_findings};
 use crate::reports::layers::parent_fault::{failed_gateway, foreign_class};
-use crate::reports::layers::{delivery, snapshot, warming};
+use crate::reports::layers::{delivery, snapshot, traffic};
 use crate::reports::report::{Finding, Layer, LayerName, Severity};
 use crate::reports::words::{count, list};
 
@@ -24,25 +24,24 @@ use crate::reports::words::{count, list};
 pub(in crate::reports) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Layer> {
     let key = gateway.key();
     let subject = context.subject("Gateway", &key);
-    let gateway_context = context.outcome.translation.gateway(&key);
-    let keys: Vec<Arc<str>> = gateway_context
-        .map(|gateway_context| Arc::clone(&gateway_context.ir_key))
-        .into_iter()
-        .collect();
-    let provenance = provenance::of_fleets(context, &keys);
+    let gateway_context = context.outcome.translation.gateway(&key).map(Arc::as_ref);
+
+    let mut ir_keys = Vec::new();
+    let ir = match gateway_context {
+        Some(gateway_context) => {
+            ir_keys.push(Arc::clone(&gateway_context.ir_key));
+            ir_layer(context, gateway_context, &gateway_context.parent(), &ir_keys)
+        }
+        None => Layer::unknown(LayerName::Ir, "this controller doesn't manage it"),
+    };
+
+    let provenance = provenance::of_fleets(context, &ir_keys);
     vec![
-        attachment(
-            context,
-            gateway,
-            gateway_context.map(|gateway_context| &**gateway_context),
-        ),
-        match gateway_context {
-            Some(gateway_context) => ir_layer(context, gateway_context, &gateway_context.parent(), &keys),
-            None => Layer::unknown(LayerName::Ir, "this controller doesn't manage it"),
-        },
+        attachment(context, gateway, gateway_context),
+        ir,
         snapshot::layer(context, &subject, &provenance),
         delivery::layer(context, &subject, &provenance),
-        warming::layer(context, &subject, &provenance),
+        traffic::layer(context, &subject, &provenance),
     ]
 }
 
@@ -54,22 +53,20 @@ fn attachment(context: &ExplainContext<'_>, gateway: &Gateway, gateway_context: 
         return Layer::no(LayerName::Attachment, summary, vec![finding]);
     };
     if gateway_context.failed.is_some() {
-        let finding = failed_gateway(context, &key);
-        return Layer::no(
-            LayerName::Attachment,
-            format!("Gateway {key} can't be used"),
-            vec![finding],
-        );
+        let summary = format!("Gateway {key} can't be used");
+        return Layer::no(LayerName::Attachment, summary, vec![failed_gateway(context, &key)]);
     }
-    let own = gateway_context.listeners_of(&gateway_context.parent());
-    if let Some(layer) = conflict_layer(context, &key, own) {
+    let listeners = gateway_context.listeners_of(&gateway_context.parent());
+    if let Some(layer) = conflict_layer(context, &key, listeners) {
         return layer;
     }
-    let listeners = count(own.len(), "listener");
-    let mut layer = Layer::yes(
-        LayerName::Attachment,
-        format!("class {}, {listeners}", gateway.spec.gateway_class_name),
+
+    let summary = format!(
+        "class {}, {}",
+        gateway.spec.gateway_class_name,
+        count(listeners.len(), "listener")
     );
+    let mut layer = Layer::yes(LayerName::Attachment, summary);
     if gateway_context.rejected.is_some() {
         // It is served nevertheless, without the part that is at fault.
         layer.findings.push(Finding {
@@ -86,117 +83,109 @@ pub(super) fn conflict_layer(
     gateway: &ObjectKey,
     listeners: &[ListenerContext],
 ) -> Option<Layer> {
-    let conflicts: Vec<(String, Finding)> = listeners
+    let (names, findings): (Vec<String>, Vec<Finding>) = listeners
         .iter()
         .filter_map(|listener| conflict_finding(context, gateway, listener))
-        .collect();
-    let names = list(conflicts.iter().map(|(name, _)| name), "and");
-    let findings: Vec<Finding> = conflicts.into_iter().map(|(_, finding)| finding).collect();
-    let words = format!("listener {names} is in conflict with another listener");
-    (!findings.is_empty()).then(|| Layer::no(LayerName::Attachment, words, findings))
+        .unzip();
+    if findings.is_empty() {
+        return None;
+    }
+    let summary = format!("listener {} is in conflict with another listener", list(names, "and"));
+    Some(Layer::no(LayerName::Attachment, summary, findings))
 }
 
 /// Findings for settings of its EnvoyProxy that this version doesn't implement yet.
 fn without_effect(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
-    let object = match &gateway_context.own_envoy_proxy {
-        Some(key) => context.subject("EnvoyProxy", key),
-        None => context.subject("Gateway", &gateway_context.gateway.key()),
+    let Some(proxy) = &gateway_context.envoy_proxy else {
+        return Vec::new();
     };
-    let fields = gateway_context
-        .envoy_proxy
-        .iter()
-        .flat_map(|proxy| envoy_proxy::without_effect(&proxy.spec));
-    let found = |field| {
+    let mut findings = Vec::new();
+    for field in envoy_proxy::without_effect(&proxy.spec) {
         let path = format!("spec.{field}");
         let cause = format!("{path} of its EnvoyProxy has no effect");
-        let finding = catalogue::NO_EFFECT_YET
-            .found(object.clone(), cause)
-            .fix("no action is needed unless you rely on this setting");
-        // When several EnvoyProxies are merged, the finding is on the Gateway, which has no such path.
-        if gateway_context.own_envoy_proxy.is_some() {
-            finding.at(path)
-        } else {
-            finding
-        }
-    };
-    fields.map(found).collect()
+        let finding = match &gateway_context.own_envoy_proxy {
+            Some(key) => catalogue::NO_EFFECT_YET
+                .found(context.subject("EnvoyProxy", key), cause)
+                .at(path),
+            // When several EnvoyProxies are merged, the finding is on the Gateway, which has no such path.
+            None => catalogue::NO_EFFECT_YET.found(context.subject("Gateway", &gateway_context.gateway.key()), cause),
+        };
+        findings.push(finding.fix("no action is needed unless you rely on this setting"));
+    }
+    findings
 }
 
 /// Findings for EnvoyProxy settings that keep the proxies from being created as configured.
 fn infra_faults(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Vec<Finding> {
     let outcome = context.outcome;
-    let (Some(fleet), Some(proxy)) = (
-        outcome.translation.fleets.get(&gateway_context.ir_key),
-        &gateway_context.envoy_proxy,
-    ) else {
+    let Some(fleet) = outcome.translation.fleets.get(&gateway_context.ir_key) else {
         return Vec::new();
     };
-    let meanwhile = if outcome.config.running_on_host {
+    let Some(proxy) = &gateway_context.envoy_proxy else {
+        return Vec::new();
+    };
+    let consequence = if outcome.config.running_on_host {
         "Envoy runs with the default bootstrap"
     } else {
         "no proxy is created or updated"
     };
     // The defaults for all proxies in the configuration file aren't an object.
-    let written = outcome
-        .resources
-        .envoy_proxies()
-        .get(&proxy.key())
-        .map(|it| manifest_of(&**it))
-        .unwrap_or_default();
-    let found = |fault: Diagnostic| {
+    let object = outcome.resources.envoy_proxies().get(&proxy.key());
+    let manifest = object.map(|object| manifest_of(&**object)).unwrap_or_default();
+
+    let mut findings = Vec::new();
+    for fault in infra::faults::render_errors(&fleet.infra, &outcome.config) {
         let path = fault.path.to_string();
         let path = path.trim_start_matches("proxy.config.");
-        let cause = format!("{path}: {}; {meanwhile}", fault.message);
-        if value_at(&written, path).is_none() {
-            let finding = catalogue::PROXIES_NOT_AS_ASKED
-                .found(context.subject("Gateway", &gateway_context.gateway.key()), cause);
-            return finding.fix(format!(
-                "correct `{path}` of the EnvoyProxy of the Gateway or its class"
-            ));
-        }
-        let subject = context.subject("EnvoyProxy", &proxy.key());
-        let finding = catalogue::PROXIES_NOT_AS_ASKED.found(subject.clone(), cause).at(path);
-        finding.fix(format!("correct `{path}` of {subject}"))
-    };
-    infra::faults::render_errors(&fleet.infra, &outcome.config)
-        .into_iter()
-        .map(found)
-        .collect()
+        let cause = format!("{path}: {}; {consequence}", fault.message);
+        let finding = if value_at(&manifest, path).is_some() {
+            let subject = context.subject("EnvoyProxy", &proxy.key());
+            let fix = format!("correct `{path}` of {subject}");
+            catalogue::PROXIES_NOT_AS_ASKED.found(subject, cause).at(path).fix(fix)
+        } else {
+            let subject = context.subject("Gateway", &gateway_context.gateway.key());
+            let fix = format!("correct `{path}` of the EnvoyProxy of the Gateway or its class");
+            catalogue::PROXIES_NOT_AS_ASKED.found(subject, cause).fix(fix)
+        };
+        findings.push(finding);
+    }
+    findings
 }
 
 /// The finding for a bootstrap that leaves the cookies of the fleet's OIDC routes on AES-CBC.
 fn weak_oidc_cookies(context: &ExplainContext<'_>, gateway_context: &GatewayContext) -> Option<Finding> {
+    let translation = &context.outcome.translation;
     let proxy = gateway_context.envoy_proxy.as_ref()?;
-    let fleet = context.outcome.translation.fleets.get(&gateway_context.ir_key)?;
-    let mut routes = context
-        .outcome
-        .translation
-        .xds
-        .get(&gateway_context.ir_key)?
-        .http
-        .iter()
-        .flat_map(|it| it.routes.iter());
-    routes.find(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))?;
+    let fleet = translation.fleets.get(&gateway_context.ir_key)?;
+    if !uses_oidc(translation.xds.get(&gateway_context.ir_key)?) {
+        return None;
+    }
     let missing = infra::faults::unsafe_oidc_keys(&fleet.infra, &context.outcome.config);
     if missing.is_empty() {
         return None;
     }
+
     let keys = list(missing.iter().map(|(key, value)| format!("`{key}: {value}`")), "and");
     let cause = format!(
         "routes use OIDC, and the bootstrap from the EnvoyProxy lacks {keys}, so cookies use AES-CBC (CVE-2026-47775)"
     );
     // The defaults for all proxies in the configuration file aren't an object.
-    let written = context.outcome.resources.envoy_proxies().get(&proxy.key());
-    let finding = if written.is_some_and(|it| it.spec.bootstrap.is_some()) {
-        catalogue::WEAK_OIDC_COOKIES
-            .found(context.subject("EnvoyProxy", &proxy.key()), cause)
-            .at("spec.bootstrap")
+    let object = context.outcome.resources.envoy_proxies().get(&proxy.key());
+    let finding = if object.is_some_and(|object| object.spec.bootstrap.is_some()) {
+        let subject = context.subject("EnvoyProxy", &proxy.key());
+        catalogue::WEAK_OIDC_COOKIES.found(subject, cause).at("spec.bootstrap")
     } else {
-        catalogue::WEAK_OIDC_COOKIES.found(context.subject("Gateway", &gateway_context.gateway.key()), cause)
+        let subject = context.subject("Gateway", &gateway_context.gateway.key());
+        catalogue::WEAK_OIDC_COOKIES.found(subject, cause)
     };
     Some(finding.fix(format!(
         "add {keys} to a `static_layer` of `layered_runtime` in the bootstrap"
     )))
+}
+
+fn uses_oidc(ir: &Xds) -> bool {
+    let mut routes = ir.http.iter().flat_map(|listener| listener.routes.iter());
+    routes.any(|route| route.security.as_ref().is_some_and(|security| security.oidc.is_some()))
 }
 
 /// The errors and warnings of a listener of `gateway`, except conflicts.
@@ -205,33 +194,31 @@ pub(super) fn listener_problems(
     gateway: &ObjectKey,
     listener: &ListenerContext,
 ) -> Vec<Finding> {
-    let unknown_fields = listener
-        .closing_routes
-        .iter()
-        .filter(|closing| closing.by.policy().is_none());
-    unknown_fields
-        .map(|closing| super::policy::fail_closed_finding(context, closing))
-        .chain(faults(context, gateway, listener))
-        .chain(
-            context
-                .outcome
-                .translation
-                .gateway(gateway)
-                .and_then(|it| certificate::of_listener(context, it, listener)),
-        )
-        .collect()
+    let mut findings = Vec::new();
+    for closing in &listener.closing_routes {
+        // Without a policy, the cause is an unknown field of the Gateway or ListenerSet itself.
+        if closing.by.policy().is_none() {
+            findings.push(super::policy::fail_closed_finding(context, closing));
+        }
+    }
+    findings.extend(faults(context, gateway, listener));
+    if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
+        findings.extend(certificate::listener_finding(context, gateway_context, listener));
+    }
+    findings
 }
 
+/// The findings for the faults of a listener without a conflict. They are warnings if it is served nevertheless.
 fn faults(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Vec<Finding> {
-    let is_fit = listener.ready && listener.faults.is_empty();
-    if is_fit || conflict_finding(context, gateway, listener).is_some() {
+    let is_faultless = listener.ready && listener.faults.is_empty();
+    if is_faultless || conflict_finding(context, gateway, listener).is_some() {
         return Vec::new();
     }
     let mut findings = listener_findings(context, gateway, &listener.ir_name);
     if listener.ready {
-        findings
-            .iter_mut()
-            .for_each(|finding| finding.severity = Severity::Warning);
+        for finding in &mut findings {
+            finding.severity = Severity::Warning;
+        }
     }
     findings
 }
@@ -241,43 +228,43 @@ pub(super) fn ir_layer(
     context: &ExplainContext<'_>,
     gateway_context: &GatewayContext,
     parent: &Parent,
-    keys: &[Arc<str>],
+    ir_keys: &[Arc<str>],
 ) -> Layer {
+    let findings = ir_findings(context, gateway_context, parent);
+    if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
+        return Layer::no(LayerName::Ir, error.cause.clone(), findings);
+    }
+    if !gateway_context.listeners.is_empty() {
+        let layer = Layer::yes(LayerName::Ir, describe_fleets(context, ir_keys));
+        return Layer { findings, ..layer };
+    }
+    if gateway_context.failed.is_some() {
+        return Layer::unknown(LayerName::Ir, "the Gateway can't be used, so it wasn't translated");
+    }
+
+    let subject = context.subject(parent.kind.kind(), &parent.key);
+    let finding = catalogue::LISTENER_NOT_READY
+        .found(subject, "it has no listener, so it serves no traffic")
+        .at("spec.listeners")
+        .fix("add a listener to `spec.listeners`");
+    Layer::no(LayerName::Ir, "no listener", vec![finding])
+}
+
+/// The findings on the listeners of `parent` and, for a Gateway, on its EnvoyProxy; the most severe first.
+fn ir_findings(context: &ExplainContext<'_>, gateway_context: &GatewayContext, parent: &Parent) -> Vec<Finding> {
     let key = gateway_context.gateway.key();
-    let listeners = gateway_context.listeners_of(parent);
-    let mut findings: Vec<Finding> = listeners
-        .iter()
-        .flat_map(|listener| listener_problems(context, &key, listener))
-        .collect();
+    let mut findings = Vec::new();
+    for listener in gateway_context.listeners_of(parent) {
+        findings.extend(listener_problems(context, &key, listener));
+    }
     if parent.kind == ParentKind::Gateway {
         findings.extend(without_effect(context, gateway_context));
         findings.extend(infra_faults(context, gateway_context));
-        findings.extend(extensions::of_envoy_proxy(context, gateway_context));
+        findings.extend(extensions::envoy_proxy_findings(context, gateway_context));
         findings.extend(weak_oidc_cookies(context, gateway_context));
     }
     // A field of the Gateway as a whole is reported by each of its listeners.
     findings.dedup();
     findings.sort_by_key(|finding| finding.severity);
-    let words = describe_fleets(context, keys);
-    match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(finding) => Layer::no(LayerName::Ir, finding.cause.clone(), findings),
-        None if gateway_context.listeners.is_empty() && gateway_context.failed.is_some() => {
-            Layer::unknown(LayerName::Ir, "the Gateway can't be used, so it wasn't translated")
-        }
-        None if gateway_context.listeners.is_empty() => {
-            let finding = catalogue::LISTENER_NOT_READY
-                .found(
-                    context.subject(parent.kind.kind(), &parent.key),
-                    "it has no listener, so it serves no traffic",
-                )
-                .at("spec.listeners")
-                .fix("add a listener to `spec.listeners`");
-            Layer::no(LayerName::Ir, "no listener", vec![finding])
-        }
-        None => {
-            let mut layer = Layer::yes(LayerName::Ir, words);
-            layer.findings = findings;
-            layer
-        }
-    }
+    findings
 }

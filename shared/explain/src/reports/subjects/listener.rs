@@ -7,7 +7,7 @@ use super::gateway::listener_problems;
 use crate::reports::direct::reconcile;
 use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::layers::attachment::conflict_finding;
-use crate::reports::layers::{delivery, snapshot, warming};
+use crate::reports::layers::{delivery, snapshot, traffic};
 use crate::reports::report::{Layer, LayerName, Severity};
 
 /// The five layers of `listener`, which is one of `gateway`.
@@ -22,21 +22,23 @@ pub(in crate::reports) fn layers(
         Some((_, finding)) => Layer::no(LayerName::Attachment, finding.cause.clone(), vec![finding]),
         None => Layer::yes(LayerName::Attachment, listener.parent.to_string()),
     };
+
     let findings = listener_problems(context, &key, listener);
-    let fitness = match findings.iter().find(|finding| finding.severity == Severity::Error) {
+    let ir = match findings.iter().find(|finding| finding.severity == Severity::Error) {
         Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings),
         None => Layer {
             findings,
             ..Layer::yes(LayerName::Ir, "ready to serve")
         },
     };
+
     let provenance = provenance::of_listener(context, gateway, listener);
     let layers = vec![
         attachment,
-        fitness,
+        ir,
         snapshot::layer(context, &subject, &provenance),
         delivery::layer(context, &subject, &provenance),
-        warming::layer(context, &subject, &provenance),
+        traffic::layer(context, &subject, &provenance),
     ];
-    reconcile::of_listener(context, gateway, listener, layers)
+    reconcile::listener_layers(context, gateway, listener, layers)
 }

@@ -1,12 +1,12 @@
 //! Explains a missing object: is it in a broken file, or was another object meant?
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_api::raw_object::of_extension_key;
+use gateway_api::raw_object::split_extension_key;
 use gateway_documents::similar::similar;
 
 use crate::reports::extension_kind::EXTENSION;
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::sources::broken_file_finding as broken_file;
+use crate::reports::facts::sources::broken_file_finding;
 use crate::reports::findings as catalogue;
 use crate::reports::fix::Fix;
 use crate::reports::question::ExplainKind;
@@ -20,61 +20,68 @@ pub(in crate::reports) fn layers(
     kind: ExplainKind,
     subject: &ReportedObject,
 ) -> Vec<Layer> {
-    let broken = context.sources.faults_of(&subject.kind, &subject.object_key());
-    let (summary, findings) = if broken.is_empty() {
-        (
-            format!("there is no {subject}"),
-            vec![not_found(context, kind, subject)],
-        )
+    let file_faults = context.sources.faults_of(&subject.kind, &subject.object_key());
+    let attachment = if file_faults.is_empty() {
+        let finding = not_found(context, kind, subject);
+        Layer::no(LayerName::Attachment, format!("there is no {subject}"), vec![finding])
     } else {
-        let findings = broken.iter().map(|fault| broken_file(fault, subject)).collect();
-        (format!("{subject} is in an invalid file"), findings)
+        let findings = file_faults
+            .iter()
+            .map(|fault| broken_file_finding(fault, subject))
+            .collect();
+        Layer::no(
+            LayerName::Attachment,
+            format!("{subject} is in an invalid file"),
+            findings,
+        )
     };
-    let mut layers = vec![Layer::no(LayerName::Attachment, summary, findings)];
-    let rest = LayerName::ALL.into_iter().skip(1);
-    layers.extend(rest.map(|name| Layer::unknown(name, "there is no such object")));
+
+    let mut layers = vec![attachment];
+    for name in LayerName::ALL.into_iter().skip(1) {
+        layers.push(Layer::unknown(name, "there is no such object"));
+    }
     layers
 }
 
 /// The finding for an object that doesn't exist, with suggestions.
 fn not_found(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Finding {
     let finding = catalogue::NO_SUCH_OBJECT.found(subject.clone(), format!("{subject} was not found"));
-    let keys = context.visible(kind.plural(), context.outcome.resources.keys(kind.kind()).into_iter());
-    let keys: Vec<ObjectKey> = keys
+    let wanted = subject.object_key();
+    let stored_keys = context.outcome.resources.keys(kind.kind());
+    let existing: Vec<ObjectKey> = context
+        .visible(kind.plural(), stored_keys.into_iter())
         .into_iter()
         .filter_map(|key| as_named(kind, subject, key))
         .collect();
-    let wanted = subject.object_key();
-    let elsewhere: Vec<&ObjectKey> = keys.iter().filter(|key| key.name == wanted.name).collect();
-    if let Some(key) = elsewhere.first() {
-        let suggestions = elsewhere.iter().map(|key| explain_instead(&subject.kind, key));
+
+    let namesakes: Vec<&ObjectKey> = existing.iter().filter(|key| key.name == wanted.name).collect();
+    if let Some(first) = namesakes.first() {
+        let suggestions = namesakes.iter().map(|key| explain_instead(&subject.kind, key));
         return finding
-            .fact("seen", format!("{} {key}", subject.kind))
+            .fact("seen", format!("{} {first}", subject.kind))
             .fixes(suggestions);
     }
-    let near = similar(
-        &wanted.name,
-        keys.iter()
-            .filter(|key| key.namespace == wanted.namespace)
-            .map(|key| &*key.name),
-    );
-    let near = if near.is_empty() {
-        similar(&wanted.name, keys.iter().map(|key| &*key.name))
-    } else {
-        near
-    };
-    if let Some(key) = near
-        .first()
-        .and_then(|name| keys.iter().find(|key| &*key.name == *name))
-    {
+    if let Some(key) = most_similar(&wanted, &existing) {
         return finding.fix(explain_instead(&subject.kind, key));
     }
-    let seen = if keys.is_empty() {
+
+    let seen = if existing.is_empty() {
         context.no_object_message(&subject.kind)
     } else {
-        list(keys.iter().map(ToString::to_string), "and")
+        list(existing.iter().map(ToString::to_string), "and")
     };
     finding.fact("seen", seen).fix(catalogue::NO_SUCH_OBJECT.fix)
+}
+
+/// The first of `keys` with the name that is most similar to that of `wanted`. Names in its namespace are preferred.
+fn most_similar<'k>(wanted: &ObjectKey, keys: &'k [ObjectKey]) -> Option<&'k ObjectKey> {
+    let in_namespace = keys.iter().filter(|key| key.namespace == wanted.namespace);
+    let mut names = similar(&wanted.name, in_namespace.map(|key| &*key.name));
+    if names.is_empty() {
+        names = similar(&wanted.name, keys.iter().map(|key| &*key.name));
+    }
+    let name = names.first()?;
+    keys.iter().find(|key| &*key.name == *name)
 }
 
 /// The key that users know an object by; `None` if its kind isn't that of `subject`. Extension resources are all one
@@ -83,7 +90,7 @@ fn as_named(kind: ExplainKind, subject: &ReportedObject, key: ObjectKey) -> Opti
     if kind != EXTENSION {
         return Some(key);
     }
-    let (_, own_kind, name) = of_extension_key(&key)?;
+    let (_, own_kind, name) = split_extension_key(&key)?;
     (own_kind == subject.kind).then(|| ObjectKey::new(&key.namespace, name))
 }
 

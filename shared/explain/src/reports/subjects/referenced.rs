@@ -9,15 +9,16 @@ use gateway_api::kinds::{Capability, ObjectKind};
 use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_resources::references::referenced_by_value;
 use gateway_translate::status::backend::backend_status;
+use serde_json::Value;
 
-use super::rule::warming_of;
+use super::rule::backend_traffic_layer;
 use crate::reports::certificate::in_pem;
 use crate::reports::checks::backends::without_endpoints;
 use crate::reports::facts::provenance::{GeneratedResources, Provenance};
 use crate::reports::facts::usage::{Usage, Users};
 use crate::reports::facts::{ExplainContext, concern, provenance, reference_at};
 use crate::reports::findings::BACKEND_INVALID;
-use crate::reports::layers::{delivery, snapshot, warming};
+use crate::reports::layers::{delivery, snapshot, traffic};
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity};
 use crate::reports::words::{age, count, list};
@@ -30,76 +31,113 @@ pub(in crate::reports) fn layers(
 ) -> Option<Vec<Layer>> {
     let object = context.outcome.resources.get(kind.names().kind, key);
     let usages = context.usages(kind);
-    let used = usages.get(key).filter(|usage| !usage.users.is_empty());
-    let Some(Usage {
-        users,
-        clusters,
-        is_shared,
-        endpoints,
-    }) = used
-    else {
-        let may_be_there = context.live.is_some() && kind.has(Capability::ReadByReference);
-        return (object.is_some() || may_be_there)
-            .then(|| unused_layers(object.and_then(|object| own_fault(context, &object))));
+    let Some(usage) = usages.get(key).filter(|usage| !usage.users.is_empty()) else {
+        return match object {
+            Some(object) => Some(unused_layers(own_fault(context, &object))),
+            // An agent reads an object of such a kind only if something refers to it, so it may exist.
+            None if context.live.is_some() && kind.has(Capability::ReadByReference) => Some(unused_layers(None)),
+            None => None,
+        };
     };
     let object = object?;
     let subject = context.subject(kind.names().kind, key);
+
     // If the caller may not see a user's name, it may not see its faults either.
-    let visible: Users = users
-        .iter()
-        .filter(|(kind, key)| context.may_name(*kind, key))
-        .cloned()
-        .collect();
-    let attachment = Layer::yes(
+    let mut visible_users = usage.users.clone();
+    visible_users.retain(|(kind, key)| context.may_name(*kind, key));
+    let hidden_users = usage.users.len() - visible_users.len();
+    let findings = reference_findings(context, &visible_users, kind, &subject);
+
+    let mut layers = vec![Layer::yes(
         LayerName::Attachment,
-        describe_users(context, &visible, users.len() - visible.len()),
-    );
-    let findings = reference_findings(context, &visible, kind, &subject);
-    let fit = |summary: String| match findings.iter().find(|finding| finding.severity == Severity::Error) {
-        Some(worst) => Layer::no(LayerName::Ir, worst.cause.clone(), findings.clone()),
-        None => Layer {
-            findings: findings.clone(),
-            ..Layer::yes(LayerName::Ir, summary)
-        },
-    };
+        describe_users(context, &visible_users, hidden_users),
+    )];
     if kind.has(Capability::Backend) {
-        let generated = |clusters: &BTreeSet<String>| GeneratedResources {
-            clusters: clusters.clone(),
+        layers.extend(backend_layers(context, &subject, usage, findings));
+    } else {
+        layers.extend(configuration_layers(context, &subject, &object, &usage.users, findings));
+    }
+    Some(layers)
+}
+
+/// Layers 2 to 5 of an object that gets requests. Its clusters decide the last three.
+fn backend_layers(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    usage: &Usage,
+    findings: Vec<Finding>,
+) -> [Layer; 4] {
+    let Usage {
+        users: _,
+        clusters,
+        is_shared,
+        endpoints,
+    } = usage;
+    let mut provenance = Provenance::new();
+    for (ir_key, names) in clusters {
+        let generated = GeneratedResources {
+            clusters: names.clone(),
             ..GeneratedResources::default()
         };
-        let clusters: Provenance = clusters
-            .iter()
-            .map(|(ir_key, names)| (Arc::clone(ir_key), generated(names)))
-            .collect();
-        return Some(vec![
-            attachment,
-            fit(format!("requests are sent to {}", count(*endpoints, "endpoint"))),
-            snapshot::layer(context, &subject, &clusters),
-            delivery::layer(context, &subject, &clusters),
-            warming_of(context, &subject, &clusters, !is_shared),
-        ]);
+        provenance.insert(Arc::clone(ir_key), generated);
     }
+    [
+        ir_layer(
+            format!("requests are sent to {}", count(*endpoints, "endpoint")),
+            findings,
+        ),
+        snapshot::layer(context, subject, &provenance),
+        delivery::layer(context, subject, &provenance),
+        backend_traffic_layer(context, subject, &provenance, !is_shared),
+    ]
+}
+
+/// Layers 2 to 5 of an object that configures its `users`, such as a Secret. Their fleets decide the last three.
+fn configuration_layers(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    object: &AnyObject,
+    users: &Users,
+    findings: Vec<Finding>,
+) -> [Layer; 4] {
     let queried = users
         .iter()
         .filter_map(|(kind, key)| Some((ExplainKind::of(*kind)?, key.clone())));
     let fleets = concern::of_objects(context, queried);
-    let entries = provenance::listeners_and_routes_of(context, fleets.keys());
-    let certificate = describe_certificate(&object, context.outcome.resources.now());
-    Some(vec![
-        attachment,
-        fit(certificate.unwrap_or_else(|| format!("used for {}", count(fleets.len(), "fleet")))),
-        snapshot::layer(context, &subject, &entries),
-        delivery::layer(context, &subject, &entries),
-        warming::layer(context, &subject, &entries),
-    ])
+    let provenance = provenance::listeners_and_routes_of(context, fleets.keys());
+    let summary = describe_certificate(object, context.outcome.resources.now())
+        .unwrap_or_else(|| format!("used for {}", count(fleets.len(), "fleet")));
+    [
+        ir_layer(summary, findings),
+        snapshot::layer(context, subject, &provenance),
+        delivery::layer(context, subject, &provenance),
+        traffic::layer(context, subject, &provenance),
+    ]
+}
+
+/// The IR layer with `findings`. It has `summary` unless one of them is an error.
+fn ir_layer(summary: String, findings: Vec<Finding>) -> Layer {
+    match findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Some(error) => Layer::no(LayerName::Ir, error.cause.clone(), findings),
+        None => Layer {
+            findings,
+            ..Layer::yes(LayerName::Ir, summary)
+        },
+    }
 }
 
 /// The layers of an object that nothing refers to.
 fn unused_layers(fault: Option<Finding>) -> Vec<Layer> {
-    let later = Layer::without_configuration();
-    let unfit = fault.map(|fault| Layer::no(LayerName::Ir, fault.cause.clone(), vec![fault]));
-    let later = later.skip(usize::from(unfit.is_some()));
-    std::iter::once(Layer::unused()).chain(unfit).chain(later).collect()
+    let mut layers = vec![Layer::unused()];
+    for layer in Layer::without_configuration() {
+        match &fault {
+            Some(fault) if layer.name == LayerName::Ir => {
+                layers.push(Layer::no(LayerName::Ir, fault.cause.clone(), vec![fault.clone()]));
+            }
+            _ => layers.push(layer),
+        }
+    }
+    layers
 }
 
 /// The fault in an object's own status, whether or not it is used.
@@ -108,84 +146,100 @@ fn own_fault(context: &ExplainContext<'_>, object: &AnyObject) -> Option<Finding
         return None;
     };
     let status = backend_status(&context.outcome.resources, &context.outcome.config, backend);
-    let Some(refusal) = status
+    let refusal = status
         .conditions
         .into_iter()
-        .find(|condition| condition.r#type != "Accepted")
-    else {
+        .find(|condition| condition.r#type != "Accepted");
+    let Some(refusal) = refusal else {
         return without_endpoints(context, backend);
     };
-    Some(BACKEND_INVALID.found(
-        context.subject(object.row().names().kind, &object.key()),
-        refusal.message,
-    ))
+    let subject = context.subject(object.row().names().kind, &object.key());
+    Some(BACKEND_INVALID.found(subject, refusal.message))
 }
 
 fn describe_users(context: &ExplainContext<'_>, visible: &Users, hidden: usize) -> String {
-    let named = visible
+    let mut names: Vec<String> = visible
         .iter()
-        .map(|(kind, key)| context.subject(kind.names().kind, key).to_string());
-    let others = (hidden > 0).then(|| format!("{hidden} that you may not list"));
-    format!("used by {}", list(named.chain(others), "and"))
+        .map(|(kind, key)| context.subject(kind.names().kind, key).to_string())
+        .collect();
+    if hidden > 0 {
+        names.push(format!("{hidden} that you may not list"));
+    }
+    format!("used by {}", list(names, "and"))
 }
 
-/// The findings on `subject` itself and on the references to it from `users`.
+/// The findings on `subject`, which is of `subject_kind`, and on the references to it from `users`.
 fn reference_findings(
     context: &ExplainContext<'_>,
     users: &Users,
-    wanted: ObjectKind,
+    subject_kind: ObjectKind,
     subject: &ReportedObject,
 ) -> Vec<Finding> {
     let key = subject.object_key();
-    let mut found: Vec<Finding> = Vec::new();
-    for (kind, user) in users {
-        let Some(user_kind) = ExplainKind::of(*kind) else {
-            continue;
-        };
-        let manifest = context.outcome.resources.get(kind.names().kind, user);
-        let manifest = manifest.and_then(|object| object.manifest().ok()).unwrap_or_default();
-        let is_about_subject = |finding: &Finding| {
-            let reference = finding.path.as_deref().and_then(|path| reference_at(&manifest, path));
-            finding.object == *subject
-                || reference
-                    .is_some_and(|(_, found)| referenced_by_value(found, &user.namespace, wanted).contains(&key))
-        };
-        let layers = super::layers(context, user_kind, user).unwrap_or_default();
-        let about = layers
-            .into_iter()
-            .filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
-        found.extend(about.flat_map(|layer| layer.findings).filter(is_about_subject));
+    let mut findings = Vec::new();
+    for (user_kind, user) in users {
+        let object = context.outcome.resources.get(user_kind.names().kind, user);
+        let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or_default();
+        for finding in configuration_findings(context, *user_kind, user) {
+            let is_at_reference = reference_of(&finding, &manifest)
+                .is_some_and(|reference| referenced_by_value(reference, &user.namespace, subject_kind).contains(&key));
+            if is_at_reference || finding.object == *subject {
+                findings.push(finding);
+            }
+        }
     }
-    found.sort_by_key(|finding| finding.severity);
+
+    findings.sort_by_key(|finding| finding.severity);
     let mut seen = BTreeSet::new();
-    found.retain(|finding| seen.insert((finding.object.clone(), finding.path.clone(), finding.cause.clone())));
-    found
+    findings.retain(|finding| seen.insert((finding.object.clone(), finding.path.clone(), finding.cause.clone())));
+    findings
+}
+
+/// The findings in the attachment and IR layers of an object.
+fn configuration_findings(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> Vec<Finding> {
+    let layers = ExplainKind::of(kind).and_then(|kind| super::layers(context, kind, key));
+    layers
+        .unwrap_or_default()
+        .into_iter()
+        .filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir))
+        .flat_map(|layer| layer.findings)
+        .collect()
+}
+
+/// The object reference in `manifest` that contains the field of `finding`.
+fn reference_of<'m>(finding: &Finding, manifest: &'m Value) -> Option<&'m Value> {
+    let (_, reference) = reference_at(manifest, finding.path.as_deref()?)?;
+    Some(reference)
 }
 
 /// Describes the object's certificate: its names and expiry.
 fn describe_certificate(object: &AnyObject, now: Option<Timestamp>) -> Option<String> {
     let pem = match object {
-        AnyObject::Secret(secret) => secret.value("tls.crt").or_else(|| secret.value("ca.crt"))?.to_vec(),
-        AnyObject::ConfigMap(map) => map.data.get("ca.crt")?.clone().into_bytes(),
+        AnyObject::Secret(secret) => secret.value("tls.crt").or_else(|| secret.value("ca.crt"))?,
+        AnyObject::ConfigMap(map) => map.data.get("ca.crt")?.as_bytes(),
         _ => return None,
     };
-    let certificate = in_pem(&pem).into_iter().next()?;
-    let left = certificate.not_after.parse::<Timestamp>().ok().zip(now);
-    let left = left.map(|(end, now)| end.unix_seconds().saturating_sub(now.unix_seconds()));
-    let left = match left.map(u64::try_from) {
-        Some(Ok(seconds)) => format!(", in {}", age(seconds)),
-        Some(Err(_)) => ", expired".to_owned(),
-        None => String::new(),
-    };
+    let certificate = in_pem(pem).into_iter().next()?;
     let names = if certificate.names.is_empty() {
         "no hostname".to_owned()
     } else {
         list(&certificate.names, "and")
     };
-    Some(format!(
-        "a certificate for {names}, valid until {}{left}",
-        certificate.not_after
-    ))
+    let description = format!("a certificate for {names}, valid until {}", certificate.not_after);
+    match time_left(&certificate.not_after, now) {
+        Some(left) => Some(format!("{description}, {left}")),
+        None => Some(description),
+    }
+}
+
+/// `in 30 d` or `expired`; `None` if one of the times isn't known.
+fn time_left(not_after: &str, now: Option<Timestamp>) -> Option<String> {
+    let end: Timestamp = not_after.parse().ok()?;
+    let seconds = end.unix_seconds().saturating_sub(now?.unix_seconds());
+    Some(match u64::try_from(seconds) {
+        Ok(seconds) => format!("in {}", age(seconds)),
+        Err(_) => "expired".to_owned(),
+    })
 }
 
 #[cfg(test)]

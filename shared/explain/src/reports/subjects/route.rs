@@ -5,28 +5,31 @@ use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use crate::reports::direct::reconcile;
 use crate::reports::facts::{ExplainContext, provenance};
 use crate::reports::layers::parent_fault::other_controller;
-use crate::reports::layers::{attachment, delivery, intermediate, snapshot, warming};
+use crate::reports::layers::{attachment, delivery, intermediate, snapshot, traffic};
 use crate::reports::report::{Layer, LayerName, Verdict};
 
 /// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
 pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
     let mut judged = Vec::new();
-    let mut elsewhere = String::new();
+    let mut notes = Vec::new();
     for parent in &route.parents {
         match served_elsewhere(context, route, parent) {
-            Some(words) => elsewhere.extend(["; ", words.as_str()]),
+            Some(note) => notes.push(note),
             None => judged.push(parent),
         }
     }
+
     let mut layers = layers(context, route, &judged);
     if let Some(attachment) = layers.first_mut() {
-        attachment.summary.push_str(&elsewhere);
+        for note in notes {
+            attachment.summary = format!("{}; {note}", attachment.summary);
+        }
     }
     layers
 }
 
-/// Says who serves `parent`, if that is another controller or a mesh and `route` also names one of our Gateways. A Route
-/// may have several implementations, as during a migration.
+/// Says what serves `parent`, if that is another controller or a mesh and `route` also names one of our Gateways. A
+/// Route may have several implementations, as during a migration.
 pub(in crate::reports) fn served_elsewhere(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
@@ -51,21 +54,22 @@ pub(in crate::reports) fn layers(
     route: &RouteFragment,
     parents: &[&ParentDecision],
 ) -> Vec<Layer> {
+    let attachment = attachment::layer(context, route, parents);
+    let is_attached = parents.iter().any(|parent| parent.attachments().next().is_some());
+    let ir = if attachment.verdict == Verdict::No && !is_attached {
+        Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated")
+    } else {
+        intermediate::layer(context, route, parents)
+    };
+
     let subject = context.subject(route.kind.kind(), &route.key);
-    let attached = attachment::layer(context, route, parents);
     let provenance = provenance::of_route(context, parents);
-    let became =
-        if attached.verdict == Verdict::No && parents.iter().all(|parent| parent.attachments().next().is_none()) {
-            Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated")
-        } else {
-            intermediate::layer(context, route, parents)
-        };
     let layers = vec![
-        attached,
-        became,
+        attachment,
+        ir,
         snapshot::layer(context, &subject, &provenance),
         delivery::layer(context, &subject, &provenance),
-        warming::layer(context, &subject, &provenance),
+        traffic::layer(context, &subject, &provenance),
     ];
-    reconcile::of_route(context, route, parents, layers)
+    reconcile::route_layers(context, route, parents, layers)
 }

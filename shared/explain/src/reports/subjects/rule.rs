@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use serde_json::Value;
@@ -12,30 +13,35 @@ use serde_json::Value;
 use crate::reports::facts::evidence::MaybeKnown;
 use crate::reports::facts::provenance::{self, Provenance};
 use crate::reports::facts::{ExplainContext, files_only_layer};
-use crate::reports::layers::warming;
+use crate::reports::layers::traffic;
 use crate::reports::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
 
-/// The layers of the rule at index `place`, given its Route's layers `whole` at `parents`.
+/// The layers of the rule at `index`, given the layers of its whole Route at `parents`.
 pub(in crate::reports) fn layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
     parents: &[ParentDecision],
-    whole: &[Layer],
-    place: usize,
+    route_layers: &[Layer],
+    index: usize,
 ) -> Vec<Layer> {
     let subject = context.subject(route.kind.kind(), &route.key);
-    let own = FindingScope::new(parents, place, &format!("spec.rules[{place}]"));
-    let others: Vec<FindingScope<'_>> = rules(parents)
-        .filter(|other| *other != place)
-        .map(|other| FindingScope::new(parents, other, &format!("spec.rules[{other}]")))
-        .collect();
-    let is_ours = |it: &Finding| own.covers(it, &subject) || !others.iter().any(|other| other.covers(it, &subject));
-    let of = |layer: &Layer| match layer.name {
-        LayerName::Attachment | LayerName::Ir => narrowed(layer, is_ours),
-        LayerName::Snapshot | LayerName::Delivery => layer.clone(),
-        LayerName::Warming => clusters_layer(context, &subject, &provenance::of_rule(route, place)),
+    let scope_of = |rule: usize| FindingScope::new(parents, rule, &format!("spec.rules[{rule}]"));
+    let this_rule = scope_of(index);
+    let other_rules: Vec<FindingScope<'_>> = rules(parents).filter(|rule| *rule != index).map(scope_of).collect();
+    // A finding that belongs to no rule is about the whole Route, so every rule has it.
+    let is_relevant = |finding: &Finding| {
+        this_rule.covers(finding, &subject) || !other_rules.iter().any(|other| other.covers(finding, &subject))
     };
-    whole.iter().map(of).collect()
+
+    let mut layers = Vec::new();
+    for layer in route_layers {
+        layers.push(match layer.name {
+            LayerName::Attachment | LayerName::Ir => narrowed(layer, is_relevant),
+            LayerName::Snapshot | LayerName::Delivery => layer.clone(),
+            LayerName::Warming => clusters_layer(context, &subject, &provenance::of_rule(route, index)),
+        });
+    }
+    layers
 }
 
 /// A backend reference of a rule.
@@ -53,94 +59,125 @@ pub(in crate::reports) struct RuleBackendRef {
 }
 
 impl RuleBackendRef {
-    /// The backends, mirrors and authorization services of a rule as it is written in a Route of `namespace`.
-    pub(in crate::reports) fn all(rule: &Value, place: usize, namespace: &str) -> Vec<Self> {
-        let list = |field: &str| {
-            rule.get(field)
-                .and_then(Value::as_array)
-                .into_iter()
-                .flatten()
-                .enumerate()
-        };
-        let backends = list("backendRefs").map(|(index, it)| (format!("backendRefs[{index}]"), it));
-        let of_filters = list("filters").filter_map(|(index, it)| {
-            ["requestMirror", "externalAuth"].into_iter().find_map(|field| {
-                Some((
-                    format!("filters[{index}].{field}.backendRef"),
-                    it.get(field)?.get("backendRef")?,
-                ))
-            })
-        });
-        let read = |(path, it): (String, &Value)| {
-            let text = |field: &str| it.get(field).and_then(Value::as_str);
-            Self {
-                rule: place,
-                path: format!("spec.rules[{place}].{path}"),
-                kind: text("kind").unwrap_or("Service").to_owned(),
-                key: ObjectKey::new(text("namespace").unwrap_or(namespace), text("name").unwrap_or_default()),
-                port: it.get("port").and_then(Value::as_i64),
+    /// The backends, mirrors and authorization services of the rule at `index`, as it is written in a Route of
+    /// `namespace`.
+    pub(in crate::reports) fn read_from_rule(rule: &Value, index: usize, namespace: &str) -> Vec<Self> {
+        let mut references = Vec::new();
+        for (position, reference) in list_at(rule, "backendRefs").iter().enumerate() {
+            references.push(Self::read(
+                reference,
+                index,
+                &format!("backendRefs[{position}]"),
+                namespace,
+            ));
+        }
+        for (position, filter) in list_at(rule, "filters").iter().enumerate() {
+            for field in ["requestMirror", "externalAuth"] {
+                if let Some(reference) = filter.get(field).and_then(|settings| settings.get("backendRef")) {
+                    let path = format!("filters[{position}].{field}.backendRef");
+                    references.push(Self::read(reference, index, &path, namespace));
+                    break;
+                }
             }
-        };
-        backends.chain(of_filters).map(read).collect()
+        }
+        references
+    }
+
+    /// Reads the `reference` at `path` within the rule with the index `rule`.
+    fn read(reference: &Value, rule: usize, path: &str, namespace: &str) -> Self {
+        let string = |field: &str| reference.get(field).and_then(Value::as_str);
+        Self {
+            rule,
+            path: format!("spec.rules[{rule}].{path}"),
+            kind: string("kind").unwrap_or("Service").to_owned(),
+            key: ObjectKey::new(
+                string("namespace").unwrap_or(namespace),
+                string("name").unwrap_or_default(),
+            ),
+            port: reference.get("port").and_then(Value::as_i64),
+        }
     }
 
     /// Whether the IR element with this metadata was generated from the referenced backend.
-    fn is(&self, metadata: Option<&Arc<ResourceMetadata>>) -> bool {
-        metadata.is_some_and(|it| {
-            let port = self.port.map(|port| port.to_string()).unwrap_or_default();
-            let is_port = port.is_empty() || it.section_name.is_empty() || it.section_name == port;
-            it.kind == self.kind && *it.namespace == *self.key.namespace && *it.name == *self.key.name && is_port
-        })
+    fn is_source_of(&self, metadata: Option<&ResourceMetadata>) -> bool {
+        let Some(ResourceMetadata {
+            kind,
+            namespace,
+            name,
+            section_name,
+            ..
+        }) = metadata
+        else {
+            return false;
+        };
+        let is_same_object = *kind == self.kind && **namespace == *self.key.namespace && **name == *self.key.name;
+        is_same_object
+            && self
+                .port
+                .is_none_or(|port| section_name.is_empty() || *section_name == port.to_string())
     }
 }
 
-/// The layers of one backend of a rule.
-pub(in crate::reports) fn of_backend(
+/// The items of the list `field` of `object`; none if it is absent.
+fn list_at<'v>(object: &'v Value, field: &str) -> &'v [Value] {
+    object
+        .get(field)
+        .and_then(Value::as_array)
+        .map(Vec::as_slice)
+        .unwrap_or_default()
+}
+
+/// The attachment, IR and traffic layers of one backend of a rule, given the layers of its whole Route.
+pub(in crate::reports) fn backend_layers(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
-    whole: &[Layer],
+    route_layers: &[Layer],
     backend: &RuleBackendRef,
 ) -> Vec<Layer> {
     let subject = context.subject(route.kind.kind(), &route.key);
-    let own = FindingScope::new(&route.parents, backend.rule, &backend.path);
-    let references = whole
-        .iter()
-        .filter(|layer| matches!(layer.name, LayerName::Attachment | LayerName::Ir));
-    let mut layers: Vec<Layer> = references
-        .map(|layer| narrowed(layer, |it| own.matches_path_or_cause(it, &subject)))
-        .collect();
+    let scope = FindingScope::new(&route.parents, backend.rule, &backend.path);
+    let mut layers = Vec::new();
+    for layer in route_layers {
+        if matches!(layer.name, LayerName::Attachment | LayerName::Ir) {
+            layers.push(narrowed(layer, |finding| {
+                scope.matches_path_or_cause(finding, &subject)
+            }));
+        }
+    }
+
     let (clusters, is_alone) = clusters_of(route, backend);
-    layers.push(warming_of(context, &subject, &clusters, is_alone));
+    layers.push(backend_traffic_layer(context, &subject, &clusters, is_alone));
     layers
 }
 
-/// The warming layer for a backend's `clusters`; `is_alone` means that they contain no other backend.
-pub(super) fn warming_of(
+/// The traffic layer for a backend's `clusters`; `is_alone` means that they contain no other backend.
+pub(super) fn backend_traffic_layer(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     clusters: &Provenance,
     is_alone: bool,
 ) -> Layer {
-    let is_sent_to = clusters.values().any(|generated| !generated.clusters.is_empty());
-    let warming = clusters_layer(context, subject, clusters);
-    match warming.verdict {
-        Verdict::Yes if !is_sent_to => Layer::unknown(LayerName::Warming, "no proxy sends traffic to it"),
+    let has_cluster = clusters.values().any(|generated| !generated.clusters.is_empty());
+    let layer = clusters_layer(context, subject, clusters);
+    match layer.verdict {
+        Verdict::Yes if !has_cluster => Layer::unknown(LayerName::Warming, "no proxy sends traffic to it"),
         Verdict::Yes if !is_alone && !all_healthy(context, clusters) => {
             let why = "it shares a cluster with other backends, and some endpoints are unhealthy";
             Layer::unknown(LayerName::Warming, why)
         }
-        _ => warming,
+        _ => layer,
     }
 }
 
 /// Whether the proxies have a rule's clusters, and whether those are healthy.
 fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, clusters: &Provenance) -> Layer {
-    let none = clusters.values().all(|generated| generated.clusters.is_empty());
-    match context.live {
-        Some(_) if none => Layer::yes(LayerName::Warming, "Envoy responds directly"),
-        None => files_only_layer(LayerName::Warming),
-        Some(_) => warming::layer(context, subject, clusters),
+    if context.live.is_none() {
+        return files_only_layer(LayerName::Warming);
     }
+    if clusters.values().all(|generated| generated.clusters.is_empty()) {
+        return Layer::yes(LayerName::Warming, "Envoy responds directly");
+    }
+    traffic::layer(context, subject, clusters)
 }
 
 /// Matches the findings that belong to one rule or reference.
@@ -152,25 +189,26 @@ struct FindingScope<'r> {
 }
 
 impl<'r> FindingScope<'r> {
-    fn new(parents: &'r [ParentDecision], place: usize, path: &str) -> Self {
-        let faults = parents
-            .iter()
-            .flat_map(|parent| &parent.faults)
-            .map(|fault| &fault.diagnostic);
-        let closed = parents
-            .iter()
-            .flat_map(ParentDecision::listeners)
-            .flat_map(|listener| &listener.closed);
+    /// The scope of the field at `path`, which is the rule with the index `rule` or a part of it.
+    fn new(parents: &'r [ParentDecision], rule: usize, path: &str) -> Self {
+        let mut causes = BTreeSet::new();
+        let mut fail_closed_causes = BTreeSet::new();
+        for parent in parents {
+            for fault in &parent.faults {
+                if fault.diagnostic.path.to_string().starts_with(path) {
+                    causes.insert(fault.diagnostic.message.as_str());
+                }
+            }
+            for closed in parent.listeners().iter().flat_map(|listener| &listener.closed) {
+                if closed.rule == rule {
+                    fail_closed_causes.insert(closed.because.to_string());
+                }
+            }
+        }
         Self {
-            causes: faults
-                .filter(|it| it.path.to_string().starts_with(path))
-                .map(|it| it.message.as_str())
-                .collect(),
-            fail_closed_causes: closed
-                .filter(|it| it.rule == place)
-                .map(|it| it.because.to_string())
-                .collect(),
             path: path.to_owned(),
+            causes,
+            fail_closed_causes,
         }
     }
 
@@ -181,8 +219,8 @@ impl<'r> FindingScope<'r> {
 
     /// Like `covers`, but ignores policies that close the whole rule.
     fn matches_path_or_cause(&self, finding: &Finding, subject: &ReportedObject) -> bool {
-        let is_at = finding.path.as_ref().is_some_and(|path| path.starts_with(&self.path));
-        (is_at && finding.object == *subject) || self.causes.contains(finding.cause.as_str())
+        let is_within = finding.path.as_ref().is_some_and(|path| path.starts_with(&self.path));
+        (is_within && finding.object == *subject) || self.causes.contains(finding.cause.as_str())
     }
 }
 
@@ -190,12 +228,12 @@ fn rules(parents: &[ParentDecision]) -> impl Iterator<Item = usize> {
     0..parents.iter().map(|parent| parent.rules).max().unwrap_or_default()
 }
 
-/// A Route's layer, narrowed to the findings that match `is_ours`.
-fn narrowed(layer: &Layer, is_ours: impl Fn(&Finding) -> bool) -> Layer {
+/// A Route's layer, narrowed to the findings that match `is_relevant`.
+fn narrowed(layer: &Layer, is_relevant: impl Fn(&Finding) -> bool) -> Layer {
     let findings: Vec<Finding> = layer
         .findings
         .iter()
-        .filter(|finding| is_ours(finding))
+        .filter(|finding| is_relevant(finding))
         .cloned()
         .collect();
     match findings.iter().find(|finding| finding.severity == Severity::Error) {
@@ -214,54 +252,73 @@ fn narrowed(layer: &Layer, is_ours: impl Fn(&Finding) -> bool) -> Layer {
 
 /// The clusters that contain a rule's backend, and whether it is the only backend in each.
 fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, bool) {
-    let mut found = Provenance::new();
+    let mut provenance = Provenance::new();
     let mut is_alone = true;
     for parent in &route.parents {
         let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
             continue;
         };
-        let generated = found.entry(Arc::clone(ir_key)).or_default();
-        let shared = listeners.iter().flat_map(|listener| &listener.clusters);
-        let shared = shared.filter(|it| backend.is(it.setting.as_ref().and_then(|setting| setting.metadata.as_ref())));
-        generated
-            .clusters
-            .extend(shared.map(|cluster| cluster.name.to_string()));
-        let below_http = parent
-            .layer4_routes()
-            .filter_map(|(_, route)| Some((route.destination()?, Vec::new())));
-        let of_http = provenance::routes_of(parent, backend.rule).flat_map(|route| {
-            let clusters: Vec<String> = provenance::clusters(route).collect();
-            provenance::destinations(route).map(move |destination| (destination, clusters.clone()))
-        });
-        for (destination, clusters) in of_http.chain(below_http) {
-            for setting in destination
-                .settings
-                .iter()
-                .filter(|setting| backend.is(setting.metadata.as_ref()))
+        let clusters = &mut provenance.entry(Arc::clone(ir_key)).or_default().clusters;
+
+        for shared in listeners.iter().flat_map(|listener| &listener.clusters) {
+            if let Some(setting) = &shared.setting
+                && backend.is_source_of(setting.metadata.as_deref())
             {
-                if clusters.iter().any(|name| **name == *setting.name) {
-                    generated.clusters.insert(setting.name.to_string());
-                } else {
-                    generated.clusters.extend(provenance::only_cluster(destination));
-                    is_alone &= destination.settings.len() == 1;
-                }
+                clusters.insert(shared.name.to_string());
             }
         }
+        for ir_route in provenance::routes_of(parent, backend.rule) {
+            let route_clusters: Vec<String> = provenance::clusters(ir_route).collect();
+            for destination in provenance::destinations(ir_route) {
+                is_alone &= add_destination_clusters(clusters, destination, &route_clusters, backend);
+            }
+        }
+        for destination in parent.layer4_routes().filter_map(|(_, route)| route.destination()) {
+            is_alone &= add_destination_clusters(clusters, destination, &[], backend);
+        }
     }
-    (found, is_alone)
+    (provenance, is_alone)
+}
+
+/// Adds to `clusters` those of `destination` that contain `backend`, and returns whether it is alone in them.
+/// `route_clusters` are all clusters of the destination's route, which show whether each backend has its own.
+fn add_destination_clusters(
+    clusters: &mut BTreeSet<String>,
+    destination: &RouteDestination,
+    route_clusters: &[String],
+    backend: &RuleBackendRef,
+) -> bool {
+    let mut is_alone = true;
+    for setting in &destination.settings {
+        if !backend.is_source_of(setting.metadata.as_deref()) {
+            continue;
+        }
+        let has_own_cluster = route_clusters.iter().any(|name| **name == *setting.name);
+        if has_own_cluster {
+            clusters.insert(setting.name.to_string());
+        } else {
+            clusters.extend(provenance::only_cluster(destination));
+            is_alone = destination.settings.len() == 1;
+        }
+    }
+    is_alone
 }
 
 /// Whether every endpoint of these clusters is healthy at every proxy that responded.
 fn all_healthy(context: &ExplainContext<'_>, clusters: &Provenance) -> bool {
-    clusters.iter().all(|(ir_key, generated)| {
+    for (ir_key, generated) in clusters {
         let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else {
             return false;
         };
-        let admins = proxies.iter().filter_map(|proxy| match &proxy.admin {
-            Some(MaybeKnown::Is(admin)) => Some(admin),
-            _ => None,
-        });
-        let counts = admins.flat_map(|admin| generated.clusters.iter().filter_map(|name| admin.endpoints.get(name)));
-        counts.into_iter().all(|count| count.healthy == count.total)
-    })
+        for proxy in proxies {
+            let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
+                continue;
+            };
+            let mut counts = generated.clusters.iter().filter_map(|name| admin.endpoints.get(name));
+            if counts.any(|count| count.healthy != count.total) {
+                return false;
+            }
+        }
+    }
+    true
 }

@@ -35,35 +35,31 @@ fn named_targets(policy: &RawObject) -> Vec<NamedTarget<'_>> {
         Some(&policy.spec)
     };
     let Some(spec) = spec else { return Vec::new() };
-    let several = spec
-        .get("targetRefs")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .enumerate();
-    let several = several.map(|(index, target)| (format!("spec.targetRefs[{index}]"), target));
-    let one = spec
-        .get("targetRef")
-        .map(|target| ("spec.targetRef".to_owned(), target));
-    let mut found = Vec::new();
-    for (path, target) in one.into_iter().chain(several) {
-        let text = |field: &str| target.get(field).and_then(Value::as_str);
-        let (Some(kind), Some(name)) = (text("kind").and_then(ObjectKind::named), text("name")) else {
-            continue;
-        };
-        let namespace = if kind.names().namespaced {
-            &*policy.id.key.namespace
-        } else {
-            ""
-        };
-        found.push(NamedTarget {
-            path,
-            kind,
-            key: ObjectKey::new(namespace, name),
-            section: text("sectionName"),
-        });
+    let namespace = &policy.id.key.namespace;
+
+    let mut targets = Vec::new();
+    if let Some(reference) = spec.get("targetRef") {
+        targets.extend(read_target(reference, "spec.targetRef".to_owned(), namespace));
     }
-    found
+    if let Some(references) = spec.get("targetRefs").and_then(Value::as_array) {
+        for (index, reference) in references.iter().enumerate() {
+            targets.extend(read_target(reference, format!("spec.targetRefs[{index}]"), namespace));
+        }
+    }
+    targets
+}
+
+/// Reads the `reference` at `path` of a policy in `namespace`; `None` if its kind isn't known.
+fn read_target<'p>(reference: &'p Value, path: String, namespace: &str) -> Option<NamedTarget<'p>> {
+    let kind = ObjectKind::named(reference.get("kind")?.as_str()?)?;
+    let name = reference.get("name")?.as_str()?;
+    let namespace = if kind.names().namespaced { namespace } else { "" };
+    Some(NamedTarget {
+        path,
+        kind,
+        key: ObjectKey::new(namespace, name),
+        section: reference.get("sectionName").and_then(Value::as_str),
+    })
 }
 
 /// The finding on a policy that is attached to nothing of ours.
@@ -72,14 +68,13 @@ pub(super) fn attached_to_nothing(
     subject: &ReportedObject,
     policy: &RawObject,
 ) -> Finding {
-    missing_targets(context, subject, policy, "so the policy has no effect")
-        .next()
-        .unwrap_or_else(|| {
-            let cause = "none of its targets is served by this controller, so the policy has no effect";
-            catalogue::ATTACHED_TO_NOTHING
-                .found(subject.clone(), cause)
-                .fix(catalogue::ATTACHED_TO_NOTHING.fix)
-        })
+    if let Some(finding) = missing_targets(context, subject, policy, "so the policy has no effect").next() {
+        return finding;
+    }
+    let cause = "none of its targets is served by this controller, so the policy has no effect";
+    catalogue::ATTACHED_TO_NOTHING
+        .found(subject.clone(), cause)
+        .fix(catalogue::ATTACHED_TO_NOTHING.fix)
 }
 
 /// A finding for each target of `policy` that doesn't exist. Each cause ends with `effect`.
@@ -89,17 +84,11 @@ pub(super) fn missing_targets(
     policy: &RawObject,
     effect: &str,
 ) -> impl Iterator<Item = Finding> {
-    let is_missing = |it: &NamedTarget<'_>| {
-        context
-            .outcome
-            .resources
-            .metadata(it.kind.names().kind, &it.key)
-            .is_none()
-    };
+    let resources = &context.outcome.resources;
     named_targets(policy)
         .into_iter()
-        .filter(is_missing)
-        .map(move |it| missing_target(context, subject, &it, effect))
+        .filter(move |target| resources.metadata(target.kind.names().kind, &target.key).is_none())
+        .map(move |target| missing_target(context, subject, &target, effect))
 }
 
 fn missing_target(
@@ -108,8 +97,6 @@ fn missing_target(
     missing: &NamedTarget<'_>,
     effect: &str,
 ) -> Finding {
-    let resources = &context.outcome.resources;
-    let words = missing.describe();
     let NamedTarget {
         path,
         kind,
@@ -117,55 +104,65 @@ fn missing_target(
         section: _,
     } = missing;
     let names = kind.names();
-    let near = remedy::similar_objects(context, subject, path, (names.kind, key));
-    let namesakes = resources
-        .keys(names.kind)
-        .into_iter()
-        .filter(|other| other.name == key.name);
-    let elsewhere = context
-        .visible(names.plural, namesakes)
-        .into_iter()
-        .next()
-        .map(|other| {
-            let text = format!(
-                "{} {other} exists, but a policy must be in the same namespace as its target",
-                names.kind
-            );
-            Fix::from(text)
-        });
-    catalogue::ATTACHED_TO_NOTHING
-        .found(subject.clone(), format!("there is no {words}, {effect}"))
+    let target = missing.describe();
+    let mut finding = catalogue::ATTACHED_TO_NOTHING
+        .found(subject.clone(), format!("there is no {target}, {effect}"))
         .at(format!("{path}.name"))
-        .fixes(near)
-        .fixes(elsewhere)
-        .fix(format!("create {words}, or refer to an existing target"))
+        .fixes(remedy::similar_objects(context, subject, path, names.kind, key));
+
+    let existing = context.outcome.resources.keys(names.kind);
+    let namesakes = context.visible(
+        names.plural,
+        existing.into_iter().filter(|other| other.name == key.name),
+    );
+    if let Some(namesake) = namesakes.first() {
+        let kind = names.kind;
+        finding = finding.fix(format!(
+            "{kind} {namesake} exists, but a policy must be in the same namespace as its target"
+        ));
+    }
+    finding.fix(format!("create {target}, or refer to an existing target"))
 }
 
-/// Fixes for a `sectionName` that doesn't exist: the similar listener, rule or port names.
+/// Fixes for the first `sectionName` that doesn't exist and is similar to the name of a listener, rule or port.
 pub(super) fn similar_section_fixes(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     policy: &RawObject,
-) -> Option<Vec<Fix>> {
-    named_targets(policy).iter().find_map(
-        |NamedTarget {
-             path,
-             kind,
-             key,
-             section,
-         }| {
-            let manifest = context.outcome.resources.get(kind.names().kind, key)?.manifest().ok()?;
-            let parts = ["/spec/listeners", "/spec/rules", "/spec/ports"]
-                .iter()
-                .filter_map(|list| manifest.pointer(list));
-            let names = parts
-                .filter_map(Value::as_array)
-                .flatten()
-                .filter_map(|part| part.get("name")?.as_str());
-            let names: Vec<&str> = names.collect();
-            let wrong = section.filter(|section| !names.contains(section))?;
-            let set = |name: &str| Fix::set(subject, &format!("{path}.sectionName"), name).did_you_mean(name);
-            Some(candidates::for_misspelled(wrong, names, set)).filter(|fixes| !fixes.is_empty())
-        },
-    )
+) -> Vec<Fix> {
+    for NamedTarget {
+        path,
+        kind,
+        key,
+        section,
+    } in named_targets(policy)
+    {
+        let Some(section) = section else { continue };
+        let object = context.outcome.resources.get(kind.names().kind, &key);
+        let Some(manifest) = object.and_then(|object| object.manifest().ok()) else {
+            continue;
+        };
+        let names = section_names(&manifest);
+        if names.contains(&section) {
+            continue;
+        }
+        let fixes = candidates::for_misspelled(section, names, |name| {
+            Fix::set(subject, &format!("{path}.sectionName"), name).did_you_mean(name)
+        });
+        if !fixes.is_empty() {
+            return fixes;
+        }
+    }
+    Vec::new()
+}
+
+/// The names of the listeners, rules or ports in a manifest.
+fn section_names(manifest: &Value) -> Vec<&str> {
+    let mut names = Vec::new();
+    for list in ["/spec/listeners", "/spec/rules", "/spec/ports"] {
+        if let Some(sections) = manifest.pointer(list).and_then(Value::as_array) {
+            names.extend(sections.iter().filter_map(|section| section.get("name")?.as_str()));
+        }
+    }
+    names
 }

@@ -1,9 +1,7 @@
 //! Withdraws the findings that may only be the effect of something that files don't show.
 
-use gateway_api::kubernetes::metadata::ObjectKey;
-
 use crate::reports::facts::sources::Unknowns;
-use crate::reports::findings::{self as catalogue, FindingType};
+use crate::reports::findings::{self as catalogue, FindingType, has_code};
 use crate::reports::report::{Finding, Layer, Severity, Verdict};
 
 /// The findings that hold whatever the object or the value is.
@@ -29,10 +27,6 @@ const OF_ALL_ROUTES: [FindingType; 3] = [
     catalogue::PREFLIGHT_NOT_ROUTED,
 ];
 
-fn is(finding: &Finding, types: &[FindingType]) -> bool {
-    types.iter().any(|it| it.code() == finding.code)
-}
-
 /// Whether the field `inner` is `outer`, or in it.
 fn is_within(inner: &str, outer: &str) -> bool {
     inner
@@ -47,30 +41,51 @@ fn doubt(unknowns: &Unknowns, finding: &Finding) -> Option<String> {
         placeholders,
         routes,
     } = unknowns;
-    let Finding {
-        object, path, cause, ..
-    } = finding;
-    if is(finding, &CERTAIN) {
+    if has_code(finding, &CERTAIN) {
         return None;
     }
-    let is_unattached = is(finding, &[catalogue::ATTACHED_TO_NOTHING]);
-    let own = fields
-        .get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
-        .into_iter()
-        .flatten();
-    let of_field = { own }.find(|(field, _)| match path.as_deref() {
-        // A reference's name or port is wrong whatever its weight or its filters are.
+
+    let object = (finding.object.kind.clone(), finding.object.object_key());
+    if let Some(unknown_fields) = fields.get(&object)
+        && let Some((_, why)) = unknown_fields
+            .iter()
+            .find(|(field, _)| depends_on_field(finding, field))
+    {
+        return Some(why.clone());
+    }
+
+    let names_placeholder = placeholders
+        .iter()
+        .any(|placeholder| finding.cause.contains(placeholder));
+    if names_placeholder && has_code(finding, &OF_HOSTNAMES) {
+        return Some("a hostname has a variable without a value".to_owned());
+    }
+
+    if depends_on_other_routes(finding) {
+        routes.clone()
+    } else {
+        None
+    }
+}
+
+/// Whether the value of `field` of the finding's object can make the finding untrue.
+fn depends_on_field(finding: &Finding, field: &str) -> bool {
+    match finding.path.as_deref() {
+        // A reference's name or port is wrong whatever its weight is.
         Some(path) if path != "spec" => {
             is_within(path, field) || (is_within(field, path) && !field.ends_with("weight"))
         }
-        _ => is_unattached && field.starts_with("spec.target"),
-    });
-    let has_placeholder = is(finding, &OF_HOSTNAMES) && placeholders.iter().any(|it| cause.contains(it));
-    let selects = is_unattached && path.as_deref().is_none_or(|it| it.starts_with("spec.targetSelectors"));
-    of_field
-        .map(|(_, why)| why.clone())
-        .or_else(|| has_placeholder.then(|| "a hostname has a variable without a value".to_owned()))
-        .or_else(|| routes.clone().filter(|_| selects || is(finding, &OF_ALL_ROUTES)))
+        _ => has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]) && field.starts_with("spec.target"),
+    }
+}
+
+/// Whether a Route that isn't in the files can make `finding` untrue.
+fn depends_on_other_routes(finding: &Finding) -> bool {
+    let may_select_routes = finding
+        .path
+        .as_deref()
+        .is_none_or(|path| path.starts_with("spec.targetSelectors"));
+    has_code(finding, &OF_ALL_ROUTES) || (may_select_routes && has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]))
 }
 
 /// `layers` without the findings that `unknowns` may explain. A layer that had no other error is unknown.
@@ -78,30 +93,49 @@ pub(super) fn apply(unknowns: &Unknowns, mut layers: Vec<Layer>) -> Vec<Layer> {
     if *unknowns == Unknowns::default() {
         return layers;
     }
-    let mut earlier: Option<String> = None;
+
+    let mut earlier_doubt: Option<String> = None;
     for layer in &mut layers {
-        let mut reason = None;
-        layer.findings.retain(|finding| {
-            let follows = earlier.clone().filter(|_| is(finding, &[catalogue::NO_ROUTES]));
-            let why = doubt(unknowns, finding).or(follows);
-            reason = reason
-                .take()
-                .or_else(|| why.clone().filter(|_| finding.severity == Severity::Error));
-            why.is_none()
-        });
-        let Some(why) = reason.filter(|_| layer.verdict == Verdict::No) else {
+        let Some(why) = withdraw_doubtful_findings(unknowns, layer, earlier_doubt.as_deref()) else {
             continue;
         };
-        match layer.findings.iter().find(|it| it.severity == Severity::Error) {
-            Some(error) => layer.summary.clone_from(&error.cause),
-            None => {
-                *layer = Layer {
-                    findings: std::mem::take(&mut layer.findings),
-                    ..Layer::unknown(layer.name, &why)
-                }
-            }
+        if layer.verdict != Verdict::No {
+            continue;
         }
-        earlier = Some(why);
+        if let Some(error) = layer
+            .findings
+            .iter()
+            .find(|finding| finding.severity == Severity::Error)
+        {
+            layer.summary.clone_from(&error.cause);
+        } else {
+            let findings = std::mem::take(&mut layer.findings);
+            *layer = Layer {
+                findings,
+                ..Layer::unknown(layer.name, &why)
+            };
+        }
+        earlier_doubt = Some(why);
     }
     layers
+}
+
+/// Removes the findings of `layer` that may be untrue, and returns the reason for the first error among them.
+/// `earlier_doubt` is that reason for an earlier layer.
+fn withdraw_doubtful_findings(unknowns: &Unknowns, layer: &mut Layer, earlier_doubt: Option<&str>) -> Option<String> {
+    let mut first_reason = None;
+    for finding in std::mem::take(&mut layer.findings) {
+        let mut reason = doubt(unknowns, &finding);
+        // That nothing is programmed follows from the earlier error.
+        if reason.is_none() && has_code(&finding, &[catalogue::NO_ROUTES]) {
+            reason = earlier_doubt.map(str::to_owned);
+        }
+
+        if reason.is_none() {
+            layer.findings.push(finding);
+        } else if finding.severity == Severity::Error && first_reason.is_none() {
+            first_reason = reason;
+        }
+    }
+    first_reason
 }
