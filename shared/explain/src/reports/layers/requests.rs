@@ -1,5 +1,6 @@
 //! The part of layer 5 that recent traffic decides: which counts and findings concern an object.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_translate::decision::{ParentDecision, RouteKind};
@@ -14,11 +15,11 @@ use crate::reports::facts::traffic::{ListenerTraffic, RuleFinding};
 use crate::reports::findings as catalogue;
 use crate::reports::question::ExplainKind;
 use crate::reports::report::{Finding, ReportedObject, Severity};
-use crate::reports::traffic::findings::{requests_of, rule_findings};
+use crate::reports::traffic::findings::{requests_of, rule_findings, rules_with_unknown_health};
 use crate::reports::traffic::health::{NOTABLE_PERCENT, is_at_least_percent};
 use crate::reports::traffic::layer4::{tcp, udp};
 use crate::reports::traffic::{listeners, stages};
-use crate::reports::words::count;
+use crate::reports::words::{count, list};
 
 /// The ID of the Route that `subject` is; `None` for an object of another kind.
 fn route_id(subject: &ReportedObject) -> Option<RouteId> {
@@ -293,6 +294,27 @@ fn recently_dropped(entries: CounterPeriod) -> u64 {
     } else {
         0
     }
+}
+
+/// Why the traffic of the Route `subject` can't be judged, if a sampled log shows too little of one of its rules.
+pub(super) fn why_inconclusive(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+) -> Option<String> {
+    let route = route_id(subject)?;
+    let mut rules = BTreeSet::new();
+    for (ir_key, generated) in provenance {
+        let unknown = rules_with_unknown_health(context, ir_key, &route);
+        rules.extend(unknown.into_iter().filter(|rule| includes_rule(generated, *rule)));
+    }
+    if rules.is_empty() {
+        return None;
+    }
+    let paths = list(rules.iter().map(|rule| format!("spec.rules[{rule}]")), "and");
+    Some(format!(
+        "a sample of the busy proxies' traffic has a few failures and no success for {paths}"
+    ))
 }
 
 /// What to add to the summary of a Route that serves and has no counts of its own.

@@ -69,6 +69,9 @@ pub(in crate::reports) fn layer(
         Err(reason) => observed.unknown_reasons.push(reason),
     }
     observed.unknown_reasons.extend(requests::log_gaps(context, provenance));
+    observed
+        .unknown_reasons
+        .extend(requests::why_inconclusive(context, subject, provenance));
 
     let request_findings = requests::findings(context, subject, provenance, !is_of_one_route(subject));
     let findings = merge_findings(request_findings, std::mem::take(&mut observed.findings));
@@ -444,12 +447,18 @@ fn not_enough_proxies(
 mod tests {
     use std::collections::BTreeMap;
 
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_resources::decode;
+
     use super::*;
+    use crate::fixtures::{translate, with_class};
     use crate::reports::facts::evidence::{
         EndpointCount, EndpointFailure, FailingEndpoint, FleetEvidence, LiveEvidence,
     };
+    use crate::reports::facts::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
     use crate::reports::facts::sources::Sources;
     use crate::reports::report::{Verdict, checkout_route as subject};
+    use crate::reports::traffic::cause::Cause;
     use gateway_pipeline::PipelineOutput;
 
     fn pieces() -> GeneratedResources {
@@ -646,6 +655,74 @@ mod tests {
             warning,
             "in standalone mode no Service selects ready proxies"
         );
+    }
+
+    #[test]
+    fn route_with_a_few_failures_and_no_success_in_a_sampled_log_is_unknown_without_a_finding() {
+        const MANIFESTS: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: checkout, namespace: shop}
+spec: {parentRefs: [{name: edge}], rules: [{}]}
+";
+        let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
+        let sources = Sources::default();
+        let ir_key: Arc<str> = Arc::from("shop/edge");
+        let layer_with = |succeeded: u64| {
+            let failures = OutcomeGroup {
+                outcome: RequestOutcome {
+                    status: 500,
+                    cause: Some(Cause::Application),
+                    ..RequestOutcome::default()
+                },
+                failed: true,
+                count: 4,
+                ..OutcomeGroup::default()
+            };
+            let requests = RuleRequests {
+                succeeded,
+                others: vec![failures],
+                sampling: 10,
+                ..RuleRequests::default()
+            };
+            let rule = RuleId {
+                ir_key: Arc::clone(&ir_key),
+                rule: Arc::from("httproute/shop/checkout/rule/0"),
+            };
+            let proxy = ProxyFacts {
+                connected: true,
+                admin: Some(MaybeKnown::Is(AdminFacts::default())),
+                ..ProxyFacts::default()
+            };
+            let fleet = FleetEvidence {
+                snapshot: MaybeKnown::unknown("not queried"),
+                proxies: MaybeKnown::Is(vec![proxy]),
+                infra: MaybeKnown::unknown("not queried"),
+            };
+            let live = LiveEvidence {
+                fleets: BTreeMap::from([(Arc::clone(&ir_key), fleet)]),
+                requests: Some(BTreeMap::from([(rule, requests)])),
+                ..LiveEvidence::default()
+            };
+            let context = ExplainContext::new(&outcome, &sources, Some(&live));
+            let route = context.subject("HTTPRoute", &ObjectKey::new("shop", "checkout"));
+            let provenance = Provenance::from([(Arc::clone(&ir_key), GeneratedResources::default())]);
+            layer(&context, &route, &provenance)
+        };
+
+        let unknown = layer_with(0);
+        assert_eq!(
+            (unknown.verdict, unknown.findings.len()),
+            (Verdict::Unknown, 0),
+            "{unknown:?}"
+        );
+        assert!(unknown.summary.ends_with("no success for spec.rules[0]"), "{unknown:?}");
+        assert_eq!(layer_with(10).verdict, Verdict::Yes);
     }
 
     #[test]

@@ -56,6 +56,31 @@ pub(crate) fn requests_of<'f>(
     from_prefix.take_while(move |(id, _)| id.ir_key == prefix.ir_key && id.rule.starts_with(&*prefix.rule))
 }
 
+/// The indexes of the rules of `route` in one fleet whose sampled log shows too little for a verdict.
+pub(crate) fn rules_with_unknown_health(
+    context: &ExplainContext<'_>,
+    ir_key: &Arc<str>,
+    route: &RouteId,
+) -> Vec<usize> {
+    let mut rules = Vec::new();
+    for (id, requests) in requests_of(context, ir_key, route) {
+        if requests.health() != TrafficHealth::Unknown {
+            continue;
+        }
+        if !route.kind.is_http() {
+            // A TCP or TLS Route has a single rule.
+            rules.push(0);
+        } else if let Some(rule) = ServedRule::from_envoy_name(context, ir_key, &id.rule, None) {
+            // Envoy's counters may show what the log doesn't.
+            let corrected = history::with_counters(requests, &rule, &context.admin_facts(ir_key));
+            if corrected.health() == TrafficHealth::Unknown {
+                rules.push(rule.index);
+            }
+        }
+    }
+    rules
+}
+
 /// Adds the findings from the request log.
 fn add_request_findings(context: &ExplainContext<'_>, findings: &mut RuleFindings) {
     let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) else {
@@ -272,7 +297,7 @@ fn is_reported(requests: &RuleRequests, responses: &OutcomeGroup, rank: usize) -
         |count: u64| is_at_least_percent(count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered();
 
     match responses.cause() {
-        cause if cause.is_failure() => requests.health() != TrafficHealth::Fine || (is_main && rank == 0),
+        cause if cause.is_failure() => requests.has_notable_failures() || (is_main && rank == 0),
         // Other requests to the same rule succeed without an upgrade.
         cause @ (Cause::NotUpgraded | Cause::UpgradeRefused) => {
             let failed_upgrades = count_with_cause(requests, cause);

@@ -62,7 +62,12 @@ impl RuleRequests {
         // A sampled log has too few of the successes to show what share a few failures are.
         let is_sampled = self.sampling > 1;
         if is_sampled && failed < MIN_STREAK as u64 {
-            return TrafficHealth::Fine;
+            let has_success = answered > 0 || self.successes_in_a_row > 0;
+            return if has_success {
+                TrafficHealth::Fine
+            } else {
+                TrafficHealth::Unknown
+            };
         }
 
         let run = self.failures_in_a_row();
@@ -80,6 +85,11 @@ impl RuleRequests {
         } else {
             TrafficHealth::Fine
         }
+    }
+
+    /// Whether the failures are known to be enough for a warning or an error.
+    pub(super) fn has_notable_failures(&self) -> bool {
+        matches!(self.health(), TrafficHealth::Degraded | TrafficHealth::Failing)
     }
 
     /// Whether a run of successes has ended the earlier outcomes.
@@ -188,11 +198,29 @@ mod tests {
             }
             .health()
         };
-        assert_eq!(sampled("x"), TrafficHealth::Fine);
+        assert_eq!(sampled("x"), TrafficHealth::Unknown);
         assert_eq!(
             [sampled("xxxxxx"), sampled(&"x".repeat(100))],
             [TrafficHealth::Degraded, TrafficHealth::Failing]
         );
+    }
+
+    #[test]
+    fn a_few_failures_in_a_sampled_log_are_unknown_unless_a_success_is_seen() {
+        let sampled = |history: &str| RuleRequests {
+            sampling: 10,
+            ..requests(history)
+        };
+        assert_eq!(sampled("xxxx").health(), TrafficHealth::Unknown);
+        assert!(!sampled("xxxx").has_notable_failures());
+        for history in ["", ".x", "4x", "xxxx."] {
+            assert_eq!(sampled(history).health(), TrafficHealth::Fine, "{history}");
+        }
+        let with_counted_success = RuleRequests {
+            successes_in_a_row: 1,
+            ..sampled("xxxx")
+        };
+        assert_eq!(with_counted_success.health(), TrafficHealth::Fine);
     }
 
     #[test]

@@ -7,7 +7,7 @@ use super::findings::without_healthy_endpoints;
 use super::layer4::tcp;
 use super::rule::{ServedRule, addresses};
 use crate::reports::facts::ExplainContext;
-use crate::reports::facts::requests::{OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
+use crate::reports::facts::requests::{OutcomeGroup, RuleId, RuleRequests};
 
 /// The most endpoints that one query probes.
 const MAX_PROBES: usize = 8;
@@ -67,7 +67,7 @@ fn endpoints_with_unclear_failures(context: &ExplainContext<'_>, id: &RuleId, re
 /// Whether `responses` may come from a backend that expects another protocol or other TLS settings.
 fn may_be_wrong_protocol(requests: &RuleRequests, responses: &OutcomeGroup) -> bool {
     match responses.cause() {
-        Cause::Reset | Cause::Tls => requests.health() != TrafficHealth::Fine,
+        Cause::Reset | Cause::Tls => requests.has_notable_failures(),
         // If several endpoints respond with 400 and also serve requests, the clients cause it.
         Cause::BadRequest => responses.endpoints.len() < 2 || requests.succeeded == 0,
         _ => false,

@@ -120,7 +120,7 @@ fn severity(
     if is_outage || (is_proven && connections.succeeded == 0) {
         return Some(Severity::Error);
     }
-    let is_notable_failure = group.failed && health != TrafficHealth::Fine;
+    let is_notable_failure = group.failed && connections.has_notable_failures();
     let is_main_outcome = rank == 0 && connections.serves_none();
     (is_notable_failure || is_main_outcome || is_proven).then_some(Severity::Warning)
 }
