@@ -45,11 +45,8 @@ impl<R: Read> Read for LimitedStream<'_, R> {
                 "the headers of a file are larger than the limit of {most} MiB"
             )));
         }
-        let read = self
-            .stream
-            .by_ref()
-            .take(left.map_or(u64::MAX, |left| left as u64))
-            .read(buffer)?;
+        let allowed = left.map_or(u64::MAX, |left| left as u64);
+        let read = self.stream.by_ref().take(allowed).read(buffer)?;
         self.limit.left.set(left.map(|left| left.saturating_sub(read)));
         Ok(read)
     }

@@ -85,15 +85,14 @@ impl FieldPath {
 
 impl fmt::Display for FieldPath {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.steps
-            .iter()
-            .rev()
-            .enumerate()
-            .try_for_each(|(position, step)| match step {
-                Step::Field(name) if position == 0 => f.write_str(name),
-                Step::Field(name) => write!(f, ".{name}"),
-                Step::Item(index) => write!(f, "[{index}]"),
-            })
+        for (position, step) in self.steps.iter().rev().enumerate() {
+            match step {
+                Step::Field(name) if position == 0 => f.write_str(name)?,
+                Step::Field(name) => write!(f, ".{name}")?,
+                Step::Item(index) => write!(f, "[{index}]")?,
+            }
+        }
+        Ok(())
     }
 }
 

@@ -208,13 +208,8 @@ impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
                 (None, None) => visitor.visit_f64(number.as_f64().unwrap_or_default()),
             },
             Value::String(text) => visitor.visit_borrowed_str(text),
-            Value::Array(items) => visitor.visit_seq(Items {
-                items: items.iter(),
-                next: 0,
-                cursor: &cursor,
-                unknown,
-            }),
-            Value::Object(fields) => visitor.visit_map(Fields::of(fields, &cursor, unknown)),
+            Value::Array(items) => visitor.visit_seq(Items::new(items, &cursor, unknown)),
+            Value::Object(fields) => visitor.visit_map(Fields::new(fields, &cursor, unknown)),
         }
     }
 
@@ -238,11 +233,10 @@ impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
     ) -> Result<V::Value, ReadError> {
         match self.value {
             Value::String(text) => visitor.visit_enum(BorrowedStrDeserializer::new(text)),
-            Value::Object(fields) => visitor.visit_enum(MapAccessDeserializer::new(Fields::of(
-                fields,
-                &self.cursor,
-                self.unknown,
-            ))),
+            Value::Object(fields) => {
+                let fields = Fields::new(fields, &self.cursor, self.unknown);
+                visitor.visit_enum(MapAccessDeserializer::new(fields))
+            }
             _ => Err(self.invalid_type(&"a string")),
         }
     }
@@ -275,26 +269,16 @@ impl<'de> Deserializer<'de> for ValueDeserializer<'de, '_> {
     fn deserialize_seq<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         let Self { value, cursor, unknown } = self;
         match value {
-            Value::Array(items) => visitor.visit_seq(Items {
-                items: items.iter(),
-                next: 0,
-                cursor: &cursor,
-                unknown,
-            }),
+            Value::Array(items) => visitor.visit_seq(Items::new(items, &cursor, unknown)),
             // Go programs write `null` for an empty list.
-            Value::Null => visitor.visit_seq(Items {
-                items: [].iter(),
-                next: 0,
-                cursor: &cursor,
-                unknown,
-            }),
+            Value::Null => visitor.visit_seq(Items::new(&[], &cursor, unknown)),
             _ => Err(self.invalid_type(&visitor)),
         }
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, ReadError> {
         match self.value {
-            Value::Object(fields) => visitor.visit_map(Fields::of(fields, &self.cursor, self.unknown)),
+            Value::Object(fields) => visitor.visit_map(Fields::new(fields, &self.cursor, self.unknown)),
             _ => Err(self.invalid_type(&visitor)),
         }
     }
@@ -321,6 +305,17 @@ struct Items<'de, 'p> {
     unknown: UnknownFieldSink<'p>,
 }
 
+impl<'de, 'p> Items<'de, 'p> {
+    fn new(items: &'de [Value], cursor: &'p Cursor<'p>, unknown: UnknownFieldSink<'p>) -> Self {
+        Self {
+            items: items.iter(),
+            next: 0,
+            cursor,
+            unknown,
+        }
+    }
+}
+
 impl<'de> SeqAccess<'de> for Items<'de, '_> {
     type Error = ReadError;
 
@@ -330,13 +325,13 @@ impl<'de> SeqAccess<'de> for Items<'de, '_> {
         };
         let cursor = Cursor::Item(self.cursor, self.next);
         self.next += 1;
-        seed.deserialize(ValueDeserializer {
+
+        let item = ValueDeserializer {
             value,
             cursor,
             unknown: self.unknown,
-        })
-        .map(Some)
-        .map_err(|error| error.at(cursor))
+        };
+        seed.deserialize(item).map(Some).map_err(|error| error.at(cursor))
     }
 
     fn size_hint(&self) -> Option<usize> {
@@ -354,7 +349,7 @@ struct Fields<'de, 'p> {
 }
 
 impl<'de, 'p> Fields<'de, 'p> {
-    fn of(fields: &'de Map<String, Value>, cursor: &'p Cursor<'p>, unknown: UnknownFieldSink<'p>) -> Self {
+    fn new(fields: &'de Map<String, Value>, cursor: &'p Cursor<'p>, unknown: UnknownFieldSink<'p>) -> Self {
         Self {
             fields: fields.iter(),
             field: None,
@@ -380,12 +375,12 @@ impl<'de> MapAccess<'de> for Fields<'de, '_> {
     fn next_value_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<S::Value, ReadError> {
         let (name, value) = self.field.take().unwrap_or(("", &Value::Null));
         let cursor = Cursor::Field(self.cursor, name);
-        seed.deserialize(ValueDeserializer {
+        let field = ValueDeserializer {
             value,
             cursor,
             unknown: self.unknown,
-        })
-        .map_err(|error| error.at(cursor))
+        };
+        seed.deserialize(field).map_err(|error| error.at(cursor))
     }
 
     fn size_hint(&self) -> Option<usize> {

@@ -3,11 +3,14 @@
 /// The names closest to `wanted`, the nearest first, at most three.
 pub fn similar<'a>(wanted: &str, names: impl IntoIterator<Item = &'a str>) -> Vec<&'a str> {
     let limit = wanted.chars().count().div_ceil(3).max(1);
-    let mut near: Vec<(usize, &str)> = names
-        .into_iter()
-        .map(|name| (strsim::osa_distance(&wanted.to_lowercase(), &name.to_lowercase()), name))
-        .filter(|(distance, name)| *distance <= limit || name.contains(wanted) || wanted.contains(name))
-        .collect();
+    let mut near: Vec<(usize, &str)> = Vec::new();
+    for name in names {
+        let distance = strsim::osa_distance(&wanted.to_lowercase(), &name.to_lowercase());
+        if distance <= limit || name.contains(wanted) || wanted.contains(name) {
+            near.push((distance, name));
+        }
+    }
+
     near.sort_unstable();
     near.dedup();
     near.into_iter().take(3).map(|(_, name)| name).collect()

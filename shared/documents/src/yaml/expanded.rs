@@ -13,27 +13,34 @@ pub(super) fn charge(text: &str, used: &mut Size, limit: Size) -> Result<(), Err
     if !may_have_aliases(text) {
         return Ok(());
     }
-    let bytes_per_number = text
-        .split(|character: char| !character.is_ascii_digit())
-        .map(str::len)
-        .max()
-        .unwrap_or_default();
     let mut meter = Meter {
         used: *used,
         limit,
-        bytes_per_number,
+        bytes_per_number: longest_run_of_digits(text),
     };
-    let measured = serde_yaml::Deserializer::from_str(text).try_for_each(|document| meter.deserialize(document));
-    match measured {
-        _ if meter.used.bytes > limit.bytes => Err(Limit::ExpandedBytes(limit.bytes).into()),
-        _ if meter.used.values > limit.values => Err(Limit::ExpandedValues(limit.values).into()),
-        Err(error) if error.to_string().starts_with("repetition limit") => Err(Limit::Repetitions.into()),
-        // A text that is refused isn't parsed, so only these are charged.
-        other => {
-            *used = meter.used;
-            other.map_err(Error::Syntax)
-        }
+    let measured = meter.measure_documents(text);
+
+    if meter.used.bytes > limit.bytes {
+        return Err(Limit::ExpandedBytes(limit.bytes).into());
     }
+    if meter.used.values > limit.values {
+        return Err(Limit::ExpandedValues(limit.values).into());
+    }
+    if let Err(error) = &measured
+        && error.to_string().starts_with("repetition limit")
+    {
+        return Err(Limit::Repetitions.into());
+    }
+
+    // A text that exceeds a limit is never parsed, so it isn't charged. One with a syntax error is.
+    *used = meter.used;
+    measured.map_err(Error::Syntax)
+}
+
+/// The length of the longest sequence of digits in `text`.
+fn longest_run_of_digits(text: &str) -> usize {
+    let runs = text.split(|character: char| !character.is_ascii_digit());
+    runs.map(str::len).max().unwrap_or_default()
 }
 
 /// Counts the values of JSON until there are more than `limit`, and returns whether all of `text` was JSON.
@@ -53,27 +60,24 @@ pub(super) fn count_json_values(text: &str, limit: u64) -> (u64, bool) {
 
 /// Whether some name follows both a `&` and a `*`.
 fn may_have_aliases(text: &str) -> bool {
-    let names = |mark: char| {
-        let name = |rest| {
-            str::split(rest, |character: char| {
-                !(character.is_ascii_alphanumeric() || "-_".contains(character))
-            })
-            .next()
-        };
-        text.split(mark)
-            .skip(1)
-            .filter_map(name)
-            .filter(|name| !name.is_empty())
-    };
     let mut anchors = HashSet::new();
-    for name in names('&') {
+    for name in names_after('&', text) {
         anchors.insert(name);
         // Measuring is cheaper than remembering any number of names.
         if anchors.len() > 10_000 {
             return true;
         }
     }
-    !anchors.is_empty() && names('*').any(|name| anchors.contains(name))
+    !anchors.is_empty() && names_after('*', text).any(|name| anchors.contains(name))
+}
+
+/// The names in `text` that directly follow the character `mark`.
+fn names_after(mark: char, text: &str) -> impl Iterator<Item = &str> {
+    let ends_name = |character: char| !(character.is_ascii_alphanumeric() || "-_".contains(character));
+    text.split(mark)
+        .skip(1)
+        .filter_map(move |rest| rest.split(ends_name).next())
+        .filter(|name| !name.is_empty())
 }
 
 /// Visits every value, keeps none, and fails once it has seen too much.
@@ -85,6 +89,15 @@ struct Meter {
 }
 
 impl Meter {
+    /// Visits each YAML document of `text`, up to the first error.
+    fn measure_documents(&mut self, text: &str) -> Result<(), serde_yaml::Error> {
+        for document in serde_yaml::Deserializer::from_str(text) {
+            self.deserialize(document)?;
+        }
+        Ok(())
+    }
+
+    /// Counts one value of this many bytes.
     fn add<E: de::Error>(&mut self, bytes: usize) -> Result<(), E> {
         self.used = Size {
             bytes: self.used.bytes.saturating_add(bytes as u64),

@@ -195,11 +195,11 @@ pub fn embedded<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
     if unexpanded::count_brackets(text) > MAX_BRACKETS {
         return Err(Limit::Brackets.into());
     }
-    Budget::new(Size {
+    let budget = Budget::new(Size {
         bytes: 4 << 20,
         values: 200_000,
-    })
-    .admit_whole(text)?;
+    });
+    budget.admit_whole(text)?;
     serde_yaml::from_str(text).map_err(Error::Syntax)
 }
 
@@ -209,10 +209,15 @@ pub fn embedded<T: DeserializeOwned>(text: &str) -> Result<T, Error> {
 /// When it has more.
 pub fn check_json(text: &str, most: u64) -> Result<(), Limit> {
     // Every value but the last takes at least two bytes.
-    if text.len() as u64 <= most.saturating_mul(2) || expanded::count_json_values(text, most).0 <= most {
+    if text.len() as u64 <= most.saturating_mul(2) {
         return Ok(());
     }
-    Err(Limit::Values(most))
+
+    let (values, _) = expanded::count_json_values(text, most);
+    if values > most {
+        return Err(Limit::Values(most));
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -13,10 +13,14 @@ const MAX_STEPS: u64 = 20_000_000;
 
 /// Checks that `documents` have at most `max_values` values together. Most texts need no parsing for that.
 pub(super) fn check(documents: &[&str], max_values: u64) -> Result<(), (usize, Limit)> {
-    if documents.iter().map(|text| text.len() as u64).sum::<u64>() > FILE_BYTES {
+    let bytes: u64 = documents.iter().map(|text| text.len() as u64).sum();
+    if bytes > FILE_BYTES {
         return Err((0, Limit::FileBytes));
     }
-    let may_exceed = documents.iter().map(|text| max_possible_values(text)).sum::<u64>() > max_values;
+
+    let possible_values: u64 = documents.iter().map(|text| max_possible_values(text)).sum();
+    let may_exceed = possible_values > max_values;
+
     let mut total = 0;
     for (index, text) in documents.iter().enumerate() {
         if has_tag_directive(text) {
@@ -66,12 +70,19 @@ fn count_values(text: &str, max_values: u64) -> Result<u64, Limit> {
     if is_json || as_json > max_values {
         return Ok(as_json);
     }
+    let Ok(builder) = ParserBuilder::new(text.as_bytes()) else {
+        return Ok(as_json);
+    };
+    let parser = builder.encoding(Encoding::Utf8).finish();
+
     let mut count = 0;
     let mut depth = 0_usize;
-    let parser = ParserBuilder::new(text.as_bytes()).map(|parser| parser.encoding(Encoding::Utf8).finish());
-    for event in parser.into_iter().flatten().map_while(Result::ok) {
+    for event in parser.into_iter().map_while(Result::ok) {
         match event {
-            Event::MappingStart { .. } | Event::SequenceStart { .. } => (count, depth) = (count + 1, depth + 1),
+            Event::MappingStart { .. } | Event::SequenceStart { .. } => {
+                count += 1;
+                depth += 1;
+            }
             Event::MappingEnd | Event::SequenceEnd => depth = depth.saturating_sub(1),
             Event::Scalar { .. } | Event::Alias { .. } => count += 1,
             _ => {}
