@@ -53,6 +53,9 @@ pub mod raw_object {
     #[deprecated]
     #[doc(hidden)]
     pub use self::PolicyTarget as Target;
+    #[deprecated]
+    #[doc(hidden)]
+    pub use self::split_extension_key as of_extension_key;
 }
 
 pub mod status {
@@ -112,6 +115,14 @@ impl extension_server::ExtensionServer {
     #[deprecated]
     pub fn is_referred_to(&self, group: &str, kind: &str) -> bool {
         self.handles_filter_or_backend(group, kind)
+    }
+}
+
+#[doc(hidden)]
+impl raw_object::Document {
+    #[deprecated]
+    pub fn of(self, kind: raw_object::RawKind) -> raw_object::RawObject {
+        self.into_object(kind)
     }
 }
 

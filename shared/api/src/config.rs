@@ -175,14 +175,17 @@ impl Config {
 
     /// The kinds registered by extension servers, without duplicates.
     pub fn extension_kinds(&self) -> Vec<GroupVersionKind> {
-        let servers = self.extension_servers.iter();
-        let kinds = servers.flat_map(|it| {
-            it.filters
-                .iter()
-                .chain(&it.backends)
-                .chain(&it.policies)
-                .chain(&it.certificates)
-        });
-        kinds.cloned().collect::<BTreeSet<_>>().into_iter().collect()
+        let mut kinds = BTreeSet::new();
+        for server in self.extension_servers.iter() {
+            for registered in [
+                &server.filters,
+                &server.backends,
+                &server.policies,
+                &server.certificates,
+            ] {
+                kinds.extend(registered.iter().cloned());
+            }
+        }
+        kinds.into_iter().collect()
     }
 }

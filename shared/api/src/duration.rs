@@ -88,19 +88,22 @@ impl FromStr for Duration {
 /// # Errors
 /// When it is neither, or negative.
 pub fn from_flag(text: &str) -> Result<std::time::Duration, String> {
-    let seconds = || std::time::Duration::try_from_secs_f64(text.parse().ok()?).ok();
-    let with_units = || {
-        parse(text)
-            .and_then(|nanos| u64::try_from(nanos).ok())
-            .map(std::time::Duration::from_nanos)
-    };
-    let parsed = text
-        .parse()
-        .ok()
-        .map(std::time::Duration::from_secs)
-        .or_else(seconds)
-        .or_else(with_units);
-    parsed.ok_or_else(|| format!("`{text}` is not a duration of zero or more; write it like 500ms, 5s or 1m30s"))
+    if let Ok(seconds) = text.parse::<u64>() {
+        return Ok(std::time::Duration::from_secs(seconds));
+    }
+    if let Ok(seconds) = text.parse::<f64>()
+        && let Ok(duration) = std::time::Duration::try_from_secs_f64(seconds)
+    {
+        return Ok(duration);
+    }
+    if let Some(nanos) = parse(text)
+        && let Ok(nanos) = u64::try_from(nanos)
+    {
+        return Ok(std::time::Duration::from_nanos(nanos));
+    }
+    Err(format!(
+        "`{text}` is not a duration of zero or more; write it like 500ms, 5s or 1m30s"
+    ))
 }
 
 /// Go's grammar: an optional sign, then numbers with an optional fraction, each with a unit; or a bare `0`.
@@ -115,43 +118,53 @@ fn parse(text: &str) -> Option<i64> {
     if rest.is_empty() {
         return None;
     }
+
+    let is_in_number = |character: char| character.is_ascii_digit() || character == '.';
     let mut total: i128 = 0;
     while !rest.is_empty() {
-        let number_end = rest
-            .find(|c: char| !c.is_ascii_digit() && c != '.')
-            .unwrap_or(rest.len());
-        let (number, after) = rest.split_at(number_end);
-        let unit_end = after
-            .find(|c: char| c.is_ascii_digit() || c == '.')
-            .unwrap_or(after.len());
-        let (unit, next) = after.split_at(unit_end);
-        let scale = i128::from(match unit {
-            "ns" => 1,
-            "us" | "µs" | "μs" => MICROSECOND,
-            "ms" => MILLISECOND,
-            "s" => SECOND,
-            "m" => MINUTE,
-            "h" => HOUR,
-            _ => return None,
-        });
-        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
-        if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
-            return None;
-        }
-        let whole: i128 = if whole.is_empty() {
-            0
-        } else {
-            whole.parse::<u64>().ok()?.into()
-        };
-        total = total.checked_add(whole.checked_mul(scale)?)?;
-        let mut place = scale;
-        for digit in fraction.chars().filter_map(|c| c.to_digit(10)) {
-            place /= 10;
-            total += place * i128::from(digit);
-        }
-        rest = next;
+        let (number, after_number) = split_while(rest, is_in_number);
+        let (unit, after_unit) = split_while(after_number, |character| !is_in_number(character));
+        total = total.checked_add(to_nanos(number, nanos_per_unit(unit)?)?)?;
+        rest = after_unit;
     }
     i64::try_from(if negative { -total } else { total }).ok()
+}
+
+/// Splits `text` after the leading characters that `belongs` accepts.
+fn split_while(text: &str, belongs: impl Fn(char) -> bool) -> (&str, &str) {
+    let end = text.find(|character: char| !belongs(character)).unwrap_or(text.len());
+    text.split_at(end)
+}
+
+/// The length of a unit such as `ms`; `None` if there is no such unit.
+fn nanos_per_unit(unit: &str) -> Option<i64> {
+    match unit {
+        "ns" => Some(1),
+        "us" | "µs" | "μs" => Some(MICROSECOND),
+        "ms" => Some(MILLISECOND),
+        "s" => Some(SECOND),
+        "m" => Some(MINUTE),
+        "h" => Some(HOUR),
+        _ => None,
+    }
+}
+
+/// The nanoseconds in a `number` of units, such as `1.5`; `None` if the number is invalid.
+fn to_nanos(number: &str, nanos_per_unit: i64) -> Option<i128> {
+    let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+    if (whole.is_empty() && fraction.is_empty()) || fraction.contains('.') {
+        return None;
+    }
+
+    let whole: u64 = if whole.is_empty() { 0 } else { whole.parse().ok()? };
+    let mut nanos = i128::from(whole).checked_mul(i128::from(nanos_per_unit))?;
+
+    let mut nanos_per_digit = i128::from(nanos_per_unit);
+    for digit in fraction.chars().filter_map(|character| character.to_digit(10)) {
+        nanos_per_digit /= 10;
+        nanos += nanos_per_digit * i128::from(digit);
+    }
+    Some(nanos)
 }
 
 impl fmt::Display for Duration {
@@ -163,17 +176,20 @@ impl fmt::Display for Duration {
         if self.0 < 0 {
             f.write_str("-")?;
         }
+
         let nanos = self.0.unsigned_abs();
-        let second = SECOND.unsigned_abs();
+        if nanos < MICROSECOND.unsigned_abs() {
+            return write!(f, "{nanos}ns");
+        }
+        if nanos < MILLISECOND.unsigned_abs() {
+            return write!(f, "{}µs", decimal(nanos, 3));
+        }
+        if nanos < SECOND.unsigned_abs() {
+            return write!(f, "{}ms", decimal(nanos, 6));
+        }
+
         let minute = MINUTE.unsigned_abs();
         let hour = HOUR.unsigned_abs();
-        if nanos < second {
-            return match nanos {
-                n if n < 1_000 => write!(f, "{n}ns"),
-                n if n < 1_000_000 => write!(f, "{}µs", decimal(n, 3)),
-                n => write!(f, "{}ms", decimal(n, 6)),
-            };
-        }
         let hours = nanos / hour;
         let minutes = nanos % hour / minute;
         if hours > 0 {

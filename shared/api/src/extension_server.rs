@@ -7,7 +7,9 @@ use std::sync::Arc;
 use bytes::Bytes;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::envoy_gateway::extension::{ExtensionManager, GroupVersionKind, XdsTranslatorHook as Hook};
+use crate::envoy_gateway::extension::{
+    ExtensionManager, GroupVersionKind, TranslationConfig, XdsTranslatorHook as Hook,
+};
 
 /// The name of a server that has none in the configuration.
 const DEFAULT_SERVER_NAME: &str = "extension";
@@ -36,23 +38,23 @@ pub struct ExtensionServer {
 impl ExtensionServer {
     /// Whether it handles a kind as a route filter or a backend.
     pub fn handles_filter_or_backend(&self, group: &str, kind: &str) -> bool {
-        self.filters
-            .iter()
-            .chain(&self.backends)
-            .any(|known| known.group == group && known.kind == kind)
+        has_kind(&self.filters, group, kind) || has_kind(&self.backends, group, kind)
     }
 
     /// Whether it resolves a kind as a listener certificate. That needs the `Secret` hook.
     pub fn handles_certificate(&self, group: &str, kind: &str) -> bool {
-        self.hooks.contains(&Hook::Secret) && self.certificates.iter().any(|it| it.group == group && it.kind == kind)
+        self.hooks.contains(&Hook::Secret) && has_kind(&self.certificates, group, kind)
     }
 
     /// Whether it handles a kind as a policy.
     pub fn handles_policy(&self, (group, kind): (&str, &str)) -> bool {
-        self.policies
-            .iter()
-            .any(|known| known.group == group && known.kind == kind)
+        has_kind(&self.policies, group, kind)
     }
+}
+
+/// Whether `kinds` has this kind, in any version.
+fn has_kind(kinds: &[GroupVersionKind], group: &str, kind: &str) -> bool {
+    kinds.iter().any(|known| known.group == group && known.kind == kind)
 }
 
 /// The resource types a server receives in the `Translation` hook.
@@ -68,29 +70,35 @@ pub struct HookResourceTypes {
     pub routes: bool,
 }
 
+impl HookResourceTypes {
+    /// The types that `config` selects. The default is clusters and secrets.
+    fn from_config(config: Option<&TranslationConfig>) -> Self {
+        let clusters = config.and_then(|config| config.cluster.as_ref()?.include_all);
+        let secrets = config.and_then(|config| config.secret.as_ref()?.include_all);
+        let listeners = config.and_then(|config| config.listener.as_ref()?.include_all);
+        let routes = config.and_then(|config| config.route.as_ref()?.include_all);
+        Self {
+            clusters: clusters.unwrap_or(true),
+            secrets: secrets.unwrap_or(true),
+            listeners: listeners.unwrap_or(false),
+            routes: routes.unwrap_or(false),
+        }
+    }
+}
+
 impl From<&ExtensionManager> for ExtensionServer {
     fn from(manager: &ExtensionManager) -> Self {
         let hooks = manager.hooks.as_ref().and_then(|hooks| hooks.xds_translator.as_ref());
-        let config = hooks.and_then(|hooks| hooks.translation.as_ref());
-        let everything = HookResourceTypes {
-            clusters: config.and_then(|it| it.cluster.as_ref()?.include_all).unwrap_or(true),
-            secrets: config.and_then(|it| it.secret.as_ref()?.include_all).unwrap_or(true),
-            listeners: config.and_then(|it| it.listener.as_ref()?.include_all).unwrap_or(false),
-            routes: config.and_then(|it| it.route.as_ref()?.include_all).unwrap_or(false),
-        };
+        let translation = hooks.and_then(|hooks| hooks.translation.as_ref());
+        let name = manager.name.as_deref().filter(|name| !name.is_empty());
         Self {
-            name: manager
-                .name
-                .as_deref()
-                .filter(|name| !name.is_empty())
-                .unwrap_or(DEFAULT_SERVER_NAME)
-                .into(),
+            name: name.unwrap_or(DEFAULT_SERVER_NAME).into(),
             filters: manager.resources.clone(),
             backends: manager.backend_resources.clone(),
             policies: manager.policy_resources.clone(),
             certificates: manager.secret_resources.clone(),
             hooks: hooks.map(|hooks| hooks.post.clone()).unwrap_or_default(),
-            everything,
+            everything: HookResourceTypes::from_config(translation),
             fail_open: manager.fail_open,
         }
     }

@@ -60,24 +60,36 @@ pub fn provider_faults(provider: &EnvoyProxyKubernetesProvider, rules: Isolation
     let provider = match serde_json::to_value(provider) {
         Ok(provider) => provider,
         Err(error) => {
-            return vec![Diagnostic::new(
-                FieldPath::root(),
-                REASON,
-                format!("can't be checked: {error}"),
-            )];
+            let message = format!("can't be checked: {error}");
+            return vec![Diagnostic::new(FieldPath::root(), REASON, message)];
         }
     };
-    let mut faults = if shares_namespace {
-        reserved_references(&provider)
-    } else {
-        Vec::new()
-    };
+
+    let mut faults = Vec::new();
+    if shares_namespace {
+        faults.extend(reserved_references(&provider));
+    }
     if !allows_patches {
-        let is_patched = |field: &&str| provider.get(field).is_some_and(|object| object.get("patch").is_some());
-        let message = "patches are disabled by runtimeFlags.disabled: [EnvoyProxyPatch] in the agent's configuration; \
-                       remove the patch";
-        let fault = |field| Diagnostic::new(FieldPath::field("patch").within(field), REASON, message);
-        faults.extend(OBJECTS.into_iter().filter(is_patched).map(fault));
+        faults.extend(forbidden_patches(&provider));
+    }
+    faults
+}
+
+/// An error for each object of `provider` that has a patch.
+fn forbidden_patches(provider: &Value) -> Vec<Diagnostic> {
+    let message = "patches are disabled by runtimeFlags.disabled: [EnvoyProxyPatch] in the agent's configuration; \
+                   remove the patch";
+    let mut faults = Vec::new();
+    for field in OBJECTS {
+        if let Some(object) = provider.get(field)
+            && object.get("patch").is_some()
+        {
+            faults.push(Diagnostic::new(
+                FieldPath::field("patch").within(field),
+                REASON,
+                message,
+            ));
+        }
     }
     faults
 }
@@ -89,31 +101,41 @@ pub fn reserved_references(object: &Value) -> Vec<Diagnostic> {
 
 /// `parent_field` is the name of the field that has `value`, or has a list with it.
 fn references_in(parent_field: &str, value: &Value) -> Vec<Diagnostic> {
+    let Value::Object(fields) = value else {
+        return Vec::new();
+    };
     // The keys of these maps are the user's, and refer to nothing.
-    let is_map = matches!(parent_field, "labels" | "annotations" | "matchLabels" | "nodeSelector");
+    if matches!(parent_field, "labels" | "annotations" | "matchLabels" | "nodeSelector") {
+        return Vec::new();
+    }
+
     let mut faults = Vec::new();
-    for (field, value) in value.as_object().filter(|_| !is_map).into_iter().flatten() {
+    for (field, value) in fields {
         match value {
-            Value::String(name) => faults.extend(reserved_kind(parent_field, field, name).map(|kind| {
-                let message = format!("{kind} {name:?} belongs to the control plane; use another name");
-                Diagnostic::new(FieldPath::field(field), REASON, message)
-            })),
-            Value::Array(items) => {
-                for (index, item) in items.iter().enumerate() {
-                    faults.extend(
-                        references_in(field, item)
-                            .into_iter()
-                            .map(|it| it.within_item(field, index)),
-                    );
+            Value::String(name) => {
+                if let Some(kind) = reserved_kind(parent_field, field, name) {
+                    let message = format!("{kind} {name:?} belongs to the control plane; use another name");
+                    faults.push(Diagnostic::new(FieldPath::field(field), REASON, message));
                 }
             }
-            _ => faults.extend(references_in(field, value).into_iter().map(|it| it.within(field))),
+            Value::Array(items) => {
+                for (index, item) in items.iter().enumerate() {
+                    for fault in references_in(field, item) {
+                        faults.push(fault.within_item(field, index));
+                    }
+                }
+            }
+            _ => {
+                for fault in references_in(field, value) {
+                    faults.push(fault.within(field));
+                }
+            }
         }
     }
     faults
 }
 
-/// The kind of object that `holder.field` names, if `name` is one of the control plane's.
+/// The kind of object that `parent_field.field` names, if `name` is one of the control plane's.
 fn reserved_kind(parent_field: &str, field: &str, name: &str) -> Option<&'static str> {
     let (kind, is_reserved) = match (parent_field, field) {
         (_, "secretName")
@@ -133,12 +155,13 @@ fn reserved_kind(parent_field: &str, field: &str, name: &str) -> Option<&'static
     is_reserved.then_some(kind)
 }
 
-/// Whether a Service of the control plane or of another fleet selects pods by this label. `own` has the fleet's owner
-/// labels.
-pub fn is_foreign_label(own: &BTreeMap<String, String>, key: &str, value: &str) -> bool {
-    let names_owner = [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS].contains(&key);
-    names_owner && own.get(key).is_none_or(|own| own != value)
-        || [CONTROL_PLANE_LABEL, (FLEET_APP.0, RATE_LIMIT)].contains(&(key, value))
+/// Whether a Service of the control plane or of another fleet selects pods by this label. `owner_labels` are
+/// those of the fleet itself.
+pub fn is_foreign_label(owner_labels: &BTreeMap<String, String>, key: &str, value: &str) -> bool {
+    let is_owner_label = [OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, OWNING_GATEWAY_CLASS].contains(&key);
+    let selects_other_fleet = is_owner_label && owner_labels.get(key).is_none_or(|owner| owner != value);
+    let selects_control_plane = [CONTROL_PLANE_LABEL, (FLEET_APP.0, RATE_LIMIT)].contains(&(key, value));
+    selects_other_fleet || selects_control_plane
 }
 
 /// The error for a label for which [`is_foreign_label`] holds. Its path is relative to the map of labels.

@@ -52,83 +52,85 @@ macro_rules! with_kinds {
         $with! {
             built {
                 GatewayClass: gateway_api::gateway_class::GatewayClass => gateway_classes,
-                    of(GATEWAY_API, "GatewayClass", "gatewayclasses", &["v1", "v1beta1"]).short("gc").global().status();
+                    row(GATEWAY_API, "GatewayClass", "gatewayclasses", &["v1", "v1beta1"]).short("gc")
+                        .global().status();
                 Gateway: gateway_api::gateway::Gateway => gateways,
-                    of(GATEWAY_API, "Gateway", "gateways", &["v1", "v1beta1"]).short("gtw").status()
+                    row(GATEWAY_API, "Gateway", "gateways", &["v1", "v1beta1"]).short("gtw").status()
                         .with(&[Suggested]);
                 ListenerSet: gateway_api::gateway::listener_set::ListenerSet => listener_sets,
                     // XListenerSet had the alpha version, which users keep when they rename the kind.
-                    of(GATEWAY_API, "ListenerSet", "listenersets", &["v1", "v1alpha1"]).short("lset").status();
+                    row(GATEWAY_API, "ListenerSet", "listenersets", &["v1", "v1alpha1"]).short("lset").status();
                 HttpRoute: gateway_api::http_route::HttpRoute => http_routes,
-                    of(GATEWAY_API, "HTTPRoute", "httproutes", &["v1", "v1beta1"]).status()
+                    row(GATEWAY_API, "HTTPRoute", "httproutes", &["v1", "v1beta1"]).status()
                         .with(&[Suggested]);
                 GrpcRoute: gateway_api::grpc_route::GrpcRoute => grpc_routes,
-                    of(GATEWAY_API, "GRPCRoute", "grpcroutes", &["v1", "v1alpha2"]).status();
+                    row(GATEWAY_API, "GRPCRoute", "grpcroutes", &["v1", "v1alpha2"]).status();
                 TlsRoute: gateway_api::tls_route::TlsRoute => tls_routes,
-                    of(GATEWAY_API, "TLSRoute", "tlsroutes", &["v1", "v1alpha3", "v1alpha2"]).status();
+                    row(GATEWAY_API, "TLSRoute", "tlsroutes", &["v1", "v1alpha3", "v1alpha2"]).status();
                 TcpRoute: gateway_api::tcp_route::TcpRoute => tcp_routes,
-                    of(GATEWAY_API, "TCPRoute", "tcproutes", &["v1", "v1alpha2"]).status();
+                    row(GATEWAY_API, "TCPRoute", "tcproutes", &["v1", "v1alpha2"]).status();
                 UdpRoute: gateway_api::udp_route::UdpRoute => udp_routes,
-                    of(GATEWAY_API, "UDPRoute", "udproutes", &["v1", "v1alpha2"]).status();
+                    row(GATEWAY_API, "UDPRoute", "udproutes", &["v1", "v1alpha2"]).status();
                 ReferenceGrant: gateway_api::reference_grant::ReferenceGrant => reference_grants,
-                    of(GATEWAY_API, "ReferenceGrant", "referencegrants", &["v1", "v1beta1", "v1alpha2"])
+                    row(GATEWAY_API, "ReferenceGrant", "referencegrants", &["v1", "v1beta1", "v1alpha2"])
                         .with(&[Referenced, NeverQuarantined]);
                 EnvoyProxy: envoy_proxy::EnvoyProxy => envoy_proxies,
-                    of(ENVOY_GATEWAY, "EnvoyProxy", "envoyproxies", &["v1alpha1"]).status()
+                    row(ENVOY_GATEWAY, "EnvoyProxy", "envoyproxies", &["v1alpha1"]).status()
                         .with(&[Referenced]);
                 Backend: backend::Backend => backends,
-                    of(ENVOY_GATEWAY, "Backend", "backends", &["v1alpha1"]).status()
+                    row(ENVOY_GATEWAY, "Backend", "backends", &["v1alpha1"]).status()
                         .with(&[Backend, Referenced, Suggested]);
                 HttpRouteFilter: http_route_filter::HttpRouteFilterResource => http_route_filters,
-                    of(ENVOY_GATEWAY, "HTTPRouteFilter", "httproutefilters", &["v1alpha1"])
+                    row(ENVOY_GATEWAY, "HTTPRouteFilter", "httproutefilters", &["v1alpha1"])
                         .with(&[Referenced, Suggested]);
                 ServiceImport: kubernetes::service_import::ServiceImport => service_imports,
-                    of("multicluster.x-k8s.io", "ServiceImport", "serviceimports", &["v1alpha1"])
+                    row("multicluster.x-k8s.io", "ServiceImport", "serviceimports", &["v1alpha1"])
                         .with(&[Backend, Referenced, Suggested, NeverQuarantined, NotSensitive]);
                 Namespace: kubernetes::namespace::Namespace => namespaces,
-                    of("", "Namespace", "namespaces", &["v1"]).global()
+                    row("", "Namespace", "namespaces", &["v1"]).global()
                         .with(&[NeverQuarantined, NotSensitive]);
                 Service: kubernetes::service::Service => services,
-                    of("", "Service", "services", &["v1"]).short("svc")
+                    row("", "Service", "services", &["v1"]).short("svc")
                         .with(&[Backend, Referenced, Suggested, NeverQuarantined, NotSensitive]);
                 EndpointSlice: kubernetes::endpoint_slice::EndpointSlice => endpoint_slices,
-                    of("discovery.k8s.io", "EndpointSlice", "endpointslices", &["v1", "v1beta1"])
+                    row("discovery.k8s.io", "EndpointSlice", "endpointslices", &["v1", "v1beta1"])
                         .with(&[NeverQuarantined, NotSensitive]);
                 Secret: kubernetes::secret::Secret => secrets,
-                    of("", "Secret", "secrets", &["v1"])
+                    row("", "Secret", "secrets", &["v1"])
                         .with(&[Referenced, Suggested, ReadByReference]);
                 ConfigMap: kubernetes::config_map::ConfigMap => config_maps,
-                    of("", "ConfigMap", "configmaps", &["v1"]).short("cm")
+                    row("", "ConfigMap", "configmaps", &["v1"]).short("cm")
                         .with(&[Referenced, Suggested, ReadByReference]);
                 ClusterTrustBundle: kubernetes::cluster_trust_bundle::ClusterTrustBundle => cluster_trust_bundles,
-                    of("certificates.k8s.io", "ClusterTrustBundle", "clustertrustbundles", &["v1", "v1beta1", "v1alpha1"])
+                    row("certificates.k8s.io", "ClusterTrustBundle", "clustertrustbundles",
+                        &["v1", "v1beta1", "v1alpha1"])
                         .global()
                         .with(&[Referenced]);
             }
             raw {
                 SecurityPolicy: security_policy::SecurityPolicy,
-                    of(ENVOY_GATEWAY, "SecurityPolicy", "securitypolicies", &["v1alpha1"]).short("sp").status();
+                    row(ENVOY_GATEWAY, "SecurityPolicy", "securitypolicies", &["v1alpha1"]).short("sp").status();
                 ClientTrafficPolicy: client_traffic_policy::ClientTrafficPolicy,
-                    of(ENVOY_GATEWAY, "ClientTrafficPolicy", "clienttrafficpolicies", &["v1alpha1"])
+                    row(ENVOY_GATEWAY, "ClientTrafficPolicy", "clienttrafficpolicies", &["v1alpha1"])
                         .short("ctp").status();
                 BackendTrafficPolicy: backend_traffic_policy::BackendTrafficPolicy,
-                    of(ENVOY_GATEWAY, "BackendTrafficPolicy", "backendtrafficpolicies", &["v1alpha1"])
+                    row(ENVOY_GATEWAY, "BackendTrafficPolicy", "backendtrafficpolicies", &["v1alpha1"])
                         .short("btp").status();
                 EnvoyExtensionPolicy: envoy_extension_policy::EnvoyExtensionPolicy,
-                    of(ENVOY_GATEWAY, "EnvoyExtensionPolicy", "envoyextensionpolicies", &["v1alpha1"])
+                    row(ENVOY_GATEWAY, "EnvoyExtensionPolicy", "envoyextensionpolicies", &["v1alpha1"])
                         .short("eep").status();
                 EnvoyPatchPolicy: envoy_patch_policy::EnvoyPatchPolicy,
-                    of(ENVOY_GATEWAY, "EnvoyPatchPolicy", "envoypatchpolicies", &["v1alpha1"]).short("epp").status();
+                    row(ENVOY_GATEWAY, "EnvoyPatchPolicy", "envoypatchpolicies", &["v1alpha1"]).short("epp").status();
                 BackendTlsPolicy: raw_object::Document,
-                    of(GATEWAY_API, "BackendTLSPolicy", "backendtlspolicies", &["v1", "v1alpha3"])
+                    row(GATEWAY_API, "BackendTLSPolicy", "backendtlspolicies", &["v1", "v1alpha3"])
                         .short("btlspolicy").status();
             }
         }
     };
 }
 
-/// A namespaced kind whose status we don't write.
-const fn of(
+/// The row of a namespaced kind whose status we don't write.
+const fn row(
     group: &'static str,
     kind: &'static str,
     plural: &'static str,
@@ -211,7 +213,7 @@ macro_rules! object_kind {
                     $(Self::$kind => $names,)+
                     $(Self::$raw => $raw_names,)+
                     // Contains a space, so that no manifest can use it as a kind.
-                    Self::Extension => of("", "extension object", "", &[]).status(),
+                    Self::Extension => row("", "extension object", "", &[]).status(),
                 }
             }
         }

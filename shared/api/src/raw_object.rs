@@ -62,7 +62,7 @@ pub fn extension_key(group: &str, kind: &str, namespace: &str, name: &str) -> Ob
 }
 
 /// The group, kind and name in such a key.
-pub fn of_extension_key(key: &ObjectKey) -> Option<(&str, &str, &str)> {
+pub fn split_extension_key(key: &ObjectKey) -> Option<(&str, &str, &str)> {
     let (kind, name) = key.name.split_once('/')?;
     let (kind, group) = kind.split_once('.')?;
     Some((group, kind, name))
@@ -79,7 +79,7 @@ pub struct RawId {
 
 impl fmt::Display for RawId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match of_extension_key(&self.key).filter(|_| self.kind == RawKind::Extension) {
+        match self.extension_names() {
             Some((_, kind, name)) => write!(f, "{kind} {}/{name}", self.key.namespace),
             None => write!(f, "{} {}", self.kind.names().kind, self.key),
         }
@@ -89,9 +89,19 @@ impl fmt::Display for RawId {
 impl RawId {
     /// Its API group and kind.
     pub fn group_kind(&self) -> (&str, &str) {
+        if let Some((group, kind, _)) = self.extension_names() {
+            return (group, kind);
+        }
         let names = self.kind.names();
-        let of_extension = of_extension_key(&self.key).filter(|_| self.kind == RawKind::Extension);
-        of_extension.map_or((names.group, names.kind), |(group, kind, _)| (group, kind))
+        (names.group, names.kind)
+    }
+
+    /// The group, kind and name, if the object is of an extension server's kind.
+    fn extension_names(&self) -> Option<(&str, &str, &str)> {
+        if self.kind != RawKind::Extension {
+            return None;
+        }
+        split_extension_key(&self.key)
     }
 }
 
@@ -126,10 +136,11 @@ pub struct Document {
 
 impl Document {
     /// Converts it to an object of `kind`.
-    pub fn of(self, kind: RawKind) -> RawObject {
+    pub fn into_object(self, kind: RawKind) -> RawObject {
         let Self { metadata, spec, status } = self;
         // Statuses are stored separately from the objects.
         drop(status);
+
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
         let id = RawId {
             kind,
@@ -156,10 +167,10 @@ impl RawObject {
     /// metadata.
     pub fn for_extension(mut object: Value) -> Option<Self> {
         object.as_object_mut()?.shift_remove("status");
-        let (group, _) = text(&object, "apiVersion")?.rsplit_once('/')?;
+        let (group, _) = string_field(&object, "apiVersion")?.rsplit_once('/')?;
         let metadata = ObjectMeta::deserialize(object.get("metadata")?).ok()?;
         let namespace = metadata.namespace.as_deref().unwrap_or("default");
-        let key = extension_key(group, text(&object, "kind")?, namespace, &metadata.name);
+        let key = extension_key(group, string_field(&object, "kind")?, namespace, &metadata.name);
         let targets = object.get("spec").map(targets).unwrap_or_default();
         let id = RawId {
             kind: RawKind::Extension,
@@ -179,17 +190,7 @@ impl RawObject {
     #[must_use]
     pub fn with_admission_errors(mut self, refusals: Vec<AdmissionError>) -> Self {
         if !refusals.is_empty() {
-            let of_unknown_kind = references(&self.spec).filter(|reference| kind(reference).is_none());
-            let named = of_unknown_kind.filter_map(|reference| Some((name(reference)?, section(reference))));
-            let all = named.flat_map(|(name, section)| {
-                let target = move |kind: &TargetKind| PolicyTarget::Named {
-                    kind: *kind,
-                    name: name.clone(),
-                    section: section.clone(),
-                };
-                TargetKind::ALL.iter().map(target).collect::<Vec<_>>()
-            });
-            self.targets.extend(all.collect::<Vec<_>>());
+            self.targets.extend(targets_for_unknown_kinds(&self.spec));
         }
         Self { refusals, ..self }
     }
@@ -244,12 +245,11 @@ impl TargetKind {
     }
 
     /// The kind with this name. An omitted group matches any kind.
-    fn named(group: Option<&str>, kind: &str) -> Option<Self> {
-        let found = Self::ALL
-            .iter()
-            .copied()
-            .find(|candidate| candidate.names().1 == kind)?;
-        group.is_none_or(|group| group == found.names().0).then_some(found)
+    fn from_names(group: Option<&str>, kind: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|candidate| {
+            let (known_group, known_kind) = candidate.names();
+            known_kind == kind && group.is_none_or(|group| group == known_group)
+        })
     }
 }
 
@@ -276,8 +276,8 @@ pub enum PolicyTarget {
     },
 }
 
-/// A string field.
-fn text<'v>(value: &'v Value, field: &str) -> Option<&'v str> {
+/// The value of `field`, if it is a string.
+fn string_field<'v>(value: &'v Value, field: &str) -> Option<&'v str> {
     value.get(field).and_then(Value::as_str)
 }
 
@@ -290,7 +290,7 @@ fn references(spec: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn kind(reference: &Value) -> Option<TargetKind> {
-    TargetKind::named(text(reference, "group"), text(reference, "kind")?)
+    TargetKind::from_names(string_field(reference, "group"), string_field(reference, "kind")?)
 }
 
 /// Whether the `targetRef` of an EnvoyPatchPolicy is to a Gateway or a GatewayClass. Its CRD takes any kind.
@@ -300,72 +300,97 @@ pub fn targets_a_fleet(spec: &Value) -> bool {
 
 /// The Gateway and the GatewayClass with the name in a reference of another kind: the policy's status is reported there.
 fn gateway_and_class_targets(spec: &Value) -> Vec<PolicyTarget> {
-    let kinds = [TargetKind::Gateway, TargetKind::GatewayClass];
-    let named = |name: Arc<str>| {
-        kinds.map(|kind| PolicyTarget::Named {
-            kind,
-            name: Arc::clone(&name),
-            section: None,
-        })
-    };
-    references(spec).filter_map(name).flat_map(named).collect()
+    let mut targets = Vec::new();
+    for name in references(spec).filter_map(name) {
+        for kind in [TargetKind::Gateway, TargetKind::GatewayClass] {
+            targets.push(PolicyTarget::Named {
+                kind,
+                name: Arc::clone(&name),
+                section: None,
+            });
+        }
+    }
+    targets
+}
+
+/// For each reference whose kind is unknown, a target of every kind with the reference's name.
+fn targets_for_unknown_kinds(spec: &Value) -> Vec<PolicyTarget> {
+    let mut targets = Vec::new();
+    for reference in references(spec) {
+        if kind(reference).is_none()
+            && let Some(name) = name(reference)
+        {
+            for &kind in TargetKind::ALL {
+                targets.push(PolicyTarget::Named {
+                    kind,
+                    name: Arc::clone(&name),
+                    section: section(reference),
+                });
+            }
+        }
+    }
+    targets
 }
 
 fn name(reference: &Value) -> Option<Arc<str>> {
-    text(reference, "name").map(Into::into)
+    string_field(reference, "name").map(Into::into)
 }
 
 /// The `sectionName` of a reference. A port may be written as a number.
 fn section(reference: &Value) -> Option<Box<str>> {
-    let number = || {
-        reference
-            .get("sectionName")
-            .and_then(Value::as_u64)
-            .map(|number| number.to_string())
-    };
-    let section = text(reference, "sectionName").map(str::to_owned).or_else(number);
-    section.filter(|section| !section.is_empty()).map(Into::into)
+    match reference.get("sectionName")? {
+        Value::String(name) if !name.is_empty() => Some(name.as_str().into()),
+        Value::Number(port) => Some(port.as_u64()?.to_string().into()),
+        _ => None,
+    }
 }
 
-/// Reads `targetRef`, `targetRefs` and `targetSelectors`. An invalid selector selects every object of its kind, so that
-/// the policy fails closed.
+/// Reads `targetRef`, `targetRefs` and `targetSelectors`.
 fn targets(spec: &Value) -> Vec<PolicyTarget> {
-    let named = references(spec).filter_map(|reference| {
-        Some(PolicyTarget::Named {
-            kind: kind(reference)?,
-            name: name(reference)?,
-            section: section(reference),
-        })
-    });
-    let selectors = spec
-        .get("targetSelectors")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let selected = selectors.filter_map(|selector| {
-        let (labels, namespaces) = match TargetSelector::deserialize(selector) {
-            Ok(TargetSelector {
-                group: _,
-                kind: _,
-                namespaces,
-                match_labels,
-                match_expressions,
-            }) => (
-                LabelSelector {
-                    match_labels,
-                    match_expressions,
-                },
-                namespaces,
-            ),
-            Err(_) => (LabelSelector::default(), None),
-        };
-        Some(PolicyTarget::Selected {
-            kind: kind(selector)?,
-            labels,
-            namespaces,
-        })
-    });
-    named.chain(selected).collect()
+    let mut targets: Vec<PolicyTarget> = references(spec).filter_map(named_target).collect();
+    if let Some(Value::Array(selectors)) = spec.get("targetSelectors") {
+        targets.extend(selectors.iter().filter_map(selected_target));
+    }
+    targets
+}
+
+/// The target of one reference; `None` if it lacks a name or a known kind.
+fn named_target(reference: &Value) -> Option<PolicyTarget> {
+    Some(PolicyTarget::Named {
+        kind: kind(reference)?,
+        name: name(reference)?,
+        section: section(reference),
+    })
+}
+
+/// The target of one selector; `None` if it lacks a known kind.
+fn selected_target(selector: &Value) -> Option<PolicyTarget> {
+    let kind = kind(selector)?;
+    let Ok(selector) = TargetSelector::deserialize(selector) else {
+        // An invalid selector selects every object of its kind, so that the policy fails closed.
+        return Some(PolicyTarget::Selected {
+            kind,
+            labels: LabelSelector::default(),
+            namespaces: None,
+        });
+    };
+
+    let TargetSelector {
+        group: _,
+        kind: _,
+        namespaces,
+        match_labels,
+        match_expressions,
+    } = selector;
+    let labels = LabelSelector {
+        match_labels,
+        match_expressions,
+    };
+    Some(PolicyTarget::Selected {
+        kind,
+        labels,
+        namespaces,
+    })
 }
 
 #[cfg(test)]
@@ -374,7 +399,9 @@ mod tests {
 
     fn security_policy(spec: Value) -> RawObject {
         let object = json!({"metadata": {"name": "p", "namespace": "shop"}, "spec": spec, "status": {"ancestors": []}});
-        Document::deserialize(object).unwrap().of(RawKind::SecurityPolicy)
+        Document::deserialize(object)
+            .unwrap()
+            .into_object(RawKind::SecurityPolicy)
     }
 
     #[test]

@@ -48,17 +48,14 @@ impl UnknownFields {
         }
         // These configure how proxies run, not which requests they accept.
         let is_infrastructure = matches!(kind, ObjectKind::GatewayClass | ObjectKind::EnvoyProxy);
-        let field = |path: String| UnknownField {
-            is_harmless: is_infrastructure || is_below(&path, &HARMLESS),
-            path,
-        };
-        Self(
-            paths
-                .into_iter()
-                .filter(|path| path.starts_with("spec."))
-                .map(field)
-                .collect(),
-        )
+        let mut fields = Vec::new();
+        for path in paths {
+            if path.starts_with("spec.") {
+                let is_harmless = is_infrastructure || is_below(&path, &HARMLESS);
+                fields.push(UnknownField { path, is_harmless });
+            }
+        }
+        Self(fields.into_boxed_slice())
     }
 
     /// The paths of all of them.
@@ -82,11 +79,9 @@ impl UnknownFields {
     /// The path of the first field that makes `spec.LIST[index]` fail closed: a field in that item or outside the list.
     /// Without an index, only the latter.
     pub fn covering(&self, list: &str, index: Option<usize>) -> Option<&str> {
-        self.failing_closed().find(|path| {
-            let item = path
-                .strip_prefix("spec.")
-                .and_then(|it| it.strip_prefix(list)?.strip_prefix('[')?.split_once(']'));
-            item.is_none_or(|(number, _)| number.parse().ok() == index)
+        self.failing_closed().find(|path| match written_index(path, list) {
+            Some(written) => written.parse().ok() == index,
+            None => true,
         })
     }
 
@@ -123,18 +118,31 @@ pub fn message(consequence: &str) -> String {
     )
 }
 
+/// The `3` of a `path` that begins with `spec.LIST[3]`; `None` for a path outside that list.
+fn written_index<'p>(path: &'p str, list: &str) -> Option<&'p str> {
+    let after_list = path.strip_prefix("spec.")?.strip_prefix(list)?;
+    let (index, _) = after_list.strip_prefix('[')?.split_once(']')?;
+    Some(index)
+}
+
 /// Whether `path` is one of `fields` or lies below one, whatever its list indices are.
 fn is_below(path: &str, fields: &[&str]) -> bool {
-    let general: String = path
-        .split('[')
-        .map(|part| {
-            part.split_once(']')
-                .map_or(part.to_owned(), |(_, rest)| format!("[]{rest}"))
-        })
-        .collect();
-    fields.iter().any(|field| {
-        general
-            .strip_prefix(field)
-            .is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-    })
+    let path = without_indices(path);
+    let mut remainders = fields.iter().filter_map(|field| path.strip_prefix(field));
+    remainders.any(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+/// `path` with empty brackets: `spec.rules[2].retry` becomes `spec.rules[].retry`.
+fn without_indices(path: &str) -> String {
+    let mut general = String::new();
+    for part in path.split('[') {
+        match part.split_once(']') {
+            Some((_, rest)) => {
+                general.push_str("[]");
+                general.push_str(rest);
+            }
+            None => general.push_str(part),
+        }
+    }
+    general
 }

@@ -9,10 +9,10 @@ use crate::envoy_gateway::provider::{
     InfrastructureProviderType, KubernetesClient, KubernetesClientRateLimit, KubernetesDeployModeType,
     KubernetesWatchMode, LeaderElection, ProviderType, ResourceProviderType,
 };
-use crate::envoy_gateway::telemetry::{EnvoyGatewayMetrics, EnvoyGatewayPrometheusProvider, LogLevel};
+use crate::envoy_gateway::telemetry::LogLevel;
 use crate::envoy_gateway::{
-    EnvoyGateway, EnvoyGatewayAdmin, EnvoyGatewayAdminAddress, EnvoyGatewayController, EnvoyGatewayLogging,
-    EnvoyGatewayTelemetry, ExtensionApiSettings, RuntimeFlag, RuntimeFlags, XdsServer,
+    EnvoyGateway, EnvoyGatewayAdminAddress, EnvoyGatewayController, EnvoyGatewayLogging, ExtensionApiSettings,
+    RuntimeFlag, RuntimeFlags,
 };
 use crate::kubernetes::label_selector::LabelSelector;
 
@@ -41,6 +41,7 @@ impl EnvoyGateway {
             custom: None,
         });
         provider.apply_defaults();
+
         self.gateway.get_or_insert_with(|| EnvoyGatewayController {
             controller_name: Some(CONTROLLER_NAME.to_owned()),
         });
@@ -48,20 +49,18 @@ impl EnvoyGateway {
             level: BTreeMap::from([("default".to_owned(), LogLevel::Info)]),
             encoder: None,
         });
-        self.admin
-            .get_or_insert_with(EnvoyGatewayAdmin::default)
-            .address
-            .get_or_insert_with(|| EnvoyGatewayAdminAddress {
-                port: Some(ADMIN_PORT),
-                host: Some(ADMIN_HOST.to_owned()),
-            });
-        self.telemetry
-            .get_or_insert_with(EnvoyGatewayTelemetry::default)
-            .metrics
-            .get_or_insert_with(EnvoyGatewayMetrics::default)
-            .prometheus
-            .get_or_insert_with(EnvoyGatewayPrometheusProvider::default);
-        self.xds_server.get_or_insert_with(XdsServer::default);
+
+        let admin = self.admin.get_or_insert_default();
+        admin.address.get_or_insert_with(|| EnvoyGatewayAdminAddress {
+            port: Some(ADMIN_PORT),
+            host: Some(ADMIN_HOST.to_owned()),
+        });
+
+        let telemetry = self.telemetry.get_or_insert_default();
+        let metrics = telemetry.metrics.get_or_insert_default();
+        metrics.prometheus.get_or_insert_default();
+
+        self.xds_server.get_or_insert_default();
         self
     }
 
@@ -87,15 +86,14 @@ impl EnvoyGateway {
     /// The label selector for watched namespaces, with watch type `NamespaceSelector`. An empty selector yields `None`.
     pub fn watched_labels(&self) -> Option<&LabelSelector> {
         let selector = self.watch("NamespaceSelector")?.namespace_selector.as_ref();
-        selector.filter(|it| !it.match_labels.is_empty() || !it.match_expressions.is_empty())
+        selector.filter(|selector| !selector.match_labels.is_empty() || !selector.match_expressions.is_empty())
     }
 
     /// The watch settings, if their type is `watch_type`.
     fn watch(&self, watch_type: &str) -> Option<&KubernetesWatchMode> {
         let custom = self.custom_kubernetes().and_then(|custom| custom.watch.as_ref());
-        custom
-            .or_else(|| self.kubernetes()?.watch.as_ref())
-            .filter(|watch| watch.r#type.as_deref() == Some(watch_type))
+        let watch = custom.or_else(|| self.kubernetes()?.watch.as_ref());
+        watch.filter(|watch| watch.r#type.as_deref() == Some(watch_type))
     }
 
     /// The leader election settings.
@@ -108,19 +106,17 @@ impl EnvoyGateway {
 
     /// The settings of a `Custom` provider that reads objects from a cluster.
     fn custom_kubernetes(&self) -> Option<&EnvoyGatewayKubernetesCustomProvider> {
-        let provider = self
-            .provider
-            .as_ref()
-            .filter(|it| it.r#type == ProviderType::Custom && it.runs_on_kubernetes());
-        provider?.custom.as_ref()?.resource.kubernetes.as_ref()
+        let provider = self.provider.as_ref()?;
+        if provider.r#type != ProviderType::Custom || !provider.runs_on_kubernetes() {
+            return None;
+        }
+        provider.custom.as_ref()?.resource.kubernetes.as_ref()
     }
 
     /// Whether fleets run in the namespace of their Gateway.
     pub fn gateway_namespace_mode(&self) -> bool {
-        self.kubernetes()
-            .and_then(|kubernetes| kubernetes.deploy.as_ref())
-            .and_then(|deploy| deploy.r#type)
-            == Some(KubernetesDeployModeType::GatewayNamespace)
+        let deploy = self.kubernetes().and_then(|kubernetes| kubernetes.deploy.as_ref());
+        deploy.is_some_and(|deploy| deploy.r#type == Some(KubernetesDeployModeType::GatewayNamespace))
     }
 
     /// Whether a flag is on: `disabled` takes precedence over `enabled`, and `enabled` over the default.
@@ -141,7 +137,8 @@ impl EnvoyGateway {
     /// Whether a flag is on, if the configuration lists it.
     pub fn listed_runtime_flag(&self, flag: &RuntimeFlag) -> Option<bool> {
         let RuntimeFlags { enabled, disabled } = self.runtime_flags.as_ref()?;
-        (enabled.contains(flag) || disabled.contains(flag)).then(|| self.runtime_flag(flag))
+        let is_listed = enabled.contains(flag) || disabled.contains(flag);
+        is_listed.then(|| self.runtime_flag(flag))
     }
 
     /// The extension servers, from either `extensionManagers` or `extensionManager`.
@@ -192,18 +189,14 @@ impl EnvoyGatewayProvider {
     }
 
     fn apply_defaults(&mut self) {
-        let kubernetes = self
-            .kubernetes
-            .get_or_insert_with(EnvoyGatewayKubernetesProvider::default);
+        let kubernetes = self.kubernetes.get_or_insert_default();
         kubernetes.leader_election.get_or_insert_with(leader_election);
         kubernetes.client.get_or_insert_with(kubernetes_client);
+
         if let Some(custom) = &mut self.custom
             && custom.resource.r#type == ResourceProviderType::Kubernetes
         {
-            let kubernetes = custom
-                .resource
-                .kubernetes
-                .get_or_insert_with(EnvoyGatewayKubernetesCustomProvider::default);
+            let kubernetes = custom.resource.kubernetes.get_or_insert_default();
             kubernetes.leader_election.get_or_insert_with(leader_election);
             kubernetes.client.get_or_insert_with(kubernetes_client);
         }

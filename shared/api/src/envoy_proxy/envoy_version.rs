@@ -73,7 +73,9 @@ impl EnvoyVersion {
     /// The version in an image's tag, such as `distroless-v1.39.6`. A number that no recent Envoy has is taken for the
     /// version of a custom build.
     pub fn of_image(image: &str) -> Option<Self> {
-        let (_, tag) = image.split('@').next()?.rsplit('/').next()?.split_once(':')?;
+        let without_digest = image.split('@').next()?;
+        let name_and_tag = without_digest.rsplit('/').next()?;
+        let (_, tag) = name_and_tag.split_once(':')?;
         tag.split('-')
             .filter_map(Self::parse)
             .find(|version| version.major == 1 && version.minor >= 30)

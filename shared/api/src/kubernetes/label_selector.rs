@@ -46,9 +46,11 @@ string_enum! {
 impl LabelSelector {
     /// Whether these labels match. An unknown operator matches nothing, and [`LabelSelector::fault`] reports it.
     pub fn matches(&self, labels: &Labels) -> bool {
-        self.match_labels
+        let has_labels = self
+            .match_labels
             .iter()
-            .all(|(key, value)| labels.get(key) == Some(value.as_str()))
+            .all(|(key, value)| labels.get(key) == Some(value.as_str()));
+        has_labels
             && self
                 .match_expressions
                 .iter()
@@ -57,24 +59,28 @@ impl LabelSelector {
 
     /// Why this selector cannot be used, if so (rules of Kubernetes' `LabelSelectorAsSelector`).
     pub fn fault(&self) -> Option<String> {
-        self.match_expressions
-            .iter()
-            .find_map(|LabelSelectorRequirement { key, operator, values }| match operator {
-                LabelSelectorOperator::In | LabelSelectorOperator::NotIn if values.is_empty() => {
-                    Some(format!("{operator} on label {key} needs at least one value"))
-                }
-                LabelSelectorOperator::Exists | LabelSelectorOperator::DoesNotExist if !values.is_empty() => {
-                    Some(format!("{operator} on label {key} must have no values"))
-                }
-                LabelSelectorOperator::Other(operator) => Some(format!(
-                    "{operator:?} is not a valid operator; use In, NotIn, Exists or DoesNotExist"
-                )),
-                _ => None,
-            })
+        self.match_expressions.iter().find_map(LabelSelectorRequirement::fault)
     }
 }
 
 impl LabelSelectorRequirement {
+    /// Why this requirement cannot be used, if so.
+    fn fault(&self) -> Option<String> {
+        let Self { key, operator, values } = self;
+        match operator {
+            LabelSelectorOperator::In | LabelSelectorOperator::NotIn if values.is_empty() => {
+                Some(format!("{operator} on label {key} needs at least one value"))
+            }
+            LabelSelectorOperator::Exists | LabelSelectorOperator::DoesNotExist if !values.is_empty() => {
+                Some(format!("{operator} on label {key} must have no values"))
+            }
+            LabelSelectorOperator::Other(operator) => Some(format!(
+                "{operator:?} is not a valid operator; use In, NotIn, Exists or DoesNotExist"
+            )),
+            _ => None,
+        }
+    }
+
     fn matches(&self, labels: &Labels) -> bool {
         let value = labels.get(&self.key);
         match self.operator {

@@ -37,6 +37,7 @@ impl<K: Into<Box<str>>, V: Into<Box<str>>> FromIterator<(K, V)> for Labels {
             .into_iter()
             .map(|(name, value)| (name.into(), value.into()))
             .collect();
+        // The sort is stable and `dedup_by` keeps the first of equal names, which after reversing is the last written.
         labels.reverse();
         labels.sort_by(|(a, _), (b, _)| a.cmp(b));
         labels.dedup_by(|(later, _), (earlier, _)| later == earlier);

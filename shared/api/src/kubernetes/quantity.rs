@@ -17,24 +17,23 @@ impl Quantity {
 
     /// The value, if it is a whole number.
     pub fn whole(&self) -> Option<i64> {
-        self.parts().filter(|(_, rest)| *rest == 0).map(|(whole, _)| whole)
+        let (whole, rest) = self.parts()?;
+        (rest == 0).then_some(whole)
     }
 
     /// The whole part and the remainder.
     fn parts(&self) -> Option<(i64, i128)> {
         let text = self.0.trim();
         let number_end = text
-            .find(|c: char| !c.is_ascii_digit() && !matches!(c, '.' | '+' | '-'))
+            .find(|character: char| !character.is_ascii_digit() && !matches!(character, '.' | '+' | '-'))
             .unwrap_or(text.len());
         let (number, suffix) = text.split_at(number_end);
-        let (number, divisor) = match number.split_once('.') {
-            Some((whole, fraction)) => (
-                format!("{whole}{fraction}"),
-                10_i128.checked_pow(u32::try_from(fraction.len()).ok()?)?,
-            ),
-            None => (number.to_owned(), 1),
-        };
-        let number: i128 = number.parse().ok()?;
+
+        // The number as a fraction: 1.25 is 125 divided by 100.
+        let (whole, fraction) = number.split_once('.').unwrap_or((number, ""));
+        let number: i128 = format!("{whole}{fraction}").parse().ok()?;
+        let divisor = 10_i128.checked_pow(u32::try_from(fraction.len()).ok()?)?;
+
         let (multiplier, suffix_divisor) = scale(suffix)?;
         let divisor = divisor.checked_mul(suffix_divisor)?;
         let scaled = number.checked_mul(multiplier)?;

@@ -32,64 +32,79 @@ pub(crate) fn exactly_for(name: &str, field: &str) -> Rule {
 /// The policy may target `kinds`. With `mergeType` it may target only `merged`, which is empty if the policy doesn't
 /// support merging.
 pub(crate) fn target_rules(kinds: &[&str], merged: &[&str], more: &[Rule]) -> Vec<Rule> {
-    let list = quoted(kinds);
-    let text = kinds.join(", ");
     let takes_backends = kinds.contains(&"Backend");
-    let group_text = if takes_backends {
+    let mut rules = vec![SOME_TARGET];
+    rules.extend(reference_rules(kinds, takes_backends));
+    if !merged.is_empty() {
+        rules.push(merge_rule(merged, takes_backends));
+    }
+    rules.extend_from_slice(more);
+    rules
+}
+
+/// Requires a target.
+const SOME_TARGET: Rule = rule(
+    "(has(self.targetRef) && !has(self.targetRefs)) || (!has(self.targetRef) && has(self.targetRefs)) || \
+     (has(self.targetSelectors) && self.targetSelectors.size() > 0)",
+    "set targetRef or targetRefs, not both, or targetSelectors",
+);
+
+/// The rules for the group and the kind in `targetRef` and in `targetRefs`.
+fn reference_rules(kinds: &[&str], takes_backends: bool) -> [Rule; 4] {
+    let list = quoted(kinds);
+    let kind_names = kinds.join(", ");
+    let other_groups = if takes_backends {
         ", or the group of a backend's kind"
     } else {
         ""
     };
-    let group = |target: &str| match takes_backends {
-        true => format!(
-            "{target}.group == ({target}.kind == 'Service' ? '' : ({target}.kind == 'ServiceImport' ? \
-             'multicluster.x-k8s.io' : ({target}.kind == 'Backend' ? 'gateway.envoyproxy.io' : \
-             'gateway.networking.k8s.io')))"
-        ),
-        false => format!("{target}.group == 'gateway.networking.k8s.io'"),
-    };
-    let mut rules = vec![
-        rule(
-            "(has(self.targetRef) && !has(self.targetRefs)) || (!has(self.targetRef) && has(self.targetRefs)) || \
-             (has(self.targetSelectors) && self.targetSelectors.size() > 0)",
-            "set targetRef or targetRefs, not both, or targetSelectors",
-        ),
+    let group_of_single = group_condition("self.targetRef", takes_backends);
+    let group_of_each = group_condition("ref", takes_backends);
+    [
         Rule {
-            rule: format!("has(self.targetRef) ? {} : true", group("self.targetRef")).into(),
-            message: format!("targetRef.group must be gateway.networking.k8s.io{group_text}").into(),
+            rule: format!("has(self.targetRef) ? {group_of_single} : true").into(),
+            message: format!("targetRef.group must be gateway.networking.k8s.io{other_groups}").into(),
         },
         Rule {
             rule: format!("has(self.targetRef) ? self.targetRef.kind in [{list}] : true").into(),
-            message: format!("targetRef.kind must be one of {text}").into(),
+            message: format!("targetRef.kind must be one of {kind_names}").into(),
         },
         Rule {
-            rule: format!(
-                "has(self.targetRefs) ? self.targetRefs.all(ref, {}) : true",
-                group("ref")
-            )
-            .into(),
-            message: format!("the group of all targetRefs must be gateway.networking.k8s.io{group_text}").into(),
+            rule: format!("has(self.targetRefs) ? self.targetRefs.all(ref, {group_of_each}) : true").into(),
+            message: format!("the group of all targetRefs must be gateway.networking.k8s.io{other_groups}").into(),
         },
         Rule {
             rule: format!("has(self.targetRefs) ? self.targetRefs.all(ref, ref.kind in [{list}]) : true").into(),
-            message: format!("the kind of each of targetRefs must be one of {text}").into(),
+            message: format!("the kind of each of targetRefs must be one of {kind_names}").into(),
         },
-    ];
-    if !merged.is_empty() {
-        let list = quoted(merged);
-        let targets = if takes_backends { "routes or backends" } else { "routes" };
-        rules.push(Rule {
-            rule: format!(
-                "!has(self.mergeType) || ((!has(self.targetRef) || self.targetRef.kind in [{list}]) && \
-                 (!has(self.targetRefs) || self.targetRefs.all(ref, ref.kind in [{list}])) && \
-                 (!has(self.targetSelectors) || self.targetSelectors.all(sel, sel.kind in [{list}])))"
-            )
-            .into(),
-            message: format!("only a policy attached to {targets} can be merged: remove mergeType").into(),
-        });
+    ]
+}
+
+/// The CEL condition that the reference `target` has the group of its kind.
+fn group_condition(target: &str, takes_backends: bool) -> String {
+    if !takes_backends {
+        return format!("{target}.group == 'gateway.networking.k8s.io'");
     }
-    rules.extend_from_slice(more);
-    rules
+    format!(
+        "{target}.group == ({target}.kind == 'Service' ? '' : ({target}.kind == 'ServiceImport' ? \
+         'multicluster.x-k8s.io' : ({target}.kind == 'Backend' ? 'gateway.envoyproxy.io' : \
+         'gateway.networking.k8s.io')))"
+    )
+}
+
+/// Allows `mergeType` only if every target has one of `kinds`.
+fn merge_rule(kinds: &[&str], takes_backends: bool) -> Rule {
+    let list = quoted(kinds);
+    let targets = if takes_backends { "routes or backends" } else { "routes" };
+    Rule {
+        rule: format!(
+            "!has(self.mergeType) || ((!has(self.targetRef) || self.targetRef.kind in [{list}]) && \
+             (!has(self.targetRefs) || self.targetRefs.all(ref, ref.kind in [{list}])) && \
+             (!has(self.targetSelectors) || self.targetSelectors.all(sel, sel.kind in [{list}])))"
+        )
+        .into(),
+        message: format!("only a policy attached to {targets} can be merged: remove mergeType").into(),
+    }
 }
 
 fn quoted(kinds: &[&str]) -> String {

@@ -56,16 +56,19 @@ impl OidcCookieNames {
             suffix,
         } = self;
         let suffix = suffix.as_deref().unwrap_or(generated);
+        let name = |configured: &Option<String>, prefix: &str| match configured {
+            Some(name) => name.clone(),
+            None => format!("{prefix}-{suffix}"),
+        };
         [
-            ("accessToken", access_token, "AccessToken"),
-            ("idToken", id_token, "IdToken"),
-            ("refreshToken", refresh_token, "RefreshToken"),
-            ("oauthExpires", oauth_expires, "OauthExpires"),
-            ("oauthHmac", oauth_hmac, "OauthHMAC"),
-            ("oauthNonce", oauth_nonce, "OauthNonce"),
-            ("codeVerifier", code_verifier, "CodeVerifier"),
+            ("accessToken", name(access_token, "AccessToken")),
+            ("idToken", name(id_token, "IdToken")),
+            ("refreshToken", name(refresh_token, "RefreshToken")),
+            ("oauthExpires", name(oauth_expires, "OauthExpires")),
+            ("oauthHmac", name(oauth_hmac, "OauthHMAC")),
+            ("oauthNonce", name(oauth_nonce, "OauthNonce")),
+            ("codeVerifier", name(code_verifier, "CodeVerifier")),
         ]
-        .map(|(field, own, prefix)| (field, own.clone().unwrap_or_else(|| format!("{prefix}-{suffix}"))))
     }
 }
 

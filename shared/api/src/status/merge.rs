@@ -79,43 +79,59 @@ pub fn merge(
 /// Carries over transition times from `old`, matching conditions by type and entries by name or reference. Also keeps
 /// the conditions that other controllers added.
 fn keep_transition_times(mut new: Value, old: Option<&Value>, now: &str) -> Value {
+    let old_conditions = list(old, "conditions");
     for condition in elements(&mut new, "conditions") {
-        let earlier = list(old, "conditions")
-            .iter()
-            .find(|old| old.get("type") == condition.get("type"));
-        let same = earlier.filter(|old| old.get("status") == condition.get("status"));
-        let time = same
-            .and_then(|old| old.get("lastTransitionTime"))
-            .cloned()
-            .unwrap_or_else(|| json!(now));
-        if let Some(condition) = condition.as_object_mut() {
-            condition.insert("lastTransitionTime".to_owned(), time);
-        }
+        set_transition_time(condition, old_conditions, now);
     }
-    if let Some(conditions) = new.get_mut("conditions").and_then(Value::as_array_mut) {
-        let is_absent = |old: &&Value| conditions.iter().all(|ours| ours.get("type") != old.get("type"));
-        let foreign = list(old, "conditions")
-            .iter()
-            .filter(|old| has_foreign_domain(old))
-            .filter(is_absent);
-        let foreign: Vec<Value> = foreign
-            .take(MAX_CONDITIONS.saturating_sub(conditions.len()))
-            .cloned()
-            .collect();
-        conditions.extend(foreign);
+    if let Some(Value::Array(conditions)) = new.get_mut("conditions") {
+        append_foreign_conditions(conditions, old_conditions);
     }
+
     for name in ["listeners", "ancestors"] {
-        // An EnvoyProxy has an ancestor for each of its Gateways, which can be hundreds.
+        // An EnvoyProxy has an ancestor for each of its Gateways, which can be hundreds. Of equal keys, the first wins.
         let by_key: BTreeMap<_, _> = list(old, name).iter().rev().map(|old| (entry_key(old), old)).collect();
         for entry in elements(&mut new, name) {
             let earlier = by_key.get(&entry_key(entry)).copied();
-            if let (Some(reference), Some(earlier)) = (entry.get_mut("ancestorRef"), earlier) {
+            if let Some(earlier) = earlier
+                && let Some(reference) = entry.get_mut("ancestorRef")
+            {
                 *reference = earlier.get("ancestorRef").cloned().unwrap_or_default();
             }
             *entry = keep_transition_times(entry.take(), earlier, now);
         }
     }
     new
+}
+
+/// Gives `condition` the `lastTransitionTime` of the old one of its type if its status is the same, and else `now`.
+fn set_transition_time(condition: &mut Value, old_conditions: &[Value], now: &str) {
+    let earlier = old_conditions.iter().find(|old| has_same_type(old, condition));
+    let time = if let Some(earlier) = earlier
+        && earlier.get("status") == condition.get("status")
+        && let Some(time) = earlier.get("lastTransitionTime")
+    {
+        time.clone()
+    } else {
+        json!(now)
+    };
+    set_field(condition, "lastTransitionTime", time);
+}
+
+/// Appends the old conditions that other controllers added, as far as there is room.
+fn append_foreign_conditions(conditions: &mut Vec<Value>, old_conditions: &[Value]) {
+    let room = MAX_CONDITIONS.saturating_sub(conditions.len());
+    let mut foreign = Vec::new();
+    for old in old_conditions {
+        let is_replaced = conditions.iter().any(|new| has_same_type(new, old));
+        if has_foreign_domain(old) && !is_replaced && foreign.len() < room {
+            foreign.push(old.clone());
+        }
+    }
+    conditions.extend(foreign);
+}
+
+fn has_same_type(condition: &Value, other: &Value) -> bool {
+    condition.get("type") == other.get("type")
 }
 
 /// Whether the type of `condition` has the domain prefix of another controller.
@@ -137,18 +153,16 @@ fn entry_key(entry: &Value) -> (Option<&str>, Option<ReferenceIdentity<'_>>) {
 
 /// Keeps the conditions of `current` that aren't ours, in their original positions.
 fn with_foreign_conditions(mut new: Value, current: Option<&Value>) -> Value {
-    let mut ours = take_list(&mut new, "conditions");
-    let mut all = Vec::new();
+    let mut desired = take_list(&mut new, "conditions");
+    let mut merged = Vec::new();
     for old in list(current, "conditions") {
-        match ours.iter().position(|ours| ours.get("type") == old.get("type")) {
-            Some(at) => all.push(ours.remove(at)),
-            None => all.push(old.clone()),
+        match desired.iter().position(|condition| has_same_type(condition, old)) {
+            Some(index) => merged.push(desired.remove(index)),
+            None => merged.push(old.clone()),
         }
     }
-    all.append(&mut ours);
-    if let Some(status) = new.as_object_mut() {
-        status.insert("conditions".to_owned(), Value::Array(all));
-    }
+    merged.append(&mut desired);
+    set_field(&mut new, "conditions", Value::Array(merged));
     new
 }
 
@@ -162,80 +176,108 @@ fn with_our_entries(
     now: &str,
 ) -> Option<Value> {
     let DesiredStatus { status, left_alone } = desired;
-    let mut ours: Vec<Option<Value>> = match status {
-        Some(mut desired) => take_list(&mut desired, shared.name).into_iter().map(Some).collect(),
+    let mut new_entries = match status {
+        Some(mut status) => take_list(&mut status, shared.name),
         None => Vec::new(),
     };
-    let old = list(current, shared.name);
-    let is_ours = |entry: &Value| entry.get("controllerName").and_then(Value::as_str) == Some(controller);
-    let foreign = old.iter().filter(|entry| !is_ours(entry)).count();
-    if ours.is_empty() && foreign == old.len() {
+    let old_entries = list(current, shared.name);
+
+    let foreign_count = old_entries
+        .iter()
+        .filter(|entry| !is_written_by(entry, controller))
+        .count();
+    if new_entries.is_empty() && foreign_count == old_entries.len() {
         return None;
     }
-    truncate(&mut ours, shared.max_entries.saturating_sub(foreign));
-    let same = |a: &Value, b: &Value| entry_identity(a, shared.reference) == entry_identity(b, shared.reference);
-    let mut entries = Vec::with_capacity(old.len().max(ours.len()));
-    for old in old {
-        if !is_ours(old) {
+    truncate(&mut new_entries, shared.max_entries.saturating_sub(foreign_count));
+
+    // Existing entries keep their positions. One of ours that is neither replaced nor left alone is dropped.
+    let mut entries = Vec::with_capacity(old_entries.len().max(new_entries.len()));
+    for old in old_entries {
+        if !is_written_by(old, controller) {
             entries.push(old.clone());
-            continue;
-        }
-        let slot = ours
-            .iter_mut()
-            .find(|ours| ours.as_ref().is_some_and(|ours| same(ours, old)));
-        if let Some(mut entry) = slot.and_then(Option::take) {
-            // Keep the API server's form of the reference, with its defaults.
-            if let (Some(new), Some(old)) = (entry.get_mut(shared.reference), old.get(shared.reference)) {
-                *new = old.clone();
-            }
-            entries.push(keep_transition_times(entry, Some(old), now));
-        } else if left_alone
-            .iter()
-            .any(|left| entry_identity(old, shared.reference) == Some(reference_identity(left)))
-        {
+        } else if let Some(replacement) = shared.take_replacement(old, &mut new_entries) {
+            entries.push(keep_transition_times(replacement, Some(old), now));
+        } else if shared.refers_to_any(old, &left_alone) {
             entries.push(old.clone());
         }
     }
-    entries.extend(
-        ours.into_iter()
-            .flatten()
-            .map(|entry| keep_transition_times(entry, None, now)),
-    );
+    for added in new_entries {
+        entries.push(keep_transition_times(added, None, now));
+    }
+
     let mut status = current.and_then(Value::as_object).cloned().unwrap_or_else(Map::new);
     status.insert(shared.name.to_owned(), Value::Array(entries));
     Some(Value::Object(status))
 }
 
+fn is_written_by(entry: &Value, controller: &str) -> bool {
+    entry.get("controllerName").and_then(Value::as_str) == Some(controller)
+}
+
+impl SharedList {
+    /// Takes the entry for the same object as `old` out of `new_entries`.
+    fn take_replacement(&self, old: &Value, new_entries: &mut Vec<Value>) -> Option<Value> {
+        let identity = entry_identity(old, self.reference);
+        let index = new_entries
+            .iter()
+            .position(|new| entry_identity(new, self.reference) == identity)?;
+        let mut replacement = new_entries.remove(index);
+
+        // Keep the API server's form of the reference, with its defaults.
+        if let Some(reference) = replacement.get_mut(self.reference)
+            && let Some(stored) = old.get(self.reference)
+        {
+            *reference = stored.clone();
+        }
+        Some(replacement)
+    }
+
+    /// Whether `entry` is about the object of one of `references`.
+    fn refers_to_any(&self, entry: &Value, references: &[Value]) -> bool {
+        let identity = entry_identity(entry, self.reference);
+        references
+            .iter()
+            .any(|reference| identity == Some(reference_identity(reference)))
+    }
+}
+
 /// Truncates to `max_entries` entries, those with false conditions first, and marks the last as `Aggregated`.
-fn truncate(entries: &mut Vec<Option<Value>>, max_entries: usize) {
+fn truncate(entries: &mut Vec<Value>, max_entries: usize) {
     if entries.len() <= max_entries {
         return;
     }
-    let is_good = |entry: &Option<Value>| {
-        list(entry.as_ref(), "conditions")
-            .iter()
-            .all(|condition| condition.get("status") != Some(&json!("False")))
-    };
-    entries.sort_by_key(is_good);
+    entries.sort_by_key(|entry| !has_false_condition(entry));
     entries.truncate(max_entries);
-    let Some(Some(last)) = entries.last_mut() else { return };
-    let generation = list(Some(last), "conditions")
-        .first()
-        .and_then(|first| first.get("observedGeneration"))
-        .cloned();
-    let mut conditions = take_list(last, "conditions");
-    conditions.retain(|condition| condition.get("type") != Some(&json!("Aggregated")));
-    let mut note = json!({
+    if let Some(last) = entries.last_mut() {
+        mark_as_aggregated(last);
+    }
+}
+
+fn has_false_condition(entry: &Value) -> bool {
+    let conditions = list(Some(entry), "conditions");
+    conditions
+        .iter()
+        .any(|condition| condition.get("status") == Some(&json!("False")))
+}
+
+/// Gives `entry` the condition that says that further entries are left out.
+fn mark_as_aggregated(entry: &mut Value) {
+    let mut conditions = take_list(entry, "conditions");
+
+    let mut aggregated = json!({
         "type": "Aggregated", "status": "True", "reason": "Aggregated",
         "message": "The status is truncated because it has too many entries; failing entries are listed first",
     });
-    if let (Some(note), Some(generation)) = (note.as_object_mut(), generation) {
-        note.insert("observedGeneration".to_owned(), generation);
+    if let Some(first) = conditions.first()
+        && let Some(generation) = first.get("observedGeneration")
+    {
+        set_field(&mut aggregated, "observedGeneration", generation.clone());
     }
-    conditions.push(note);
-    if let Some(last) = last.as_object_mut() {
-        last.insert("conditions".to_owned(), Value::Array(conditions));
-    }
+
+    conditions.retain(|condition| !has_same_type(condition, &aggregated));
+    conditions.push(aggregated);
+    set_field(entry, "conditions", Value::Array(conditions));
 }
 
 /// The group, kind, namespace, name and section of a reference, and its port.
@@ -259,6 +301,14 @@ fn reference_identity(reference: &Value) -> ReferenceIdentity<'_> {
     (names, reference.get("port").and_then(Value::as_i64))
 }
 
+/// Sets the field `name`, if `object` is a mapping.
+fn set_field(object: &mut Value, name: &str, value: Value) {
+    if let Value::Object(fields) = object {
+        fields.insert(name.to_owned(), value);
+    }
+}
+
+/// The elements of the named list; none if it is absent.
 fn list<'a>(value: Option<&'a Value>, name: &str) -> &'a [Value] {
     value
         .and_then(|value| value.get(name))

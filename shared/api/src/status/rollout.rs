@@ -87,9 +87,8 @@ impl RolloutFailure {
     /// The first of the fields that is set in `manifest`, an EnvoyProxy.
     pub fn field_in(&self, manifest: &Value) -> Option<&str> {
         let is_set = |path: &&str| {
-            path.split('.')
-                .try_fold(manifest, Value::get)
-                .is_some_and(|it| !it.is_null())
+            let value = path.split('.').try_fold(manifest, Value::get);
+            value.is_some_and(|value| !value.is_null())
         };
         self.fields.iter().map(String::as_str).find(is_set)
     }

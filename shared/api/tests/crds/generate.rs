@@ -16,7 +16,7 @@ use serde_json::{Map, Value, json};
 use crate::{kubernetes, structural};
 
 /// Every CRD, generated from the types, without the version annotation.
-pub(crate) fn all() -> Vec<Value> {
+pub(crate) fn all_crds() -> Vec<Value> {
     vec![
         crd::<Backend>("be", CATEGORY, Status::Subresource, &[BACKEND_STATUS, AGE]),
         crd::<BackendTrafficPolicy>("btp", CATEGORY, Status::Subresource, &[AGE]),

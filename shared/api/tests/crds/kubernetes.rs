@@ -141,6 +141,12 @@ pub(super) fn complete(name: &str, definition: &mut Value) {
     if ATOMIC_TYPES.contains(&name) {
         definition.insert("x-kubernetes-map-type".to_owned(), "atomic".into());
     }
+    set_list_types(name, definition);
+    set_defaults(name, definition);
+}
+
+/// Sets how the lists of the type `name` are merged.
+fn set_list_types(name: &str, definition: &mut Map<String, Value>) {
     for field in rows_for(ATOMIC_LISTS, name).flat_map(|(_, fields)| *fields) {
         set_keyword(definition, field, "x-kubernetes-list-type", "atomic".into());
     }
@@ -151,6 +157,10 @@ pub(super) fn complete(name: &str, definition: &mut Value) {
     for (_, field) in SETS.iter().filter(|(owner, _)| *owner == name) {
         set_keyword(definition, field, "x-kubernetes-list-type", "set".into());
     }
+}
+
+/// Sets the defaults of the fields of the type `name`.
+fn set_defaults(name: &str, definition: &mut Map<String, Value>) {
     for (_, field, default) in TEXT_DEFAULTS.iter().filter(|(owner, ..)| *owner == name) {
         set_keyword(definition, field, "default", (*default).into());
         if default.is_empty() {
@@ -201,7 +211,9 @@ fn shorten_descriptions(definition: &mut Value) {
         }
     }
     if let Some(Value::Object(properties)) = definition.get_mut("properties") {
-        properties.values_mut().for_each(shorten_descriptions);
+        for property in properties.values_mut() {
+            shorten_descriptions(property);
+        }
     }
 }
 

@@ -9,7 +9,7 @@ use std::path::Path;
 #[test]
 fn embedded_crd_files_equal_those_generated_from_the_types() {
     let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../resources/src/crds");
-    for crd in generate::all() {
+    for crd in generate::all_crds() {
         let path = folder
             .join(crd["spec"]["names"]["plural"].as_str().unwrap())
             .with_extension("json");

@@ -51,6 +51,7 @@ impl StructuralConverter<'_> {
             refine(&mut base, schema);
             schema = base;
         }
+
         // A keyword is set to `null` to remove it.
         schema.retain(|keyword, value| !DROPPED.contains(&keyword.as_str()) && !value.is_null());
         without_null(&mut schema);
@@ -58,6 +59,7 @@ impl StructuralConverter<'_> {
         if let Some(Value::String(description)) = schema.get_mut("description") {
             *description = unwrapped(description);
         }
+
         for keyword in ["items", "additionalProperties"] {
             match schema.get_mut(keyword) {
                 Some(Value::Bool(true)) | None => {}
@@ -70,6 +72,7 @@ impl StructuralConverter<'_> {
                 *property = self.schema(property.take());
             }
         }
+
         if schema.keys().all(|keyword| keyword == "description") {
             schema.insert("x-kubernetes-preserve-unknown-fields".to_owned(), true.into());
         }
@@ -89,10 +92,10 @@ impl StructuralConverter<'_> {
         let mut real = alternatives
             .iter()
             .filter(|alternative| alternative.get("type") != Some(&"null".into()));
-        let (Some(only), None) = (real.next(), real.next()) else {
+        let only = real.next()?.clone();
+        if real.next().is_some() {
             return None;
-        };
-        let only = only.clone();
+        }
         schema.remove("anyOf");
         Some(only)
     }

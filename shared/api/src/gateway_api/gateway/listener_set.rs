@@ -38,9 +38,12 @@ impl ListenerSet {
     /// The parent Gateway; `None` if the parent is of another kind.
     pub fn gateway(&self) -> Option<ObjectKey> {
         let parent = &self.spec.parent_ref;
-        let own = self.key().namespace;
-        (parent.group() == Gateway::GROUP && parent.kind() == Gateway::KIND)
-            .then(|| ObjectKey::new(parent.namespace.as_deref().unwrap_or(&own), &parent.name))
+        if parent.group() != Gateway::GROUP || parent.kind() != Gateway::KIND {
+            return None;
+        }
+        let key = self.key();
+        let namespace = parent.namespace.as_deref().unwrap_or(&key.namespace);
+        Some(ObjectKey::new(namespace, &parent.name))
     }
 }
 
