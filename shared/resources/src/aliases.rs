@@ -136,6 +136,25 @@ impl externals::Externals {
 }
 
 #[doc(hidden)]
+impl RawObjects {
+    #[deprecated]
+    pub fn of<'a>(
+        &'a self,
+        kind: &str,
+    ) -> impl Iterator<Item = &'a std::sync::Arc<gateway_api::raw_object::RawObject>> + use<'a> {
+        self.of_kind(kind)
+    }
+}
+
+#[doc(hidden)]
+impl schema::CrdSchema {
+    #[deprecated]
+    pub fn of(api_version: &str, kind: &str) -> Option<std::sync::Arc<Self>> {
+        Self::for_kind(api_version, kind)
+    }
+}
+
+#[doc(hidden)]
 impl Resources {
     #[deprecated]
     pub const fn answers(&self) -> &std::sync::Arc<gateway_api::extension_server::HookResponses> {

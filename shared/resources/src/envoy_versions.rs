@@ -19,10 +19,10 @@ impl<K: AsRef<str>> FromIterator<(K, EnvoyVersion)> for OlderProxies {
     /// Collects proxies, each as its IR key and version.
     fn from_iter<I: IntoIterator<Item = (K, EnvoyVersion)>>(proxies: I) -> Self {
         let mut oldest = BTreeMap::<ObjectKey, EnvoyVersion>::new();
-        for (ir_key, version) in proxies
-            .into_iter()
-            .filter(|(_, version)| *version < EnvoyVersion::DEFAULT)
-        {
+        for (ir_key, version) in proxies {
+            if version >= EnvoyVersion::DEFAULT {
+                continue;
+            }
             let (namespace, name) = ir_key.as_ref().split_once('/').unwrap_or(("", ir_key.as_ref()));
             let known = oldest.entry(ObjectKey::new(namespace, name)).or_insert(version);
             *known = version.min(*known);
@@ -43,15 +43,20 @@ impl OlderProxies {
         let configured = config
             .host_envoy
             .or_else(|| EnvoyVersion::of_image(image(envoy_proxy?)?));
-        let keys = gateway
-            .into_iter()
-            .flat_map(|it| [it.key(), ObjectKey::cluster(&it.spec.gateway_class_name)]);
-        let connected = keys.filter_map(|key| {
-            let oldest = self.0.get(&key).copied();
-            record_lookup(LookupKey::new(LookupKind::OlderProxies, key));
-            oldest
-        });
-        connected.chain(configured).fold(EnvoyVersion::DEFAULT, Ord::min)
+        let mut oldest = EnvoyVersion::DEFAULT;
+        if let Some(configured) = configured {
+            oldest = oldest.min(configured);
+        }
+
+        if let Some(gateway) = gateway {
+            for key in [gateway.key(), ObjectKey::cluster(&gateway.spec.gateway_class_name)] {
+                if let Some(connected) = self.0.get(&key) {
+                    oldest = oldest.min(*connected);
+                }
+                record_lookup(LookupKey::new(LookupKind::OlderProxies, key));
+            }
+        }
+        oldest
     }
 
     /// The look-ups whose result differs between `self` and `newer`.
@@ -68,15 +73,19 @@ impl OlderProxies {
 /// The image that an EnvoyProxy names. With `imageRepository`, the tag is the default one.
 fn image(envoy_proxy: &EnvoyProxy) -> Option<&str> {
     let kubernetes = envoy_proxy.spec.provider.as_ref()?.kubernetes.as_ref()?;
-    let of_deployment = kubernetes
+    let in_deployment = kubernetes
         .envoy_deployment
         .as_ref()
-        .and_then(|it| it.container.as_ref());
-    let container = of_deployment.or_else(|| kubernetes.envoy_daemon_set.as_ref()?.container.as_ref())?;
-    container
-        .image
-        .as_deref()
-        .filter(|_| container.image_repository.as_ref().is_none_or(String::is_empty))
+        .and_then(|deployment| deployment.container.as_ref());
+    let container = in_deployment.or_else(|| kubernetes.envoy_daemon_set.as_ref()?.container.as_ref())?;
+    if container
+        .image_repository
+        .as_ref()
+        .is_some_and(|repository| !repository.is_empty())
+    {
+        return None;
+    }
+    container.image.as_deref()
 }
 
 #[cfg(test)]

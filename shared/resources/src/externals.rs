@@ -83,24 +83,19 @@ impl Externals {
             oidc: Map<String, Value>,
             wasm: Map<String, Value>,
         }
-        let File { oidc, wasm } = yaml::file::<Option<File>>(text)
-            .map_err(|error| match error {
-                yaml::Error::Limit(limit) => limit.to_string(),
-                yaml::Error::Syntax(error) => {
-                    format!("{error}; the file must map URLs to responses under `oidc` and `wasm`")
-                }
-            })?
-            .unwrap_or_default();
-        let module = |url: &str| {
-            if url.starts_with("http") {
-                url.to_owned()
-            } else {
-                image_url(url)
+
+        let File { oidc, wasm } = match yaml::file::<Option<File>>(text) {
+            Ok(file) => file.unwrap_or_default(),
+            Err(yaml::Error::Limit(limit)) => return Err(limit.to_string()),
+            Err(yaml::Error::Syntax(error)) => {
+                return Err(format!(
+                    "{error}; the file must map URLs to responses under `oidc` and `wasm`"
+                ));
             }
         };
         Ok(Self {
             oidc: parse_results("oidc", oidc, str::to_owned)?,
-            wasm: parse_results("wasm", wasm, module)?,
+            wasm: parse_results("wasm", wasm, module_url)?,
             ..Self::default()
         })
     }
@@ -108,29 +103,36 @@ impl Externals {
     /// The discovery result for `issuer`. Until it is fetched, falls back to a successful result for a request that it
     /// replaces.
     pub fn issuer(&self, issuer: &Issuer) -> Option<&FetchResult<OidcEndpoints>> {
-        let result = self.issuers.get(issuer).or_else(|| self.oidc.get(&issuer.url));
-        result.or_else(|| first_success(self.issuers.iter().filter(|(before, _)| issuer.replaces(before))))
+        if let Some(result) = self.issuers.get(issuer).or_else(|| self.oidc.get(&issuer.url)) {
+            return Some(result);
+        }
+        let replaced = self.issuers.iter().filter(|(before, _)| issuer.replaces(before));
+        replaced.map(|(_, result)| result).find(|result| result.is_ok())
     }
 
     /// The fetch result for a module. Until it is fetched, falls back to the module that it replaces.
     pub fn module(&self, source: &ModuleSource) -> Option<&FetchResult<WasmModule>> {
-        let result = self.modules.get(source).or_else(|| self.wasm.get(&source.url));
-        result.or_else(|| first_success(self.modules.iter().filter(|(before, _)| source.replaces(before))))
+        if let Some(result) = self.modules.get(source).or_else(|| self.wasm.get(&source.url)) {
+            return Some(result);
+        }
+        let replaced = self.modules.iter().filter(|(before, _)| source.replaces(before));
+        replaced.map(|(_, result)| result).find(|result| result.is_ok())
     }
 
     /// The URLs in `requests` that have no result yet.
     pub fn missing_urls<'w>(&self, requests: &'w FetchRequests) -> BTreeSet<&'w str> {
-        let issuers = requests
-            .issuers
-            .iter()
-            .filter(|issuer| self.issuer(issuer).is_none())
-            .map(|issuer| &*issuer.url);
-        let modules = requests
-            .modules
-            .iter()
-            .filter(|source| self.module(source).is_none())
-            .map(|source| &*source.url);
-        issuers.chain(modules).collect()
+        let mut urls = BTreeSet::new();
+        for issuer in &requests.issuers {
+            if self.issuer(issuer).is_none() {
+                urls.insert(&*issuer.url);
+            }
+        }
+        for source in &requests.modules {
+            if self.module(source).is_none() {
+                urls.insert(&*source.url);
+            }
+        }
+        urls
     }
 
     /// Adds a successful placeholder result for everything in `requests` that has no result yet.
@@ -150,13 +152,11 @@ impl Externals {
         for source in &requests.modules {
             if self.module(source).is_none() {
                 let sha256 = source.sha256.as_deref().map_or_else(|| "0".repeat(64), str::to_owned);
-                self.modules.insert(
-                    Arc::clone(source),
-                    Ok(Arc::new(WasmModule {
-                        sha256,
-                        ..WasmModule::default()
-                    })),
-                );
+                let module = WasmModule {
+                    sha256,
+                    ..WasmModule::default()
+                };
+                self.modules.insert(Arc::clone(source), Ok(Arc::new(module)));
             }
         }
         self
@@ -176,29 +176,32 @@ impl Externals {
     }
 }
 
-/// The first successful result.
-fn first_success<'a, Q: 'a, T: 'a>(
-    mut results: impl Iterator<Item = (Q, &'a FetchResult<T>)>,
-) -> Option<&'a FetchResult<T>> {
-    results.find_map(|(_, result)| Some(result).filter(|result| result.is_ok()))
+/// The URL of a module as translation asks for it. What isn't an HTTP URL is the name of an image.
+fn module_url(written: &str) -> String {
+    if written.starts_with("http") {
+        written.to_owned()
+    } else {
+        image_url(written)
+    }
 }
 
 /// Parses the results under `field` of a file.
 fn parse_results<T: DeserializeOwned>(
     field: &str,
     entries: Map<String, Value>,
-    name: impl Fn(&str) -> String,
+    normalize_url: impl Fn(&str) -> String,
 ) -> Result<BTreeMap<Arc<str>, FetchResult<T>>, String> {
-    let parse_entry = |(url, value): (String, Value)| {
-        let found = match value.get("error") {
-            Some(Value::String(error)) => Err(error.as_str().into()),
-            _ => Ok(Arc::new(
-                read(&value).map_err(|wrong| format!("{field}, {url}: {wrong}"))?,
-            )),
+    let mut results = BTreeMap::new();
+    for (url, value) in entries {
+        let result: FetchResult<T> = if let Some(Value::String(error)) = value.get("error") {
+            Err(error.as_str().into())
+        } else {
+            let data: T = read(&value).map_err(|error| format!("{field}, {url}: {error}"))?;
+            Ok(Arc::new(data))
         };
-        Ok((name(&url).into(), found))
-    };
-    entries.into_iter().map(parse_entry).collect()
+        results.insert(normalize_url(&url).into(), result);
+    }
+    Ok(results)
 }
 
 impl<'r> FromIterator<&'r LookupKey> for FetchRequests {
@@ -207,8 +210,12 @@ impl<'r> FromIterator<&'r LookupKey> for FetchRequests {
         let mut requests = Self::default();
         for lookup in lookups {
             match &lookup.kind {
-                LookupKind::Issuer(issuer) => drop(requests.issuers.insert(Arc::clone(issuer))),
-                LookupKind::Module(source) => drop(requests.modules.insert(Arc::clone(source))),
+                LookupKind::Issuer(issuer) => {
+                    requests.issuers.insert(Arc::clone(issuer));
+                }
+                LookupKind::Module(source) => {
+                    requests.modules.insert(Arc::clone(source));
+                }
                 _ => {}
             }
         }

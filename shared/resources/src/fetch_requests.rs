@@ -59,12 +59,10 @@ pub const OCI_SCHEME: &str = "oci://";
 /// The URL of an image, with `latest` where it has neither tag nor digest.
 pub fn image_url(written: &str) -> String {
     let name = written.strip_prefix(OCI_SCHEME).unwrap_or(written);
-    let last = name.rsplit('/').next().unwrap_or(name);
-    let latest = if name.contains('@') || (last.contains(':') && last != name) {
-        ""
-    } else {
-        ":latest"
-    };
+    let has_digest = name.contains('@');
+    // A colon before the last slash, or without a slash, is that of the registry's port.
+    let has_tag = name.rsplit_once('/').is_some_and(|(_, last)| last.contains(':'));
+    let latest = if has_digest || has_tag { "" } else { ":latest" };
     format!("{OCI_SCHEME}{name}{latest}")
 }
 

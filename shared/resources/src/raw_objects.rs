@@ -32,8 +32,14 @@ impl RawObjects {
 
     /// Removes the object of `kind` (as in a manifest) under `key`, and returns whether it existed.
     pub(super) fn remove(&mut self, kind: &str, key: &ObjectKey) -> bool {
-        let old = RawKind::named(kind).and_then(|kind| self.by_id.remove(&RawId { kind, key: key.clone() }));
-        old.inspect(|old| self.forget_targets(old)).is_some()
+        let Some(kind) = RawKind::named(kind) else {
+            return false;
+        };
+        let Some(old) = self.by_id.remove(&RawId { kind, key: key.clone() }) else {
+            return false;
+        };
+        self.forget_targets(&old);
+        true
     }
 
     fn forget_targets(&mut self, object: &RawObject) {
@@ -61,7 +67,7 @@ impl RawObjects {
     }
 
     /// The objects of `kind` (as in a manifest), by namespace and name.
-    pub fn of<'a>(&'a self, kind: &str) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
+    pub fn of_kind<'a>(&'a self, kind: &str) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
         let kind = RawKind::named(kind);
         self.iter().filter(move |object| Some(object.id.kind) == kind)
     }
@@ -78,16 +84,12 @@ impl RawObjects {
 
     /// The policies that a look-up returns, by kind and key.
     pub fn looked_up(&self, lookup: LookupKey) -> impl Iterator<Item = &Arc<RawObject>> {
-        let kind = RawKind::ALL.first().copied().unwrap_or(RawKind::SecurityPolicy);
-        let first = (
-            lookup.clone(),
-            RawId {
-                kind,
-                key: ObjectKey::new("", ""),
-            },
-        );
+        let smallest_id = RawId {
+            kind: RawKind::ALL.first().copied().unwrap_or(RawKind::SecurityPolicy),
+            key: ObjectKey::new("", ""),
+        };
         self.by_target
-            .range(first..)
+            .range((lookup.clone(), smallest_id)..)
             .take_while(move |((found, _), _)| *found == lookup)
             .map(|(_, object)| object)
     }
@@ -113,39 +115,46 @@ impl RawObjects {
 
 /// The look-ups that return this policy.
 fn lookups_for(object: &RawObject) -> impl Iterator<Item = LookupKey> {
-    let own = &object.id.key.namespace;
-    let by_itself = (object.id.kind == RawKind::Extension)
-        .then(|| LookupKey::new(LookupKind::Object(ObjectKind::Extension), object.id.key.clone()));
-    by_itself
-        .into_iter()
-        .chain(object.targets.iter().map(move |target| match target {
-            PolicyTarget::Named { kind, name, section: _ } => {
-                let namespace = if kind.is_namespaced() {
-                    Arc::clone(own)
-                } else {
-                    Arc::from("")
-                };
-                LookupKey::new(
-                    LookupKind::AttachedTo(*kind),
-                    ObjectKey {
-                        namespace,
-                        name: Arc::clone(name),
-                    },
-                )
-            }
-            PolicyTarget::Selected {
-                kind,
-                labels: _,
-                namespaces,
-            } => {
-                let from = namespaces.as_ref().and_then(|namespaces| namespaces.from);
-                let place = match from {
-                    None | Some(TargetNamespaceFrom::Same) if kind.is_namespaced() => own,
-                    _ => "",
-                };
-                LookupKey::named(LookupKind::Selecting(*kind), place)
-            }
-        }))
+    let RawId { kind, key } = &object.id;
+    // Routes and listeners refer to an object of an extension server's kind by its key.
+    let by_key = if *kind == RawKind::Extension {
+        Some(LookupKey::new(LookupKind::Object(ObjectKind::Extension), key.clone()))
+    } else {
+        None
+    };
+    let by_target = object
+        .targets
+        .iter()
+        .map(|target| lookup_for_target(target, &key.namespace));
+    by_key.into_iter().chain(by_target)
+}
+
+/// The look-up that returns the policies in `policy_namespace` that have this target.
+fn lookup_for_target(target: &PolicyTarget, policy_namespace: &Arc<str>) -> LookupKey {
+    match target {
+        PolicyTarget::Named { kind, name, section: _ } => {
+            let namespace = if kind.is_namespaced() {
+                Arc::clone(policy_namespace)
+            } else {
+                Arc::from("")
+            };
+            let key = ObjectKey {
+                namespace,
+                name: Arc::clone(name),
+            };
+            LookupKey::new(LookupKind::AttachedTo(*kind), key)
+        }
+        PolicyTarget::Selected {
+            kind,
+            labels: _,
+            namespaces,
+        } => {
+            let from = namespaces.as_ref().and_then(|namespaces| namespaces.from);
+            let stays_in_namespace = kind.is_namespaced() && matches!(from, None | Some(TargetNamespaceFrom::Same));
+            let namespace: &str = if stays_in_namespace { policy_namespace } else { "" };
+            LookupKey::named(LookupKind::Selecting(*kind), namespace)
+        }
+    }
 }
 
 #[cfg(test)]
@@ -159,7 +168,11 @@ mod tests {
     fn policy(target: &str) -> Arc<RawObject> {
         let target = json!({"kind": "HTTPRoute", "name": target});
         let object = json!({"metadata": {"name": "p", "namespace": "shop"}, "spec": {"targetRefs": [target]}});
-        Arc::new(Document::deserialize(object).unwrap().of(RawKind::SecurityPolicy))
+        Arc::new(
+            Document::deserialize(object)
+                .unwrap()
+                .into_object(RawKind::SecurityPolicy),
+        )
     }
 
     #[test]

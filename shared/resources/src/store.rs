@@ -88,8 +88,8 @@ macro_rules! store {
 
             /// Inserts an object, replacing any with the same kind and key.
             pub fn insert(&mut self, object: AnyObject) {
-                self.forget_places(object.row(), &object.key());
-                self.note_places(&object);
+                self.remove_from_indexes(object.row(), &object.key());
+                self.add_to_indexes(&object);
                 match object {
                     $(AnyObject::$kind(object) => self.$table.insert(object),)+
                     AnyObject::Raw(object) => self.written.insert(object),
@@ -100,7 +100,7 @@ macro_rules! store {
             pub fn remove_key(&mut self, kind: &str, key: &ObjectKey) -> bool {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => {
-                        self.forget_places(ObjectKind::$kind, key);
+                        self.remove_from_indexes(ObjectKind::$kind, key);
                         self.$table.remove(key).is_some()
                     })+
                     _ => self.written.remove(kind, key),
@@ -127,16 +127,18 @@ macro_rules! store {
             pub fn keys(&self, kind: &str) -> Vec<ObjectKey> {
                 match ObjectKind::named(kind) {
                     $(Some(ObjectKind::$kind) => self.$table.keys().cloned().collect(),)+
-                    _ => self.written.of(kind).map(|object| object.id.key.clone()).collect(),
+                    _ => self.written.of_kind(kind).map(|object| object.id.key.clone()).collect(),
                 }
             }
 
             /// The keys of the objects of `kind` (as in a manifest) in one namespace, in order.
             pub fn keys_in(&self, kind: &str, namespace: &str) -> Vec<ObjectKey> {
                 match ObjectKind::named(kind) {
-                    $(Some(ObjectKind::$kind) => self.$table.in_namespace(namespace).map(|it| it.key()).collect(),)+
+                    $(Some(ObjectKind::$kind) => {
+                        self.$table.in_namespace(namespace).map(|object| object.key()).collect()
+                    })+
                     _ => {
-                        let keys = self.written.of(kind).map(|object| &object.id.key);
+                        let keys = self.written.of_kind(kind).map(|object| &object.id.key);
                         keys.filter(|key| &*key.namespace == namespace).cloned().collect()
                     }
                 }
@@ -159,15 +161,15 @@ macro_rules! store {
 
             /// The changed objects as look-ups, except EndpointSlices and ReferenceGrants, which are never looked up by
             /// key.
-            fn changed_reads_by_key(&self, newer: &Self) -> FxHashSet<LookupKey> {
-                let mut reads = FxHashSet::default();
+            fn changed_lookups_by_key(&self, newer: &Self) -> FxHashSet<LookupKey> {
+                let mut lookups = FxHashSet::default();
                 $(if ![ObjectKind::EndpointSlice, ObjectKind::ReferenceGrant].contains(&ObjectKind::$kind)
                     && !self.$table.is_shared_with(&newer.$table)
                 {
                     let keys = self.$table.changes(&newer.$table).map(|change| change.key.clone());
-                    reads.extend(keys.map(|key| LookupKey::new(LookupKind::Object(ObjectKind::$kind), key)));
+                    lookups.extend(keys.map(|key| LookupKey::new(LookupKind::Object(ObjectKind::$kind), key)));
                 })+
-                reads
+                lookups
             }
         }
     };
@@ -191,30 +193,29 @@ impl Resources {
     }
 
     /// Puts an object into the indexes.
-    fn note_places(&mut self, object: &AnyObject) {
+    fn add_to_indexes(&mut self, object: &AnyObject) {
         match object {
             AnyObject::EndpointSlice(slice) => {
-                self.slices_by_service
-                    .extend(slice_keys(slice).map(|key| (key, PointerFirstEq(Arc::clone(slice)))));
+                for key in slice_keys(slice) {
+                    self.slices_by_service.insert(key, PointerFirstEq(Arc::clone(slice)));
+                }
             }
             AnyObject::ListenerSet(set) => {
-                self.sets_by_gateway
-                    .extend(set.gateway().map(|gateway| ((gateway, set.key()), Arc::clone(set))));
+                if let Some(gateway) = set.gateway() {
+                    self.sets_by_gateway.insert((gateway, set.key()), Arc::clone(set));
+                }
             }
             _ => {}
         }
     }
 
     /// Takes the object of `kind` under `key` out of the indexes.
-    fn forget_places(&mut self, kind: ObjectKind, key: &ObjectKey) {
-        if kind == EndpointSlice::ROW {
-            for key in self
-                .endpoint_slices
-                .get(key)
-                .into_iter()
-                .flat_map(|slice| slice_keys(slice))
-            {
-                self.slices_by_service.remove(&key);
+    fn remove_from_indexes(&mut self, kind: ObjectKind, key: &ObjectKey) {
+        if kind == EndpointSlice::ROW
+            && let Some(slice) = self.endpoint_slices.get(key)
+        {
+            for slice_key in slice_keys(slice) {
+                self.slices_by_service.remove(&slice_key);
             }
         } else if kind == ListenerSet::ROW
             && let Some(gateway) = self.listener_sets.get(key).and_then(|set| set.gateway())
@@ -229,7 +230,7 @@ impl Resources {
         let sets = self
             .sets_by_gateway
             .range(first..)
-            .take_while(|((of, _), _)| of == gateway);
+            .take_while(|((parent, _), _)| parent == gateway);
         let mut sets: Vec<&Arc<ListenerSet>> = sets.map(|(_, set)| set).collect();
         sets.sort_by_key(|set| set.metadata.creation_timestamp);
         sets
@@ -302,32 +303,46 @@ impl Resources {
     /// The look-ups whose result differs between `self` and `newer`. The current time isn't a look-up: results that
     /// depend on it record when they expire ([`Fleet::holds_until`](gateway_translate::fleets::fleet::Fleet)).
     pub fn changed_lookups(&self, newer: &Self) -> FxHashSet<LookupKey> {
-        let mut lookups = self.changed_reads_by_key(newer);
-        for TableChange { key: _, old, new } in self.gateways.changes(&newer.gateways) {
-            for gateway in old.into_iter().chain(new) {
-                lookups.insert(LookupKey::named(
-                    LookupKind::GatewaysOfClass,
-                    &gateway.spec.gateway_class_name,
-                ));
-            }
-        }
-        for TableChange { key, old, new } in self.services.changes(&newer.services) {
-            lookups.insert(LookupKey::named(LookupKind::ServicesOfNamespace, &key.namespace));
-            for service in old.into_iter().chain(new) {
-                for owner in OWNER_LABELS
-                    .into_iter()
-                    .filter_map(|label| service.metadata.labels.get(label))
-                {
-                    lookups.insert(LookupKey::new(
-                        LookupKind::ServicesOfOwner,
-                        ObjectKey::new(&key.namespace, owner),
-                    ));
-                }
-            }
-        }
+        let mut lookups = self.changed_lookups_by_key(newer);
+        self.add_changed_gateway_lists(newer, &mut lookups);
+        self.add_changed_service_lists(newer, &mut lookups);
         for change in self.reference_grants.changes(&newer.reference_grants) {
             lookups.insert(LookupKey::named(LookupKind::Grants, &change.key.namespace));
         }
+        self.add_changed_index_entries(newer, &mut lookups);
+        lookups.extend(self.written.changed_lookups(&newer.written));
+        lookups.extend(self.externals.changed_lookups(&newer.externals));
+        lookups.extend(self.older_proxies.changed_lookups(&newer.older_proxies));
+        lookups
+    }
+
+    /// Adds the look-ups of the Gateways of a class, for the old and the new class of each changed Gateway.
+    fn add_changed_gateway_lists(&self, newer: &Self, lookups: &mut FxHashSet<LookupKey>) {
+        for TableChange { key: _, old, new } in self.gateways.changes(&newer.gateways) {
+            for gateway in old.into_iter().chain(new) {
+                let class = &gateway.spec.gateway_class_name;
+                lookups.insert(LookupKey::named(LookupKind::GatewaysOfClass, class));
+            }
+        }
+    }
+
+    /// Adds the look-ups of the Services of a namespace and of an owner, for each changed Service.
+    fn add_changed_service_lists(&self, newer: &Self, lookups: &mut FxHashSet<LookupKey>) {
+        for TableChange { key, old, new } in self.services.changes(&newer.services) {
+            lookups.insert(LookupKey::named(LookupKind::ServicesOfNamespace, &key.namespace));
+            for service in old.into_iter().chain(new) {
+                for label in OWNER_LABELS {
+                    if let Some(owner) = service.metadata.labels.get(label) {
+                        let owner_key = ObjectKey::new(&key.namespace, owner);
+                        lookups.insert(LookupKey::new(LookupKind::ServicesOfOwner, owner_key));
+                    }
+                }
+            }
+        }
+    }
+
+    /// Adds the look-ups of the EndpointSlices of a Service, and of the ListenerSets of a Gateway, where they changed.
+    fn add_changed_index_entries(&self, newer: &Self, lookups: &mut FxHashSet<LookupKey>) {
         for item in self.slices_by_service.diff(&newer.slices_by_service) {
             let key = match item {
                 DiffItem::Add(key, _) | DiffItem::Remove(key, _) | DiffItem::Update { new: (key, _), .. } => key,
@@ -340,30 +355,24 @@ impl Resources {
             };
             lookups.insert(LookupKey::new(LookupKind::ListenerSetsOf, gateway.clone()));
         }
-        lookups.extend(self.written.changed_lookups(&newer.written));
-        lookups.extend(self.externals.changed_lookups(&newer.externals));
-        lookups.extend(self.older_proxies.changed_lookups(&newer.older_proxies));
-        lookups
     }
 }
 
 /// The index keys of a slice; none if it has no owner label.
 fn slice_keys(slice: &EndpointSlice) -> impl Iterator<Item = SliceKey> {
-    let own = slice.key();
-    let labels = &slice.metadata.labels;
-    [ServiceOwner::Service, ServiceOwner::ServiceImport]
-        .into_iter()
-        .filter_map(move |owner| {
-            let service = labels.get(owner.label())?;
-            Some(SliceKey {
-                owner,
-                service: ObjectKey {
-                    namespace: Arc::clone(&own.namespace),
-                    name: Arc::from(service),
-                },
-                slice: Arc::clone(&own.name),
-            })
+    let key = slice.key();
+    let owners = [ServiceOwner::Service, ServiceOwner::ServiceImport];
+    owners.into_iter().filter_map(move |owner| {
+        let service = ObjectKey {
+            name: Arc::from(slice.metadata.labels.get(owner.label())?),
+            namespace: Arc::clone(&key.namespace),
+        };
+        Some(SliceKey {
+            owner,
+            service,
+            slice: Arc::clone(&key.name),
         })
+    })
 }
 
 #[cfg(test)]

@@ -22,16 +22,16 @@ const FILES: [(&str, &str); 8] = [
 
 /// Every CRD, as an object of `apiextensions.k8s.io/v1`.
 pub fn all() -> Vec<Value> {
-    let mut all: Vec<Value> = FILES
+    let mut crds: Vec<Value> = FILES
         .iter()
         .filter_map(|(_, text)| serde_json::from_str(text).ok())
         .collect();
-    for crd in &mut all {
+    for crd in &mut crds {
         if let Some(Value::Object(metadata)) = crd.get_mut("metadata") {
             metadata.insert("annotations".to_owned(), json!({VERSION_ANNOTATION: VERSION}));
         }
     }
-    all
+    crds
 }
 
 /// The schema of one kind of `gateway.envoyproxy.io`.

@@ -3,13 +3,14 @@
 use gateway_api::envoy_gateway::{EnvoyGateway, RuntimeFlag, RuntimeFlags};
 use gateway_documents::similar::similar;
 use gateway_documents::yaml::Budget;
-use serde_yaml::Value;
+use serde_yaml::{Mapping, Value};
 
 use super::finding::ManifestFinding;
 use super::ignored_settings::ignored_settings;
 use super::lines::LineIndex;
 use super::service_settings;
 use super::source::{ManifestSource, not_json};
+use super::typed::{CAPITALIZED, LenientDecode, UNKNOWN_FIELD, UNQUOTED};
 use super::zero_values::decode_with_zero_values;
 use crate::schema::{AdmissionResult, FieldError};
 
@@ -51,18 +52,20 @@ pub fn config(source: &str, text: &str) -> Result<DecodedConfig, Vec<ManifestFin
     let documents = source
         .documents(text, &mut Budget::of_files())
         .map_err(|finding| vec![finding])?;
-    let [document] = documents.as_slice() else {
-        let (line, message) = match documents.get(1) {
-            None => (1, "the file is empty; an EnvoyGateway is expected".to_owned()),
-            Some(second) => (
-                second.line,
-                "a configuration file must contain one document; remove this one".to_owned(),
-            ),
-        };
-        return Err(vec![source.finding(line, 0, None, "", message)]);
+    let document = match documents.as_slice() {
+        [document] => document,
+        [] => {
+            let message = "the file is empty; an EnvoyGateway is expected".to_owned();
+            return Err(vec![source.finding(1, 0, None, "", message)]);
+        }
+        [_, second, ..] => {
+            let message = "a configuration file must contain one document; remove this one".to_owned();
+            return Err(vec![source.finding(second.line, 0, None, "", message)]);
+        }
     };
+
     let value = source.parse(document).map_err(|finding| vec![finding])?;
-    let lines = LineIndex::of(document.text, document.line);
+    let lines = LineIndex::new(document.text, document.line);
     read(value, &|path, message| {
         source.finding(lines.line(path), 0, Some(KIND.to_owned()), path, message)
     })
@@ -77,75 +80,82 @@ pub(super) fn read(
     finding: &dyn Fn(&str, String) -> ManifestFinding,
 ) -> Result<DecodedConfig, Vec<ManifestFinding>> {
     let Value::Mapping(mut map) = value else {
-        return Err(vec![finding(
-            "",
-            "an EnvoyGateway is expected here, a mapping with apiVersion and kind".to_owned(),
-        )]);
+        let message = "an EnvoyGateway is expected here, a mapping with apiVersion and kind".to_owned();
+        return Err(vec![finding("", message)]);
     };
-    let mut take = |key: &str| map.remove(key).and_then(|value| value.as_str().map(str::to_owned));
     let extras = ConfigExtras {
-        dns_domain: take("x-dnsDomain"),
-        namespace: take("x-namespace"),
+        dns_domain: take_string(&mut map, "x-dnsDomain"),
+        namespace: take_string(&mut map, "x-namespace"),
     };
     // Both may be left out, as in Envoy Gateway.
     for (key, expected) in [("apiVersion", "gateway.envoyproxy.io/v1alpha1"), ("kind", KIND)] {
-        if let Some(found) = take(key)
+        if let Some(found) = take_string(&mut map, key)
             && found != expected
         {
             return Err(vec![finding(key, format!("must be {expected}, not {found}"))]);
         }
     }
+
     let mut value = serde_json::to_value(Value::Mapping(map)).map_err(|error| vec![finding("", not_json(&error))])?;
     let AdmissionResult {
         unknown: pruned,
         faults,
     } = service_settings::admit(&mut value);
-    let found = |FieldError {
-                     path,
-                     message,
-                     instead: _,
-                 }| finding(&path, message);
     if !faults.is_empty() {
-        return Err(faults.into_iter().map(found).collect());
+        let errors = faults.into_iter().map(|fault| finding(&fault.path, fault.message));
+        return Err(errors.collect());
     }
+
     let (typed, empty) = decode_with_zero_values::<EnvoyGateway>(value);
-    let empty = empty
-        .iter()
-        .map(|path| finding(path, "is required, but is empty".to_owned()));
-    let unknown = typed
-        .unknown
-        .iter()
-        .map(|path| finding(path, super::typed::UNKNOWN_FIELD.to_owned()));
-    let unknown = unknown.chain(pruned.into_iter().map(found));
-    let unquoted = typed
-        .unquoted
-        .iter()
-        .map(|path| finding(path, super::typed::UNQUOTED.to_owned()));
-    let capitalized = typed
-        .capitalized
-        .iter()
-        .map(|path| finding(path, super::typed::CAPITALIZED.to_owned()));
-    let unused = typed
-        .result
-        .iter()
-        .flat_map(|config| [unknown_flags(config), ignored_settings(config)].concat());
-    let unused = unused.map(|(path, message)| finding(&path, message));
-    let warnings: Vec<_> = unknown
-        .chain(unquoted)
-        .chain(capitalized)
-        .chain(empty)
-        .chain(unused)
-        .collect();
+    let mut findings = warnings(&typed, pruned, &empty, finding);
     match typed.result {
         Ok(config) => Ok(DecodedConfig {
             config,
             extras,
-            warnings,
+            warnings: findings,
         }),
-        Err(mistake) => Err(std::iter::once(finding(&mistake.path, mistake.message))
-            .chain(warnings)
-            .collect()),
+        Err(mistake) => {
+            findings.insert(0, finding(&mistake.path, mistake.message));
+            Err(findings)
+        }
     }
+}
+
+/// Removes `key` from `map`, and returns its value if that is a string.
+fn take_string(map: &mut Mapping, key: &str) -> Option<String> {
+    map.remove(key)?.as_str().map(str::to_owned)
+}
+
+/// The warnings about a configuration. `pruned` are the unknown fields of `rateLimit.serviceSettings`, and `empty` the
+/// paths of required fields without a value.
+fn warnings(
+    typed: &LenientDecode<EnvoyGateway>,
+    pruned: Vec<FieldError>,
+    empty: &[String],
+    finding: &dyn Fn(&str, String) -> ManifestFinding,
+) -> Vec<ManifestFinding> {
+    let mut warnings = Vec::new();
+    for path in &typed.unknown {
+        warnings.push(finding(path, UNKNOWN_FIELD.to_owned()));
+    }
+    for field in pruned {
+        warnings.push(finding(&field.path, field.message));
+    }
+    for path in &typed.unquoted {
+        warnings.push(finding(path, UNQUOTED.to_owned()));
+    }
+    for path in &typed.capitalized {
+        warnings.push(finding(path, CAPITALIZED.to_owned()));
+    }
+    for path in empty {
+        warnings.push(finding(path, "is required, but is empty".to_owned()));
+    }
+    if let Ok(config) = &typed.result {
+        for (path, message) in unknown_flags(config).into_iter().chain(ignored_settings(config)) {
+            warnings.push(finding(&path, message));
+        }
+    }
+    warnings
 }
 
 /// The path of each runtime flag that this version doesn't know, with a message.
@@ -157,13 +167,10 @@ fn unknown_flags(config: &EnvoyGateway) -> Vec<(String, String)> {
     for (list, flags) in [("enabled", enabled), ("disabled", disabled)] {
         for (index, flag) in flags.iter().enumerate() {
             let RuntimeFlag::Other(name) = flag else { continue };
-            let suggestion = similar(name, RuntimeFlag::NAMES.iter().copied())
-                .first()
-                .map(|it| format!("; did you mean {it}?"));
-            let message = format!(
-                "unknown runtime flag {name:?} has no effect{}",
-                suggestion.unwrap_or_default()
-            );
+            let mut message = format!("unknown runtime flag {name:?} has no effect");
+            if let Some(nearest) = similar(name, RuntimeFlag::NAMES.iter().copied()).first() {
+                message.push_str(&format!("; did you mean {nearest}?"));
+            }
             found.push((format!("runtimeFlags.{list}[{index}]"), message));
         }
     }

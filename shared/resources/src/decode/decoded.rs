@@ -2,6 +2,7 @@
 
 use gateway_api::any_object::AnyObject;
 use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::raw_object::RawObject;
 
 use super::config::FoundConfig;
 use super::finding::ManifestFinding;
@@ -27,12 +28,7 @@ impl DecodedFile {
     pub fn with_extension_kinds(mut self, kinds: &[GroupVersionKind]) -> Self {
         for (object, finding) in std::mem::take(&mut self.foreign) {
             let AnyObject::Raw(raw) = &object.object else { continue };
-            let matches_kind = |kind: &GroupVersionKind| {
-                let GroupVersionKind { group, version, kind } = kind;
-                raw.spec.get("apiVersion").and_then(serde_json::Value::as_str) == Some(&format!("{group}/{version}"))
-                    && raw.id.group_kind().1 == kind
-            };
-            if kinds.iter().any(matches_kind) {
+            if kinds.iter().any(|kind| is_of_kind(raw, kind)) {
                 self.warnings.retain(|warning| *warning != finding);
                 self.errors.retain(|error| *error != finding);
                 self.objects.push(object);
@@ -42,6 +38,14 @@ impl DecodedFile {
         }
         self
     }
+}
+
+/// Whether an object for an extension server has this group, version and kind.
+fn is_of_kind(object: &RawObject, kind: &GroupVersionKind) -> bool {
+    let GroupVersionKind { group, version, kind } = kind;
+    let written_version = object.spec.get("apiVersion").and_then(serde_json::Value::as_str);
+    let (_, written_kind) = object.id.group_kind();
+    written_version == Some(&format!("{group}/{version}")) && written_kind == kind
 }
 
 /// An object and its location in the file.

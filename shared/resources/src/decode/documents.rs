@@ -16,38 +16,70 @@ pub struct YamlDocument<'a> {
 /// Splits at YAML document markers: `---` or `...` in the first column, where YAML allows them only as markers.
 pub fn documents(text: &str) -> Vec<YamlDocument<'_>> {
     let mut found = Vec::new();
-    let mut start = 0;
-    let mut start_line = 1;
-    let mut has_content = false;
-    let mut offset = 0;
-    let mut push = |from: usize, to: usize, line: usize, has_content: bool| {
-        if has_content && let Some(text) = text.get(from..to) {
-            let mut line = line;
-            for (offset, text) in json_values(text).unwrap_or_else(|| vec![(0, text)]) {
-                found.push(YamlDocument {
-                    index: found.len(),
-                    line,
-                    start: from + offset,
-                    text,
-                });
-                line += line_breaks(text);
-            }
-        }
+    let mut section = Section {
+        start: 0,
+        line: 1,
+        has_content: false,
     };
-    for (number, line) in split_lines(text).enumerate() {
-        if let Some(rest) = line.strip_prefix("---").or_else(|| line.strip_prefix("..."))
-            && rest.chars().next().is_none_or(char::is_whitespace)
-        {
-            push(start, offset, start_line, has_content);
-            // The rest of the marker's line belongs to the new document.
-            (start, start_line, has_content) = (offset + 3, number + 1, is_content(rest));
+    let mut offset = 0;
+    for (index, line) in split_lines(text).enumerate() {
+        if let Some(rest) = after_marker(line) {
+            section.add_documents(text, offset, &mut found);
+            // The rest of the marker's line belongs to the new section.
+            section = Section {
+                start: offset + MARKER_LENGTH,
+                line: index + 1,
+                has_content: is_content(rest),
+            };
         } else {
-            has_content |= is_content(line);
+            section.has_content |= is_content(line);
         }
         offset += line.len();
     }
-    push(start, text.len(), start_line, has_content);
+    section.add_documents(text, text.len(), &mut found);
     found
+}
+
+/// The length of `---` and of `...`.
+const MARKER_LENGTH: usize = 3;
+
+/// The rest of `line`, if it begins with a document marker.
+fn after_marker(line: &str) -> Option<&str> {
+    let rest = line.strip_prefix("---").or_else(|| line.strip_prefix("..."))?;
+    let is_marker = rest.is_empty() || rest.starts_with(char::is_whitespace);
+    is_marker.then_some(rest)
+}
+
+/// The part of a file between two document markers.
+struct Section {
+    /// Where in the file it begins, in bytes.
+    start: usize,
+    /// The line it begins on, from 1.
+    line: usize,
+    has_content: bool,
+}
+
+impl Section {
+    /// Adds the section, which ends at the byte `end` of `file`, as one document, or as several if it is a stream of
+    /// JSON objects.
+    fn add_documents<'t>(&self, file: &'t str, end: usize, found: &mut Vec<YamlDocument<'t>>) {
+        if !self.has_content {
+            return;
+        }
+        let Some(text) = file.get(self.start..end) else { return };
+
+        let parts = json_values(text).unwrap_or_else(|| vec![(0, text)]);
+        let mut line = self.line;
+        for (offset, part) in parts {
+            found.push(YamlDocument {
+                index: found.len(),
+                line,
+                start: self.start + offset,
+                text: part,
+            });
+            line += line_breaks(part);
+        }
+    }
 }
 
 /// The lines of `text`, each with its line break: LF, CRLF or CR, as in YAML.
@@ -71,7 +103,10 @@ pub(super) fn line_breaks(text: &str) -> usize {
 
 /// The parts of `text` with their offsets, if it is a stream of several JSON objects.
 fn json_values(text: &str) -> Option<Vec<(usize, &str)>> {
-    text.trim_start().strip_prefix('{')?;
+    if !text.trim_start().starts_with('{') {
+        return None;
+    }
+
     let mut stream = serde_json::Deserializer::from_str(text).into_iter::<serde::de::IgnoredAny>();
     let mut parts = Vec::new();
     let mut start = 0;
@@ -79,14 +114,15 @@ fn json_values(text: &str) -> Option<Vec<(usize, &str)>> {
         parts.push((start, text.get(start..stream.byte_offset())?));
         start = stream.byte_offset();
     }
-    // What follows is broken, and gets its own error.
-    parts.extend(
-        text.get(start..)
-            .filter(|rest| rest.trim_start().starts_with('{'))
-            .map(|rest| (start, rest)),
-    );
-    let end = parts.last().map(|(start, part)| start + part.len())?;
-    (parts.len() > 1 && text.get(end..)?.trim().is_empty()).then_some(parts)
+
+    let rest = text.get(start..)?;
+    if rest.trim_start().starts_with('{') {
+        // This object is broken, and gets its own error.
+        parts.push((start, rest));
+    } else if !rest.trim().is_empty() {
+        return None;
+    }
+    (parts.len() > 1).then_some(parts)
 }
 
 /// Whether a line has content: it isn't blank, a comment or a directive.

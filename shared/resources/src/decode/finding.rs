@@ -61,23 +61,20 @@ impl ManifestFinding {
 
     /// Whether it is about this object.
     pub fn is_about(&self, kind: &str, key: &ObjectKey) -> bool {
-        let named = self
-            .object
-            .as_ref()
-            .and_then(|object| object.strip_prefix(kind)?.strip_prefix(' '));
-        let Some((namespace, name)) = named.map(|named| named.split_once('/').unwrap_or(("default", named))) else {
+        let Some(object) = &self.object else { return false };
+        let Some(written_key) = object.strip_prefix(kind).and_then(|rest| rest.strip_prefix(' ')) else {
             return false;
         };
+        let (namespace, name) = written_key.split_once('/').unwrap_or(("default", written_key));
         *name == *key.name && (*namespace == *key.namespace || key.namespace.is_empty())
     }
 
     /// The name of the ignored object, if this finding reports an unknown kind or version.
     pub fn ignored_object_name(&self) -> Option<&str> {
-        self.object
-            .as_ref()
-            .filter(|_| self.path.is_empty())?
-            .rsplit(['/', ' '])
-            .next()
+        if !self.path.is_empty() {
+            return None;
+        }
+        self.object.as_ref()?.rsplit(['/', ' ']).next()
     }
 
     /// Whether the ignored object may be the one called `key`.

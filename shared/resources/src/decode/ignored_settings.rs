@@ -52,25 +52,19 @@ pub(super) fn ignored_settings(config: &EnvoyGateway) -> Vec<(String, String)> {
     let document = serde_json::to_value(config).unwrap_or_default();
     let mut found = Vec::new();
     for (pattern, reason) in IGNORED {
-        found.extend(
-            set_fields(&document, pattern)
-                .into_iter()
-                .map(|path| (path, format!("has no effect: {reason}"))),
-        );
+        for path in set_fields(&document, pattern) {
+            found.push((path, format!("has no effect: {reason}")));
+        }
     }
-    let disabled = config
-        .runtime_flags
-        .iter()
-        .flat_map(|flags| &flags.disabled)
-        .enumerate();
-    found.extend(
-        disabled
-            .filter(|(_, flag)| **flag == RuntimeFlag::EndpointSliceIndex)
-            .map(|(index, _)| {
+
+    if let Some(flags) = &config.runtime_flags {
+        for (index, flag) in flags.disabled.iter().enumerate() {
+            if *flag == RuntimeFlag::EndpointSliceIndex {
                 let message = "has no effect: the agent always indexes EndpointSlices by their Service";
-                (format!("runtimeFlags.disabled[{index}]"), message.to_owned())
-            }),
-    );
+                found.push((format!("runtimeFlags.disabled[{index}]"), message.to_owned()));
+            }
+        }
+    }
     found
 }
 

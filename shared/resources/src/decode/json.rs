@@ -36,12 +36,14 @@ macro_rules! reader {
             let object = match kind {
                 $(ObjectKind::$kind => with_unknown_fields::<gateway_api::$($type)::+>(kind, value),)+
                 $(ObjectKind::$raw => {
-                    read::<Document>(value).map(|document| document.of(RawKind::$raw).into())
+                    read::<Document>(value).map(|document| document.into_object(RawKind::$raw).into())
                 })+
                 ObjectKind::Extension => {
-                    let message = "the object has no kind".to_owned();
-                    let object = RawObject::for_extension(value.clone());
-                    return object.map(Into::into).ok_or_else(|| ObjectDecodeError { path: "apiVersion".to_owned(), message });
+                    let object = RawObject::for_extension(value.clone()).ok_or_else(|| ObjectDecodeError {
+                        path: "apiVersion".to_owned(),
+                        message: "the object has no kind".to_owned(),
+                    })?;
+                    Ok(object.into())
                 }
             };
             object.map_err(|misfit| decode_error(&misfit, kind.names().kind))

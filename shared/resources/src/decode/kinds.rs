@@ -87,81 +87,110 @@ pub(super) fn classify(api_version: &str, kind: &str) -> KindSupport {
     if (group, kind) == (ENVOY_GATEWAY, "EnvoyGateway") {
         return KindSupport::Configuration;
     }
-    let is_builtin = KUBERNETES_GROUPS.contains(&group) || group.ends_with(".k8s.io");
-    if let Some(known) = ObjectKind::named(kind) {
-        let KindNames {
-            versions,
-            group: expected_group,
-            ..
-        } = known.names();
-        // Policies are read in any version, since they may protect something.
-        if group == expected_group && (is_policy(known) || versions.contains(&version)) {
-            return KindSupport::Supported(known);
-        }
-        let intended = known.names().api_version();
-        let message = if group == expected_group {
-            format!(
-                "{kind} is not supported in version {version:?}, so the object is ignored; use {}",
-                versions.join(" or ")
-            )
-        } else {
-            format!(
-                "{kind} of {api_version:?} is not supported, so the object is ignored; did you mean apiVersion {intended}?"
-            )
-        };
-        let is_near = !group.contains('.')
-            || group.contains("envoy")
-            || group.contains("k8s")
-            || !similar(group, [expected_group]).is_empty();
-        let typo = match GROUPS_WITH_SAME_KINDS.iter().any(|domain| group.ends_with(domain)) {
-            true => TypoLikelihood::None,
-            false if is_builtin || is_near => TypoLikelihood::Certain,
-            false => TypoLikelihood::Possible,
-        };
-        let suggestion = Some(Suggestion {
+    let Some(known) = ObjectKind::named(kind) else {
+        return KindSupport::Unsupported(unknown_kind(api_version, group, kind));
+    };
+
+    let names = known.names();
+    // Policies are read in any version, since they may protect something.
+    if group == names.group && (is_policy(known) || names.versions.contains(&version)) {
+        return KindSupport::Supported(known);
+    }
+    KindSupport::Unsupported(wrong_api_version(names, api_version, group, version))
+}
+
+/// Describes an object that has the name of one of our kinds, but another group or version.
+fn wrong_api_version(names: KindNames, api_version: &str, group: &str, version: &str) -> UnsupportedKind {
+    let kind = names.kind;
+    let intended = names.api_version();
+    let message = if group == names.group {
+        let supported = names.versions.join(" or ");
+        format!("{kind} is not supported in version {version:?}, so the object is ignored; use {supported}")
+    } else {
+        format!(
+            "{kind} of {api_version:?} is not supported, so the object is ignored; did you mean apiVersion {intended}?"
+        )
+    };
+    UnsupportedKind {
+        typo: typo_likelihood(group, names.group),
+        message,
+        suggestion: Some(Suggestion {
             path: "apiVersion".to_owned(),
             value: intended.into(),
-        });
-        return KindSupport::Unsupported(UnsupportedKind {
-            typo,
-            message,
-            suggestion,
-        });
+        }),
     }
-    let of_group = ObjectKind::ALL
-        .iter()
-        .map(|known| known.names())
-        .filter(|names| names.group == group);
-    let of_group: Vec<&str> = of_group.map(|names| names.kind).collect();
-    let is_ours = [GATEWAY_API, ENVOY_GATEWAY].contains(&group);
-    let in_other_case = of_group.iter().find(|name| name.eq_ignore_ascii_case(kind)).copied();
-    // Other groups have many kinds beside ours, such as ServiceAccount and ServiceExport.
-    let is_typo = |intended: &&str| is_ours || (group.is_empty() && intended.len().abs_diff(kind.len()) < 2);
-    let mut near = in_other_case.map_or_else(|| similar(kind, of_group), |name| vec![name]);
-    near.retain(|name| in_other_case.is_some() || is_typo(name));
-    let only = near.first().filter(|_| near.len() == 1);
-    let suggestion = only.map(|only| Suggestion {
-        path: "kind".to_owned(),
-        value: (*only).into(),
-    });
-    let intended = Some(near.join(" or ")).filter(|_| !near.is_empty());
-    let typo = match (is_ours, &intended) {
-        (true, _) => TypoLikelihood::Certain,
-        (false, Some(_)) => TypoLikelihood::Possible,
-        (false, None) => TypoLikelihood::None,
+}
+
+/// How likely it is that a kind in `group` was meant to be our kind of the same name, which is in `expected_group`.
+fn typo_likelihood(group: &str, expected_group: &str) -> TypoLikelihood {
+    if GROUPS_WITH_SAME_KINDS.iter().any(|domain| group.ends_with(domain)) {
+        return TypoLikelihood::None;
+    }
+    let is_builtin = KUBERNETES_GROUPS.contains(&group) || group.ends_with(".k8s.io");
+    let is_near = !group.contains('.')
+        || group.contains("envoy")
+        || group.contains("k8s")
+        || !similar(group, [expected_group]).is_empty();
+    if is_builtin || is_near {
+        TypoLikelihood::Certain
+    } else {
+        TypoLikelihood::Possible
+    }
+}
+
+/// Describes an object whose kind has the name of none of ours.
+fn unknown_kind(api_version: &str, group: &str, kind: &str) -> UnsupportedKind {
+    let intended = intended_kinds(group, kind);
+    let typo = if is_gateway_group(group) {
+        TypoLikelihood::Certain
+    } else if !intended.is_empty() {
+        TypoLikelihood::Possible
+    } else {
+        return UnsupportedKind {
+            typo: TypoLikelihood::None,
+            message: format!("the gateway does not use kind {kind}, so the object is ignored"),
+            suggestion: None,
+        };
     };
-    let intended = intended
-        .map(|intended| format!("; did you mean {intended}?"))
-        .unwrap_or_default();
-    let message = match typo {
-        TypoLikelihood::None => format!("the gateway does not use kind {kind}, so the object is ignored"),
-        TypoLikelihood::Possible | TypoLikelihood::Certain => {
-            format!("unknown kind {kind} of {api_version:?}, so the object is ignored{intended}")
-        }
+
+    let mut message = format!("unknown kind {kind} of {api_version:?}, so the object is ignored");
+    if !intended.is_empty() {
+        message.push_str(&format!("; did you mean {}?", intended.join(" or ")));
+    }
+    let suggestion = match intended.as_slice() {
+        [only] => Some(Suggestion {
+            path: "kind".to_owned(),
+            value: (*only).into(),
+        }),
+        _ => None,
     };
-    KindSupport::Unsupported(UnsupportedKind {
+    UnsupportedKind {
         typo,
         message,
         suggestion,
-    })
+    }
+}
+
+/// Our kinds in `group` that `kind` may be a misspelling of.
+fn intended_kinds(group: &str, kind: &str) -> Vec<&'static str> {
+    let all_names = ObjectKind::ALL.iter().map(|known| known.names());
+    let in_group: Vec<&str> = all_names
+        .filter(|names| names.group == group)
+        .map(|names| names.kind)
+        .collect();
+    if let Some(&in_other_case) = in_group.iter().find(|name| name.eq_ignore_ascii_case(kind)) {
+        return vec![in_other_case];
+    }
+
+    let mut near = similar(kind, in_group);
+    // Other groups have many kinds beside ours, such as ServiceAccount and ServiceExport.
+    if !is_gateway_group(group) {
+        near.retain(|name| group.is_empty() && name.len().abs_diff(kind.len()) < 2);
+    }
+    near
+}
+
+/// Whether `group` is that of the Gateway API or of Envoy Gateway.
+fn is_gateway_group(group: &str) -> bool {
+    [GATEWAY_API, ENVOY_GATEWAY].contains(&group)
 }

@@ -8,6 +8,9 @@ use xxhash_rust::xxh3::xxh3_64;
 /// The length of the longest path that has a line. Every field below a key repeats that key in its path.
 const MAX_PATH_LENGTH: usize = 1024;
 
+/// The path of a collection whose fields can't be named: its own path is too long, or it is used as a key.
+const UNNAMED: &str = "?";
+
 /// The lines of the fields of one document, by path.
 pub(super) struct LineIndex {
     /// By the hash of the path.
@@ -17,65 +20,84 @@ pub(super) struct LineIndex {
 
 /// A mapping or sequence that the walk is currently in.
 enum Frame {
-    Mapping { path: String, key: Option<String> },
-    Sequence { path: String, next: usize },
+    Mapping {
+        path: String,
+        /// The key whose value comes next; `None` if a key comes next.
+        key: Option<String>,
+    },
+    Sequence {
+        path: String,
+        /// The index of the next item.
+        next: usize,
+    },
 }
 
 impl LineIndex {
     /// Walks a document whose text begins on line `first` of its file. Stops where the text stops being YAML.
-    pub(super) fn of(text: &str, first: usize) -> Self {
-        let mut by_path = HashMap::new();
+    pub(super) fn new(text: &str, first: usize) -> Self {
+        let mut index = Self {
+            by_path: HashMap::new(),
+            first,
+        };
         let mut stack: Vec<Frame> = Vec::new();
         for (event, span) in Parser::new_from_str(text).map_while(Result::ok) {
             let line = first + span.start.line().saturating_sub(1);
-            let opens = match event {
-                Event::MappingStart(..) => Some(true),
-                Event::SequenceStart(..) => Some(false),
+            match event {
+                Event::Scalar(text, ..) => {
+                    index.visit_node(stack.last_mut(), &text, line);
+                }
+                Event::Alias(..) => {
+                    index.visit_node(stack.last_mut(), "", line);
+                }
+                Event::MappingStart(..) => {
+                    let path = index.visit_collection(stack.last_mut(), line);
+                    stack.push(Frame::Mapping { path, key: None });
+                }
+                Event::SequenceStart(..) => {
+                    let path = index.visit_collection(stack.last_mut(), line);
+                    stack.push(Frame::Sequence { path, next: 0 });
+                }
                 Event::MappingEnd | Event::SequenceEnd => {
                     stack.pop();
-                    continue;
                 }
-                Event::Scalar(..) | Event::Alias(..) => None,
-                _ => continue,
-            };
-            let path = match stack.last_mut() {
-                None => String::new(),
-                Some(Frame::Sequence { path, next }) => {
-                    let item = format!("{path}[{next}]");
-                    *next += 1;
-                    by_path.insert(xxh3_64(item.as_bytes()), line);
-                    item
-                }
-                Some(Frame::Mapping { path, key }) => match key.take() {
-                    Some(key) => join(path, &key),
-                    None => {
-                        let name = if let Event::Scalar(text, ..) = &event {
-                            text.to_string()
-                        } else {
-                            String::new()
-                        };
-                        by_path.insert(xxh3_64(join(path, &name).as_bytes()), line);
-                        *key = Some(name);
-                        if opens.is_none() {
-                            continue;
-                        }
-                        // A collection as a key: nothing below it can be named.
-                        String::from("?")
-                    }
-                },
-            };
-            let path = if path.len() > MAX_PATH_LENGTH {
-                String::from("?")
-            } else {
-                path
-            };
-            match opens {
-                Some(true) => stack.push(Frame::Mapping { path, key: None }),
-                Some(false) => stack.push(Frame::Sequence { path, next: 0 }),
-                None => {}
+                _ => {}
             }
         }
-        Self { by_path, first }
+        index
+    }
+
+    /// Visits the start of a mapping or sequence, and returns the path that its children begin with.
+    fn visit_collection(&mut self, parent: Option<&mut Frame>, line: usize) -> String {
+        match self.visit_node(parent, "", line) {
+            Some(path) if path.len() <= MAX_PATH_LENGTH => path,
+            _ => UNNAMED.to_owned(),
+        }
+    }
+
+    /// Visits the next node of `parent`, and records its line if it is a list item or a key. Returns its path, or
+    /// `None` for a key. `text` is that of a scalar.
+    fn visit_node(&mut self, parent: Option<&mut Frame>, text: &str, line: usize) -> Option<String> {
+        match parent {
+            None => Some(String::new()),
+            Some(Frame::Sequence { path, next }) => {
+                let item_path = format!("{path}[{next}]");
+                *next += 1;
+                self.record(&item_path, line);
+                Some(item_path)
+            }
+            Some(Frame::Mapping { path, key }) => {
+                if let Some(key) = key.take() {
+                    return Some(join(path, &key));
+                }
+                self.record(&join(path, text), line);
+                *key = Some(text.to_owned());
+                None
+            }
+        }
+    }
+
+    fn record(&mut self, path: &str, line: usize) {
+        self.by_path.insert(xxh3_64(path.as_bytes()), line);
     }
 
     /// The line of a field, or of its nearest ancestor that appears in the text.
@@ -110,7 +132,7 @@ mod tests {
     #[test]
     fn field_path_maps_to_line_of_its_key_or_nearest_ancestor() {
         let text = "\nkind: A\nspec:\n  rules:\n  - name: x\n    value: |\n      text\n  - {name: y,\n     value: z}\n";
-        let lines = LineIndex::of(text, 10);
+        let lines = LineIndex::new(text, 10);
         for (path, line) in [
             ("kind", 11),
             ("spec", 12),

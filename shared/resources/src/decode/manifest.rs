@@ -20,7 +20,7 @@ use super::kinds::{self, KindSupport, TypoLikelihood, UnsupportedKind};
 use super::lines::{self, LineIndex};
 use super::salvage;
 use super::source::{ManifestSource, not_json, template_line};
-use super::typed::{CAPITALIZED, FieldMismatch, UNKNOWN_FIELD, UNKNOWN_FIELD_FAILS_CLOSED, UNQUOTED};
+use super::typed::{CAPITALIZED, FieldMismatch, LenientDecode, UNKNOWN_FIELD, UNKNOWN_FIELD_FAILS_CLOSED, UNQUOTED};
 use crate::schema::{AdmissionResult, CrdSchema, FieldError, Suggestion};
 
 /// The consequence of an invalid policy for its targets.
@@ -45,54 +45,27 @@ pub(super) enum ManifestForm {
     Stored,
 }
 
+/// Reads all documents of the file `source`.
 pub(super) fn manifest(source: &str, text: &str, form: ManifestForm, budget: &mut Budget) -> DecodedFile {
     let text = text.strip_prefix('\u{feff}').unwrap_or(text);
-    let mut decoder = FileDecoder {
-        source: ManifestSource { file: source },
-        form,
-        decoded: DecodedFile::default(),
-    };
-    let documents = match decoder.source.documents(text, budget) {
+    let source = ManifestSource { file: source };
+    let mut decoded = DecodedFile::default();
+
+    let documents = match source.documents(text, budget) {
         Ok(documents) => documents,
         Err(finding) => {
-            return DecodedFile {
-                errors: vec![finding],
-                ..DecodedFile::default()
-            };
+            decoded.errors.push(finding);
+            return decoded;
         }
     };
     if documents.is_empty() {
         let message = "the file contains no objects".to_owned();
-        decoder
-            .decoded
-            .warnings
-            .push(decoder.source.finding(1, 0, None, "", message));
+        decoded.warnings.push(source.finding(1, 0, None, "", message));
     }
+
+    let mut decoder = FileDecoder { source, form, decoded };
     for document in &documents {
-        let earlier_errors = decoder.decoded.errors.len();
-        match decoder.source.parse(document) {
-            Ok(value) => decoder.document(document, value),
-            Err(finding) => {
-                if let Some(policy) = salvage::policy(document.text, &finding) {
-                    let line = first_line(document);
-                    let refused = vec![finding.clone()];
-                    let object = DecodedObject {
-                        object: policy.into(),
-                        line,
-                        document: document.index,
-                        refused,
-                    };
-                    decoder.decoded.objects.push(object);
-                }
-                decoder.decoded.errors.push(finding);
-            }
-        }
-        if let Some(first) = decoder.decoded.errors.get_mut(earlier_errors)
-            && let Some(line) = template_line(document.text)
-        {
-            (first.line, first.message, first.instead) = (document.line + line - 1, HELM_TEMPLATE.to_owned(), None);
-            decoder.decoded.errors.truncate(earlier_errors + 1);
-        }
+        decoder.read_document(document);
     }
     decoder.decoded
 }
@@ -104,191 +77,254 @@ struct FileDecoder<'a> {
     decoded: DecodedFile,
 }
 
+/// The `apiVersion` and `kind` of an object.
+#[derive(Clone)]
+struct TypeMeta {
+    api_version: String,
+    kind: String,
+}
+
 /// The location of the object being read.
 struct ObjectLocation<'a> {
     document: &'a YamlDocument<'a>,
     /// Path to the object inside its document: empty, or `items[3]`.
     path: String,
+    /// The object as findings name it, such as `HTTPRoute shop/checkout`; `None` until its kind is read.
+    identity: Option<String>,
     /// The document's line index, built on first use.
     lines: &'a mut Option<LineIndex>,
 }
 
 impl ObjectLocation<'_> {
+    /// The line of the field at `path`, which is relative to the document.
     fn line(&mut self, path: &str) -> usize {
         let document = self.document;
-        self.lines
-            .get_or_insert_with(|| LineIndex::of(document.text, document.line))
-            .line(path)
+        let lines = self
+            .lines
+            .get_or_insert_with(|| LineIndex::new(document.text, document.line));
+        lines.line(path)
     }
+}
 
-    /// Makes a path inside the object relative to the document.
-    fn within(&self, path: &str) -> String {
-        if path.is_empty() {
-            self.path.clone()
-        } else {
-            lines::join(&self.path, path)
-        }
+/// Makes `path`, which is inside the object at `object_path`, relative to the document.
+fn path_in_document(object_path: &str, path: &str) -> String {
+    if path.is_empty() {
+        object_path.to_owned()
+    } else {
+        lines::join(object_path, path)
     }
 }
 
 impl FileDecoder<'_> {
-    fn document(&mut self, document: &YamlDocument<'_>, value: Value) {
-        let mut lines = None;
-        self.object(
-            ObjectLocation {
-                document,
-                path: String::new(),
-                lines: &mut lines,
-            },
-            value,
-            None,
-        );
+    fn read_document(&mut self, document: &YamlDocument<'_>) {
+        let earlier_errors = self.decoded.errors.len();
+        match self.source.parse(document) {
+            Ok(value) => {
+                let mut lines = None;
+                let location = ObjectLocation {
+                    document,
+                    path: String::new(),
+                    identity: None,
+                    lines: &mut lines,
+                };
+                self.read_object(location, value, None);
+            }
+            Err(finding) => self.report_syntax_error(document, finding),
+        }
+
+        // In a Helm template, one message that says so replaces all errors of the document.
+        if let Some(first) = self.decoded.errors.get_mut(earlier_errors)
+            && let Some(line) = template_line(document.text)
+        {
+            first.line = document.line + line - 1;
+            first.message = HELM_TEMPLATE.to_owned();
+            first.instead = None;
+            self.decoded.errors.truncate(earlier_errors + 1);
+        }
     }
 
-    fn finding(
-        &self,
-        location: &mut ObjectLocation<'_>,
-        object: Option<String>,
-        path: &str,
-        message: String,
-    ) -> ManifestFinding {
-        let path = location.within(path);
+    /// Reports a document that can't be parsed. If it is a policy, enough of it is kept for its targets to fail closed.
+    fn report_syntax_error(&mut self, document: &YamlDocument<'_>, finding: ManifestFinding) {
+        if let Some(policy) = salvage::policy(document.text, &finding) {
+            let refused = vec![finding.clone()];
+            self.decoded
+                .objects
+                .push(decoded_object(policy.into(), document, refused));
+        }
+        self.decoded.errors.push(finding);
+    }
+
+    /// A finding about the field at `path` of the object.
+    fn finding(&self, location: &mut ObjectLocation<'_>, path: &str, message: String) -> ManifestFinding {
+        let path = path_in_document(&location.path, path);
         let line = location.line(&path);
         self.source
-            .finding(line, location.document.index, object, &path, message)
+            .finding(line, location.document.index, location.identity.clone(), &path, message)
     }
 
-    fn error(&mut self, location: &mut ObjectLocation<'_>, object: Option<String>, path: &str, message: String) {
-        self.decoded.errors.push(self.finding(location, object, path, message));
+    /// The finding for an error of admission, with its suggestion.
+    fn admission_finding(&self, location: &mut ObjectLocation<'_>, error: FieldError) -> ManifestFinding {
+        let FieldError { path, message, instead } = error;
+        ManifestFinding {
+            instead: instead.map(Box::new),
+            ..self.finding(location, &path, message)
+        }
     }
 
-    fn warning(&mut self, location: &mut ObjectLocation<'_>, object: Option<String>, path: &str, message: String) {
-        self.decoded
-            .warnings
-            .push(self.finding(location, object, path, message));
+    fn error(&mut self, location: &mut ObjectLocation<'_>, path: &str, message: String) {
+        self.decoded.errors.push(self.finding(location, path, message));
+    }
+
+    fn warning(&mut self, location: &mut ObjectLocation<'_>, path: &str, message: String) {
+        self.decoded.warnings.push(self.finding(location, path, message));
     }
 
     /// Reads one object. Items of a typed list may omit `apiVersion` and `kind`, and then use `inherited`.
-    fn object(&mut self, mut location: ObjectLocation<'_>, value: Value, inherited: Option<(&str, &str)>) {
+    fn read_object(&mut self, mut location: ObjectLocation<'_>, value: Value, inherited: Option<&TypeMeta>) {
         let Value::Mapping(mut map) = value else {
             let message = "expected a Kubernetes object with apiVersion, kind and metadata".to_owned();
-            return self.error(&mut location, None, "", message);
+            return self.error(&mut location, "", message);
         };
-        let mut take = |key: &str| match map.remove(key) {
-            Some(Value::String(text)) => Ok(text),
-            Some(_) => Err(format!("{key} must be a string")),
-            None => Err(format!(
-                "the field {key} is missing; every object needs apiVersion and kind"
-            )),
+        let type_meta = match take_type_meta(&mut map, inherited) {
+            Ok(type_meta) => type_meta,
+            Err(message) => return self.error(&mut location, "", message),
         };
-        let (api_version, kind) = match (take("apiVersion"), take("kind"), inherited) {
-            (Ok(api_version), Ok(kind), _) => (api_version, kind),
-            (_, _, Some((api_version, kind))) => (api_version.to_owned(), kind.to_owned()),
-            (Err(message), ..) | (_, Err(message), _) => return self.error(&mut location, None, "", message),
-        };
-        if let Some(item_kind) = kind.strip_suffix("List")
-            && matches!(map.get("items"), Some(Value::Sequence(_) | Value::Null))
-        {
-            let inherited = (!item_kind.is_empty()).then_some((api_version.as_str(), item_kind));
-            return self.list(location, map, inherited);
+
+        if type_meta.kind.ends_with("List") && matches!(map.get("items"), Some(Value::Sequence(_) | Value::Null)) {
+            return self.read_list(location, map, item_type(type_meta).as_ref());
         }
-        let identity = Some(identity_of(&kind, &map));
-        let known = match kinds::classify(&api_version, &kind) {
-            KindSupport::Supported(kind) => kind,
-            KindSupport::Configuration => return self.configuration(&mut location, map),
-            KindSupport::Unsupported(other) => {
-                return self.unsupported_kind(location, identity, [api_version, kind], map, other);
+
+        location.identity = Some(identity_of(&type_meta.kind, &map));
+        match kinds::classify(&type_meta.api_version, &type_meta.kind) {
+            KindSupport::Supported(kind) => self.read_supported_kind(&mut location, &type_meta, kind, map),
+            KindSupport::Configuration => self.read_configuration(&mut location, map),
+            KindSupport::Unsupported(unsupported) => {
+                self.report_unsupported_kind(&mut location, type_meta, map, unsupported);
             }
-        };
-        if matches!(known, ObjectKind::Secret | ObjectKind::ConfigMap) {
-            unwrap_base64(map.get_mut(if known == ObjectKind::Secret {
-                "data"
-            } else {
-                "binaryData"
-            }));
         }
+    }
+
+    fn read_list(&mut self, location: ObjectLocation<'_>, mut map: Mapping, item_type: Option<&TypeMeta>) {
+        let Some(Value::Sequence(items)) = map.remove("items") else {
+            return;
+        };
+        let items_path = lines::join(&location.path, "items");
+        for (index, item) in items.into_iter().enumerate() {
+            let item_location = ObjectLocation {
+                document: location.document,
+                path: format!("{items_path}[{index}]"),
+                identity: None,
+                lines: &mut *location.lines,
+            };
+            self.read_object(item_location, item, item_type);
+        }
+    }
+
+    /// Reads an object of one of our kinds. One that was written by hand is admitted as in a cluster, if it has a CRD.
+    fn read_supported_kind(
+        &mut self,
+        location: &mut ObjectLocation<'_>,
+        type_meta: &TypeMeta,
+        kind: ObjectKind,
+        mut map: Mapping,
+    ) {
+        unwrap_base64(kind, &mut map);
         let object = match serde_json::to_value(Value::Mapping(map)) {
             Ok(object) => object,
-            Err(error) => return self.error(&mut location, identity, "", not_json(&error)),
+            Err(error) => return self.error(location, "", not_json(&error)),
         };
-        if self.form == ManifestForm::Applied && kinds::is_policy(known) {
-            return self.admit_policy(&mut location, identity, &api_version, known, object);
+
+        if self.form == ManifestForm::Applied {
+            if kinds::is_policy(kind) {
+                return self.admit_policy(location, &type_meta.api_version, kind, object);
+            }
+            if kind != Secret::ROW
+                && let Some(schema) = CrdSchema::for_kind(&type_meta.api_version, &type_meta.kind)
+            {
+                return self.admit_object(location, &schema, kind, object);
+            }
         }
-        if self.form == ManifestForm::Applied
-            && known != Secret::ROW
-            && let Some(schema) = CrdSchema::of(&api_version, &kind)
-        {
-            let object = self.admit_object(&mut location, identity.as_ref(), &schema, known, object);
-            return self.keep(&mut location, identity, object, Vec::new());
+        self.read_without_schema(location, kind, object);
+    }
+
+    /// Reads an object by its type alone, and warns about each mistake that is tolerated.
+    fn read_without_schema(&mut self, location: &mut ObjectLocation<'_>, kind: ObjectKind, object: serde_json::Value) {
+        let LenientDecode {
+            result,
+            unknown,
+            unknown_with_values,
+            unquoted,
+            capitalized,
+            tolerated_error,
+        } = kinds::read(kind, object);
+        let result = result.map(|object| object.with_unknown_fields(unknown_with_values));
+
+        let mut refused = self.warn_about_unknown_fields(location, result.as_ref().ok(), &unknown);
+        if let Some(FieldMismatch { path, message, .. }) = tolerated_error {
+            refused.push(self.finding(location, &path, message.clone()));
+            self.warning(location, &path, format!("{message}; {TARGETS_FAIL_CLOSED}"));
         }
-        let mut typed = kinds::read(known, object);
-        typed.result = typed
-            .result
-            .map(|object| object.with_unknown_fields(typed.unknown_with_values));
-        let is_raw = matches!(typed.result, Ok(AnyObject::Raw(_)));
+        for path in &unquoted {
+            self.warning(location, path, UNQUOTED.to_owned());
+        }
+        for path in &capitalized {
+            self.warning(location, path, CAPITALIZED.to_owned());
+        }
+
+        match result {
+            Ok(object) => self.keep(location, object, refused),
+            Err(mistake) => self.error(location, &mistake.path, mistake.message),
+        }
+    }
+
+    /// Warns about the unknown fields at `paths`. Returns the findings that refuse `object`: all of them if it is kept
+    /// as raw JSON, and else none.
+    fn warn_about_unknown_fields(
+        &mut self,
+        location: &mut ObjectLocation<'_>,
+        object: Option<&AnyObject>,
+        paths: &[String],
+    ) -> Vec<ManifestFinding> {
+        let is_raw = matches!(object, Some(AnyObject::Raw(_)));
         let mut refused = Vec::new();
-        for path in &typed.unknown {
-            let fails_closed = typed
-                .result
-                .as_ref()
-                .is_ok_and(|it| it.metadata().unknown_fields.failing_closed().any(|it| it == path));
-            let unknown = if is_raw || fails_closed {
+        for path in paths {
+            let message = if is_raw || object.is_some_and(|object| fails_closed_for(object, path)) {
                 UNKNOWN_FIELD_FAILS_CLOSED
             } else {
                 UNKNOWN_FIELD
             };
-            let finding = self.finding(&mut location, identity.clone(), path, unknown.to_owned());
-            refused.extend(is_raw.then(|| finding.clone()));
+            let finding = self.finding(location, path, message.to_owned());
+            if is_raw {
+                refused.push(finding.clone());
+            }
             self.decoded.warnings.push(finding);
         }
-        if let Some(FieldMismatch { path, message, .. }) = typed.tolerated_error {
-            refused.push(self.finding(&mut location, identity.clone(), &path, message.clone()));
-            let message = format!("{message}; {TARGETS_FAIL_CLOSED}");
-            self.warning(&mut location, identity.clone(), &path, message);
-        }
-        for path in &typed.unquoted {
-            self.warning(&mut location, identity.clone(), path, UNQUOTED.to_owned());
-        }
-        for path in &typed.capitalized {
-            self.warning(&mut location, identity.clone(), path, CAPITALIZED.to_owned());
-        }
-        match typed.result {
-            Ok(object) => self.keep(&mut location, identity, Some(object), refused),
-            Err(mistake) => self.error(&mut location, identity, &mistake.path, mistake.message),
-        }
+        refused
     }
 
     /// Reports an object of a kind that isn't read, and keeps it aside for extension servers.
-    fn unsupported_kind(
+    fn report_unsupported_kind(
         &mut self,
-        mut location: ObjectLocation<'_>,
-        identity: Option<String>,
-        [api_version, kind]: [String; 2],
+        location: &mut ObjectLocation<'_>,
+        type_meta: TypeMeta,
         map: Mapping,
-        other: UnsupportedKind,
+        unsupported: UnsupportedKind,
     ) {
         let UnsupportedKind {
             typo,
             message,
             suggestion,
-        } = other;
+        } = unsupported;
         let finding = ManifestFinding {
             instead: suggestion.map(Box::new),
-            ..self.finding(&mut location, identity, "", message)
+            ..self.finding(location, "", message)
         };
-        let object = [("apiVersion", api_version), ("kind", kind)].map(|(key, value)| (key.into(), value.into()));
-        let object = object.into_iter().chain(map).collect::<Mapping>();
-        if let Some(object) = serde_json::to_value(object).ok().and_then(RawObject::for_extension) {
-            let line = first_line(location.document);
-            let document = location.document.index;
-            let object = DecodedObject {
-                object: object.into(),
-                line,
-                document,
-                refused: Vec::new(),
-            };
+
+        if let Some(object) = extension_object(type_meta, map) {
+            let object = decoded_object(object.into(), location.document, Vec::new());
             self.decoded.foreign.push((object, finding.clone()));
         }
+
         match (typo, self.form) {
             (TypoLikelihood::None, _) => {}
             (TypoLikelihood::Certain, ManifestForm::Applied) => self.decoded.errors.push(finding),
@@ -297,48 +333,37 @@ impl FileDecoder<'_> {
         }
     }
 
-    /// Converts an object to what a cluster would store, and reports the cluster's warnings and errors. `None` if the
-    /// cluster would reject it.
+    /// Converts an object to what a cluster would store, and reports the cluster's warnings and errors. The object
+    /// isn't kept if the cluster would reject it.
     fn admit_object(
         &mut self,
         location: &mut ObjectLocation<'_>,
-        identity: Option<&String>,
         schema: &CrdSchema,
         kind: ObjectKind,
         mut object: serde_json::Value,
-    ) -> Option<AnyObject> {
-        let AdmissionResult { mut unknown, faults } = schema.admit(&mut object);
+    ) {
+        let AdmissionResult { unknown, faults } = schema.admit(&mut object);
+
         let mut restricting = Vec::new();
-        for field in unknown
-            .iter_mut()
-            .filter(|field| unknown_fields::is_restricting(&field.path))
-        {
-            restricting.push(field.path.clone());
-            (field.message, field.instead) = (unknown_fields::message("the affected routes return 500"), None);
-        }
-        let refused = !faults.is_empty();
-        let mut to_finding = |FieldError { path, message, instead }| {
-            let finding = self.finding(location, identity.cloned(), &path, message);
-            ManifestFinding {
-                instead: instead.map(Box::new),
-                ..finding
+        for mut field in unknown {
+            if unknown_fields::is_restricting(&field.path) {
+                restricting.push(field.path.clone());
+                field.message = unknown_fields::message("the affected routes return 500");
+                field.instead = None;
             }
-        };
-        let (warnings, errors): (Vec<_>, Vec<_>) = (
-            unknown.into_iter().map(&mut to_finding).collect(),
-            faults.into_iter().map(&mut to_finding).collect(),
-        );
-        self.decoded.warnings.extend(warnings);
-        self.decoded.errors.extend(errors);
-        if refused {
-            return None;
+            self.decoded.warnings.push(self.admission_finding(location, field));
         }
+
+        if !faults.is_empty() {
+            for fault in faults {
+                self.decoded.errors.push(self.admission_finding(location, fault));
+            }
+            return;
+        }
+
         match json::object(kind, &object) {
-            Ok(object) => Some(object.with_unknown_fields(restricting)),
-            Err(ObjectDecodeError { path, message }) => {
-                self.error(location, identity.cloned(), &path, message);
-                None
-            }
+            Ok(object) => self.keep(location, object.with_unknown_fields(restricting), Vec::new()),
+            Err(ObjectDecodeError { path, message }) => self.error(location, &path, message),
         }
     }
 
@@ -347,153 +372,182 @@ impl FileDecoder<'_> {
     fn admit_policy(
         &mut self,
         location: &mut ObjectLocation<'_>,
-        identity: Option<String>,
         api_version: &str,
         kind: ObjectKind,
         mut object: serde_json::Value,
     ) {
-        let ours = kind.names().api_version();
-        let known = CrdSchema::of(api_version, kind.names().kind);
-        let version = known.is_none().then(|| FieldError {
-            path: "apiVersion".to_owned(),
-            message: format!("this kind is not served in {api_version}; use {ours}"),
-            instead: Some(Suggestion {
-                path: "apiVersion".to_owned(),
-                value: ours.clone().into(),
-            }),
-        });
-        let Some(schema) = known.or_else(|| CrdSchema::of(&ours, kind.names().kind)) else {
-            return self.error(location, identity, "", format!("no CRD is known for {ours}"));
+        let names = kind.names();
+        let served_version = names.api_version();
+        let mut errors = Vec::new();
+
+        // A policy in a version that isn't served is an error, and is read like one in the served version.
+        let mut schema = CrdSchema::for_kind(api_version, names.kind);
+        if schema.is_none() {
+            errors.push(unserved_version_error(api_version, &served_version));
+            schema = CrdSchema::for_kind(&served_version, names.kind);
+        }
+        let Some(schema) = schema else {
+            return self.error(location, "", format!("no CRD is known for {served_version}"));
         };
+
         for field in empty_fields(&object) {
-            self.warning(location, identity.clone(), &field, EMPTY_FIELD.to_owned());
+            self.warning(location, &field, EMPTY_FIELD.to_owned());
         }
         let AdmissionResult { unknown, faults } =
             schema.admit_with_consequence(&mut object, "the setting can't be applied");
-        let policy = match json::object(kind, &object) {
-            Ok(AnyObject::Raw(policy)) => policy,
-            Ok(other) => return self.keep(location, identity, Some(other), Vec::new()),
-            Err(ObjectDecodeError { path, message }) => return self.error(location, identity, &path, message),
-        };
-        let errors: Vec<FieldError> = version.into_iter().chain(unknown).chain(faults).collect();
-        let refusals = errors.iter().map(
-            |FieldError {
-                 path,
-                 message,
-                 instead: _,
-             }| AdmissionError {
-                path: path.clone(),
-                message: message.clone(),
-            },
-        );
-        let policy = Arc::unwrap_or_clone(policy).with_admission_errors(refusals.collect());
+        errors.extend(unknown);
+        errors.extend(faults);
+
+        match json::object(kind, &object) {
+            Ok(AnyObject::Raw(policy)) => self.keep_policy(location, Arc::unwrap_or_clone(policy), errors),
+            Ok(other) => self.keep(location, other, Vec::new()),
+            Err(ObjectDecodeError { path, message }) => self.error(location, &path, message),
+        }
+    }
+
+    /// Keeps a policy with the `errors` for which a cluster would reject it, and warns about each.
+    fn keep_policy(&mut self, location: &mut ObjectLocation<'_>, policy: RawObject, errors: Vec<FieldError>) {
+        let refusals = errors.iter().map(|error| AdmissionError {
+            path: error.path.clone(),
+            message: error.message.clone(),
+        });
+        let policy = policy.with_admission_errors(refusals.collect());
         let consequence = if policy.targets.is_empty() {
             PROTECTS_NOTHING
         } else {
             TARGETS_FAIL_CLOSED
         };
-        let refused = errors.into_iter().map(|FieldError { path, message, instead }| {
-            let finding = self.finding(location, identity.clone(), &path, message);
-            ManifestFinding {
-                instead: instead.map(Box::new),
-                ..finding
-            }
-        });
-        let refused: Vec<ManifestFinding> = refused.collect();
-        let warnings = refused.iter().cloned();
-        let warnings = warnings.map(|it| ManifestFinding {
-            message: format!("{}; {consequence}", it.message),
-            ..it
-        });
-        self.decoded.warnings.extend(warnings);
-        self.keep(location, identity, Some(policy.into()), refused);
+
+        let mut refused = Vec::new();
+        for error in errors {
+            let finding = self.admission_finding(location, error);
+            let mut warning = finding.clone();
+            warning.message = format!("{}; {consequence}", finding.message);
+            self.decoded.warnings.push(warning);
+            refused.push(finding);
+        }
+        self.keep(location, policy.into(), refused);
     }
 
-    /// Keeps an object that could be read.
-    fn keep(
-        &mut self,
-        location: &mut ObjectLocation<'_>,
-        identity: Option<String>,
-        object: Option<AnyObject>,
-        refused: Vec<ManifestFinding>,
-    ) {
-        match object {
-            None => {}
-            Some(object) if object.metadata().name.is_empty() => {
-                self.error(
-                    location,
-                    identity,
-                    "metadata",
-                    "the object has no name; set metadata.name".to_owned(),
-                );
-            }
-            Some(object) => {
-                let line = first_line(location.document);
-                self.decoded.objects.push(DecodedObject {
-                    object,
-                    line,
-                    document: location.document.index,
-                    refused,
-                });
-            }
+    /// Keeps an object that could be read, if it has a name.
+    fn keep(&mut self, location: &mut ObjectLocation<'_>, object: AnyObject, refused: Vec<ManifestFinding>) {
+        if object.metadata().name.is_empty() {
+            let message = "the object has no name; set metadata.name".to_owned();
+            return self.error(location, "metadata", message);
         }
+        self.decoded
+            .objects
+            .push(decoded_object(object, location.document, refused));
     }
 
     /// Reads a configuration of the control plane.
-    fn configuration(&mut self, location: &mut ObjectLocation<'_>, map: Mapping) {
+    fn read_configuration(&mut self, location: &mut ObjectLocation<'_>, map: Mapping) {
+        let source = self.source;
         let document = location.document;
+        let object_path = location.path.as_str();
         let lines = &*location
             .lines
-            .get_or_insert_with(|| LineIndex::of(document.text, document.line));
-        let source = self.source;
-        let within = location.path.as_str();
-        let read = config::read(Value::Mapping(map), &|path, message| {
-            let path = if path.is_empty() {
-                within.to_owned()
-            } else {
-                lines::join(within, path)
-            };
-            source.finding(
-                lines.line(&path),
-                document.index,
-                Some(config::KIND.to_owned()),
-                &path,
-                message,
-            )
-        });
+            .get_or_insert_with(|| LineIndex::new(document.text, document.line));
+        let finding = |path: &str, message: String| {
+            let path = path_in_document(object_path, path);
+            let object = Some(config::KIND.to_owned());
+            source.finding(lines.line(&path), document.index, object, &path, message)
+        };
+
         self.decoded.configurations.push(FoundConfig {
             line: first_line(document),
-            read,
+            read: config::read(Value::Mapping(map), &finding),
         });
-    }
-
-    fn list(&mut self, location: ObjectLocation<'_>, mut map: Mapping, inherited: Option<(&str, &str)>) {
-        let Some(Value::Sequence(items)) = map.remove("items") else {
-            return;
-        };
-        let ObjectLocation { document, path, lines } = location;
-        for (index, item) in items.into_iter().enumerate() {
-            let path = format!("{}[{index}]", lines::join(&path, "items"));
-            self.object(
-                ObjectLocation {
-                    document,
-                    path,
-                    lines: &mut *lines,
-                },
-                item,
-                inherited,
-            );
-        }
     }
 }
 
-/// Removes the line breaks from base64 values, as Kubernetes does.
-fn unwrap_base64(values: Option<&mut Value>) {
-    for value in values
-        .and_then(Value::as_mapping_mut)
-        .into_iter()
-        .flat_map(Mapping::values_mut)
+fn decoded_object(object: AnyObject, document: &YamlDocument<'_>, refused: Vec<ManifestFinding>) -> DecodedObject {
+    DecodedObject {
+        object,
+        line: first_line(document),
+        document: document.index,
+        refused,
+    }
+}
+
+/// Takes `apiVersion` and `kind` out of an object. If either is missing or invalid, both come from `inherited`.
+fn take_type_meta(map: &mut Mapping, inherited: Option<&TypeMeta>) -> Result<TypeMeta, String> {
+    let api_version = take_type_field(map, "apiVersion");
+    let kind = take_type_field(map, "kind");
+    if let Some(inherited) = inherited
+        && (api_version.is_err() || kind.is_err())
     {
+        return Ok(inherited.clone());
+    }
+    Ok(TypeMeta {
+        api_version: api_version?,
+        kind: kind?,
+    })
+}
+
+fn take_type_field(map: &mut Mapping, key: &str) -> Result<String, String> {
+    match map.remove(key) {
+        Some(Value::String(text)) => Ok(text),
+        Some(_) => Err(format!("{key} must be a string")),
+        None => Err(format!(
+            "the field {key} is missing; every object needs apiVersion and kind"
+        )),
+    }
+}
+
+/// The type of the items of a typed list, such as a `ServiceList`; `None` for a plain `List`.
+fn item_type(list: TypeMeta) -> Option<TypeMeta> {
+    let kind = list.kind.strip_suffix("List")?;
+    if kind.is_empty() {
+        return None;
+    }
+    Some(TypeMeta {
+        api_version: list.api_version,
+        kind: kind.to_owned(),
+    })
+}
+
+/// The whole object, with its type, as an extension server gets it.
+fn extension_object(type_meta: TypeMeta, fields: Mapping) -> Option<RawObject> {
+    let TypeMeta { api_version, kind } = type_meta;
+    let mut object = Mapping::new();
+    object.insert("apiVersion".into(), api_version.into());
+    object.insert("kind".into(), kind.into());
+    object.extend(fields);
+    RawObject::for_extension(serde_json::to_value(object).ok()?)
+}
+
+/// Whether the unknown field at `path` makes `object`, or a part of it, fail closed.
+fn fails_closed_for(object: &AnyObject, path: &str) -> bool {
+    object
+        .metadata()
+        .unknown_fields
+        .failing_closed()
+        .any(|field| field == path)
+}
+
+fn unserved_version_error(written: &str, served: &str) -> FieldError {
+    FieldError {
+        path: "apiVersion".to_owned(),
+        message: format!("this kind is not served in {written}; use {served}"),
+        instead: Some(Suggestion {
+            path: "apiVersion".to_owned(),
+            value: served.into(),
+        }),
+    }
+}
+
+/// Removes the line breaks from the base64 values of a Secret or ConfigMap, as Kubernetes does.
+fn unwrap_base64(kind: ObjectKind, object: &mut Mapping) {
+    let field = match kind {
+        ObjectKind::Secret => "data",
+        ObjectKind::ConfigMap => "binaryData",
+        _ => return,
+    };
+    let Some(values) = object.get_mut(field).and_then(Value::as_mapping_mut) else {
+        return;
+    };
+    for value in values.values_mut() {
         if let Value::String(text) = value {
             text.retain(|character| !matches!(character, '\n' | '\r'));
         }
@@ -502,15 +556,11 @@ fn unwrap_base64(values: Option<&mut Value>) {
 
 /// The `spec` fields that are `null`, which is how YAML reads a key without a value.
 fn empty_fields(object: &serde_json::Value) -> Vec<String> {
-    let fields = object
-        .get("spec")
-        .and_then(serde_json::Value::as_object)
-        .into_iter()
-        .flatten();
-    fields
-        .filter(|(_, value)| value.is_null())
-        .map(|(name, _)| format!("spec.{name}"))
-        .collect()
+    let Some(serde_json::Value::Object(spec)) = object.get("spec") else {
+        return Vec::new();
+    };
+    let empty = spec.iter().filter(|(_, value)| value.is_null());
+    empty.map(|(name, _)| format!("spec.{name}")).collect()
 }
 
 /// The object's identity, such as `HTTPRoute shop/checkout`, as far as it is known.

@@ -60,11 +60,10 @@ pub fn text(bytes: &[u8]) -> Result<Cow<'_, str>, (usize, String)> {
         _ => Cow::Borrowed(utf8(bytes)?),
     };
     let text = with_line_feeds(text);
-    Ok(if text.contains("\n\u{feff}") {
-        text.replace("\n\u{feff}", "\n").into()
-    } else {
-        text
-    })
+    if text.contains("\n\u{feff}") {
+        return Ok(text.replace("\n\u{feff}", "\n").into());
+    }
+    Ok(text)
 }
 
 /// YAML reads a carriage return alone as a line break, but line numbers and edits rely on line feeds.
@@ -72,31 +71,40 @@ fn with_line_feeds(text: Cow<'_, str>) -> Cow<'_, str> {
     if !text.contains('\r') {
         return text;
     }
-    let parts = split_lines(&text).flat_map(|line| line.strip_suffix('\r').map_or([line, ""], |line| [line, "\n"]));
-    Cow::Owned(parts.collect())
+    let mut corrected = String::with_capacity(text.len());
+    for line in split_lines(&text) {
+        match line.strip_suffix('\r') {
+            Some(content) => {
+                corrected.push_str(content);
+                corrected.push('\n');
+            }
+            None => corrected.push_str(line),
+        }
+    }
+    Cow::Owned(corrected)
 }
 
 fn utf16(bytes: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, (usize, String)> {
     let (pairs, rest) = bytes.as_chunks();
-    let text: Option<String> = char::decode_utf16(pairs.iter().copied().map(unit))
-        .map(Result::ok)
-        .collect();
-    let text = text.filter(|text| rest.is_empty() && !text.contains('\0'));
-    text.ok_or_else(|| {
-        (
-            1,
-            "the file has a UTF-16 byte order mark but isn't valid UTF-16; save it as UTF-8".to_owned(),
-        )
-    })
+    let units = pairs.iter().copied().map(unit);
+    let decoded: Result<String, _> = char::decode_utf16(units).collect();
+    match decoded {
+        Ok(text) if rest.is_empty() && !text.contains('\0') => Ok(text),
+        _ => {
+            let message = "the file has a UTF-16 byte order mark but isn't valid UTF-16; save it as UTF-8";
+            Err((1, message.to_owned()))
+        }
+    }
 }
 
 fn utf8(bytes: &[u8]) -> Result<&str, (usize, String)> {
-    let line_of = |offset: usize| 1 + line_breaks(&String::from_utf8_lossy(bytes.get(..offset).unwrap_or_default()));
+    let line_of = |offset: usize| {
+        let before = bytes.get(..offset).unwrap_or_default();
+        1 + line_breaks(&String::from_utf8_lossy(before))
+    };
     if let Some(offset) = bytes.iter().position(|byte| *byte == 0) {
-        return Err((
-            line_of(offset),
-            "this is a binary file, not a manifest: it has a zero byte here".to_owned(),
-        ));
+        let message = "this is a binary file, not a manifest: it has a zero byte here";
+        return Err((line_of(offset), message.to_owned()));
     }
     std::str::from_utf8(bytes).map_err(|error| {
         let message = "the text is not UTF-8 here; save the file as UTF-8, or omit it if it is not a manifest";
@@ -144,11 +152,13 @@ pub fn plain<T: DeserializeOwned>(source: &str, text: &str) -> Result<T, Manifes
     let Some(document) = documents.first() else {
         return read(&serde_json::json!({})).map_err(|misfit| source.finding(1, 0, None, "", misfit.to_string()));
     };
+
     let fault = |path: &str, message| {
-        let line = LineIndex::of(document.text, document.line).line(path);
+        let line = LineIndex::new(document.text, document.line).line(path);
         source.finding(line, document.index, None, path, message)
     };
-    let value = serde_json::to_value(source.parse(document)?).map_err(|error| fault("", not_json(&error)))?;
+    let parsed = source.parse(document)?;
+    let value = serde_json::to_value(parsed).map_err(|error| fault("", not_json(&error)))?;
     read(&value).map_err(|misfit| fault(&misfit.path().to_string(), reword_serde_error(misfit.message())))
 }
 

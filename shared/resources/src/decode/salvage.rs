@@ -13,41 +13,42 @@ pub(super) fn policy(text: &str, fault: &ManifestFinding) -> Option<RawObject> {
     let kind = values_after_key(text, "kind").find_map(RawKind::named)?;
     let (head, targets) = text.split_at(text.find("targetRef")?);
     let (_, metadata) = head.split_once("metadata")?;
-    let named: Vec<Value> = values_after_key(targets, "name")
+
+    let name = values_after_key(metadata, "name").next()?;
+    let namespace = values_after_key(metadata, "namespace").next();
+    let target_refs: Vec<Value> = values_after_key(targets, "name")
         .map(|name| json!({"name": name}))
         .collect();
     let object = json!({
-        "metadata": {"name": values_after_key(metadata, "name").next()?, "namespace": values_after_key(metadata, "namespace").next()},
-        "spec": {"targetRefs": named},
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": {"targetRefs": target_refs},
     });
+    let policy = Document::deserialize(object).ok()?.into_object(kind);
+
     let refusal = AdmissionError {
         path: String::new(),
         message: fault.message.clone(),
     };
-    Some(
-        Document::deserialize(object)
-            .ok()?
-            .of(kind)
-            .with_admission_errors(vec![refusal]),
-    )
+    Some(policy.with_admission_errors(vec![refusal]))
 }
 
 /// The value after each `key:` in the text.
 fn values_after_key<'t>(text: &'t str, key: &'static str) -> impl Iterator<Item = &'t str> {
-    let remainders = text.match_indices(key).filter_map(move |(at, _)| {
-        let before = text.get(..at)?.chars().next_back();
-        let is_whole = before.is_none_or(|character| !character.is_alphanumeric());
-        text.get(at + key.len()..)?
-            .trim_start_matches(['"', '\''])
-            .strip_prefix(':')
-            .filter(|_| is_whole)
-    });
-    let word = |rest: &'t str| {
-        let rest = rest.trim_start_matches([' ', '"', '\'']);
-        rest.split(|character: char| !(character.is_alphanumeric() || "-._".contains(character)))
-            .next()
-    };
-    remainders.filter_map(word).filter(|word| !word.is_empty())
+    text.match_indices(key)
+        .filter_map(move |(at, _)| value_of_key_at(text, at, key))
+}
+
+/// The word after the `key` that begins at the byte `at` of `text`; `None` if it isn't written as a key with a value.
+fn value_of_key_at<'t>(text: &'t str, at: usize, key: &str) -> Option<&'t str> {
+    let is_end_of_longer_word = text.get(..at)?.ends_with(char::is_alphanumeric);
+    if is_end_of_longer_word {
+        return None;
+    }
+
+    let after_key = text.get(at + key.len()..)?.trim_start_matches(['"', '\'']);
+    let value = after_key.strip_prefix(':')?.trim_start_matches([' ', '"', '\'']);
+    let ends_word = |character: char| !(character.is_alphanumeric() || "-._".contains(character));
+    value.split(ends_word).next().filter(|word| !word.is_empty())
 }
 
 #[cfg(test)]

@@ -37,43 +37,54 @@ pub(super) fn admit(config: &mut Value) -> AdmissionResult {
     let Some(settings) = settings else {
         return AdmissionResult::default();
     };
-    let Some(definition) = CrdSchema::of("gateway.envoyproxy.io/v1alpha1", "BackendTrafficPolicy") else {
+    let Some(definition) = CrdSchema::for_kind("gateway.envoyproxy.io/v1alpha1", "BackendTrafficPolicy") else {
         return AdmissionResult::default();
     };
-    let is_set = |field: &str| {
-        field
-            .split('.')
-            .try_fold(&*settings, Value::get)
-            .is_some_and(|it| !it.is_null())
-    };
-    let refusal = |(field, why): &(&str, &str)| FieldError {
-        path: format!("{PATH}.{field}"),
-        message: format!("is not supported: {why}"),
-        instead: None,
-    };
-    let faults: Vec<FieldError> = UNSUPPORTED
-        .iter()
-        .filter(|(field, _)| is_set(field))
-        .map(refusal)
-        .collect();
+
+    let faults = unsupported_settings(settings);
     if !faults.is_empty() {
         return AdmissionResult {
             unknown: Vec::new(),
             faults,
         };
     }
+
+    let mut admitted = admit_as_policy_spec(settings, &definition);
+    for FieldError { path, .. } in admitted.unknown.iter_mut().chain(&mut admitted.faults) {
+        *path = path.replacen("spec", PATH, 1);
+    }
+    admitted
+}
+
+/// An error for each of the [`UNSUPPORTED`] settings that is set.
+fn unsupported_settings(settings: &Value) -> Vec<FieldError> {
+    let mut faults = Vec::new();
+    for (field, reason) in UNSUPPORTED {
+        let value = field.split('.').try_fold(settings, Value::get);
+        if value.is_some_and(|value| !value.is_null()) {
+            faults.push(FieldError {
+                path: format!("{PATH}.{field}"),
+                message: format!("is not supported: {reason}"),
+                instead: None,
+            });
+        }
+    }
+    faults
+}
+
+/// Admits `settings` as the `spec` of a policy. A policy needs a target, so they have one in the meantime.
+fn admit_as_policy_spec(settings: &mut Value, definition: &CrdSchema) -> AdmissionResult {
     let target = json!([{"group": "gateway.networking.k8s.io", "kind": "Gateway", "name": "any"}]);
     if let Value::Object(fields) = settings {
         fields.insert("targetRefs".to_owned(), target);
     }
+
     let mut policy = json!({"spec": settings.take()});
-    let mut admitted = definition.admit(&mut policy);
+    let admitted = definition.admit(&mut policy);
+
     if let Some(Value::Object(mut fields)) = policy.get_mut("spec").map(Value::take) {
         fields.remove("targetRefs");
         *settings = Value::Object(fields);
-    }
-    for FieldError { path, .. } in admitted.unknown.iter_mut().chain(&mut admitted.faults) {
-        *path = path.replacen("spec", PATH, 1);
     }
     admitted
 }

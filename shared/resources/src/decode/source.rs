@@ -14,31 +14,70 @@ pub(super) fn not_json(error: &serde_json::Error) -> String {
 /// Looks for a common cause of a YAML syntax error on the line where it was detected and the line before.
 fn common_syntax_mistake(text: &str, detected_line: usize) -> Option<(usize, &'static str)> {
     let lines = text.lines().zip(1..).skip(detected_line.saturating_sub(2)).take(2);
-    let found = lines.filter_map(|(line, number)| {
-        let message = if line.trim_start_matches(' ').starts_with('\t') {
-            "the line is indented by a tab; use spaces"
-        } else if line.contains('\u{a0}') {
-            "the line contains a non-breaking space, as in text copied from a web page; replace it with a normal space"
-        } else if line.trim_start().starts_with("```") {
-            "``` is a Markdown code fence; remove the line"
-        } else {
-            return None;
-        };
-        Some((number, message))
-    });
-    found.last()
+    let mistakes = lines.filter_map(|(line, number)| Some((number, mistake_in_line(line)?)));
+    mistakes.last()
+}
+
+/// The message for a common mistake in `line`, if it has one.
+fn mistake_in_line(line: &str) -> Option<&'static str> {
+    if line.trim_start_matches(' ').starts_with('\t') {
+        Some("the line is indented by a tab; use spaces")
+    } else if line.contains('\u{a0}') {
+        Some(
+            "the line contains a non-breaking space, as in text copied from a web page; replace it with a normal space",
+        )
+    } else if line.trim_start().starts_with("```") {
+        Some("``` is a Markdown code fence; remove the line")
+    } else {
+        None
+    }
 }
 
 /// The line on which a second object begins without `---` before it.
 fn second_object(text: &str) -> Option<usize> {
-    let second = |key: &str| {
-        text.lines()
-            .zip(1..)
-            .filter(|(line, _)| line.starts_with(key))
-            .nth(1)
-            .map(|(_, number)| number)
+    let api_version_line = second_line_starting_with(text, "apiVersion:")?;
+    let kind_line = second_line_starting_with(text, "kind:")?;
+    Some(api_version_line.min(kind_line))
+}
+
+/// The number, from 1, of the second line that starts with `prefix`.
+fn second_line_starting_with(text: &str, prefix: &str) -> Option<usize> {
+    let mut matching = text.lines().zip(1..).filter(|(line, _)| line.starts_with(prefix));
+    matching.nth(1).map(|(_, number)| number)
+}
+
+/// The line within `document`, from 1, and the message for a syntax error.
+fn describe_syntax_error(document: &YamlDocument<'_>, error: &serde_yaml::Error) -> (usize, String) {
+    if let Some(line) = second_object(document.text) {
+        let line_in_file = document.line + line - 1;
+        return (
+            line,
+            format!("`---` is missing before line {line_in_file}, where another object begins"),
+        );
+    }
+
+    let detected_line = error.location().map_or(1, |location| location.line().max(1));
+    if let Some((line, message)) = common_syntax_mistake(document.text, detected_line) {
+        return (line, message.to_owned());
+    }
+
+    // The mistake is where the scanned token began; the parser only detects it later.
+    let text = error.to_string();
+    let (message, start_line) = match text.split_once(", while scanning ") {
+        Some((_, alias)) if alias.starts_with("an alias") => ("a string that begins with * needs quotes", None),
+        Some((message, rest)) => (message, line_in(rest)),
+        None => (text.as_str(), None),
     };
-    Some(second("apiVersion:")?.min(second("kind:")?))
+    // The parser counts lines from the start of the document, so drop its position: the finding has the file's line.
+    let message = message.split_once(" at line ").map_or(message, |(message, _)| message);
+    (start_line.unwrap_or(detected_line), message.to_owned())
+}
+
+/// Parses YAML, and resolves its merge keys (`<<`).
+fn parse_yaml(text: &str) -> Result<Value, serde_yaml::Error> {
+    let mut value: Value = serde_yaml::from_str(text)?;
+    value.apply_merge()?;
+    Ok(value)
 }
 
 /// The first line, from 1, with a Go template action outside quotes.
@@ -105,39 +144,11 @@ impl ManifestSource<'_> {
         {
             return Ok(value);
         }
-        let parsed = serde_yaml::from_str::<Value>(document.text).and_then(|mut value| {
-            value.apply_merge()?;
-            Ok(value)
-        });
-        parsed.map_err(|error| {
-            let text = error.to_string();
-            let detected_line = error.location().map_or(1, |location| location.line().max(1));
-            let syntax_error = |line: usize, message: &str| {
-                let line = document.line + line - 1;
-                self.finding(line, document.index, None, "", format!("not YAML: {message}"))
-            };
-            if let Some(line) = second_object(document.text) {
-                return syntax_error(
-                    line,
-                    &format!(
-                        "`---` is missing before line {}, where another object begins",
-                        document.line + line - 1
-                    ),
-                );
-            }
-            if let Some((line, message)) = common_syntax_mistake(document.text, detected_line) {
-                return syntax_error(line, message);
-            }
-            // The mistake is where the scanned token began; the parser only detects it later.
-            let (message, start_line) = match text.split_once(", while scanning ") {
-                Some((_, alias)) if alias.starts_with("an alias") => ("a string that begins with * needs quotes", None),
-                Some((message, rest)) => (message, line_in(rest)),
-                None => (text.as_str(), None),
-            };
-            // The parser counts lines from the start of the document, so drop its position: the finding has the file's
-            // line.
-            let message = message.split_once(" at line ").map_or(message, |(message, _)| message);
-            syntax_error(start_line.unwrap_or(detected_line), message)
+
+        parse_yaml(document.text).map_err(|error| {
+            let (line, message) = describe_syntax_error(document, &error);
+            let line_in_file = document.line + line - 1;
+            self.finding(line_in_file, document.index, None, "", format!("not YAML: {message}"))
         })
     }
 }

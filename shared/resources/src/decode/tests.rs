@@ -322,7 +322,11 @@ fn policy_gets_crd_defaults_and_invalid_policy_is_kept_with_its_errors() {
         else {
             panic!("{:?}", decoded.errors)
         };
-        let refusals = policy.refusals.iter().map(|it| it.path.clone()).collect::<Vec<_>>();
+        let refusals = policy
+            .refusals
+            .iter()
+            .map(|refusal| refusal.path.clone())
+            .collect::<Vec<_>>();
         assert_eq!(refused.len(), refusals.len());
         (policy, refusals)
     };

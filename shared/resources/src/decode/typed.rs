@@ -47,8 +47,8 @@ pub(super) struct FieldMismatch {
     pub(super) steps: FieldPath,
 }
 
-impl FieldMismatch {
-    fn of(error: ReadError) -> Self {
+impl From<ReadError> for FieldMismatch {
+    fn from(error: ReadError) -> Self {
         Self {
             kind: error.kind(),
             path: error.path().to_string(),
@@ -100,10 +100,15 @@ pub(super) fn written<T: DeserializeOwned>(kind: RawKind, mut value: Value) -> L
         capitalized,
         tolerated_error: _,
     } = decode_with_corrections::<T>(&mut value);
+
     let document = reading::read::<Document>(&value);
-    let raw = document.map(|document| document.of(kind)).map_err(FieldMismatch::of);
+    let raw = document
+        .map(|document| document.into_object(kind))
+        .map_err(FieldMismatch::from);
+    // An object that doesn't fit `T` is still kept, as long as its metadata can be read.
+    let tolerated_error = if raw.is_ok() { result.err() } else { None };
     LenientDecode {
-        tolerated_error: result.err().filter(|_| raw.is_ok()),
+        tolerated_error,
         result: raw,
         unknown,
         unknown_with_values,
@@ -127,12 +132,14 @@ fn decode_with_corrections<T: DeserializeOwned>(value: &mut Value) -> LenientDec
             unquoted.push(error.path.clone());
             continue;
         }
+
         // Fields nested under an unknown field only show up once that field is corrected.
         let lowered = lowercase_known_fields::<T>(value, &unknown);
         if !lowered.is_empty() {
             capitalized.extend(lowered);
             continue;
         }
+
         let unknown_with_values = with_values(value, &unknown);
         let unknown = unknown.iter().map(ToString::to_string).collect();
         return LenientDecode {
@@ -146,17 +153,22 @@ fn decode_with_corrections<T: DeserializeOwned>(value: &mut Value) -> LenientDec
     }
 }
 
-/// The paths of those `fields` of `object` that have a value. `null`, an empty list of filters and an empty
-/// routability count as none; another empty value may mean that nothing is allowed.
+/// The paths of those `fields` of `object` that have a value.
 pub(super) fn with_values(object: &Value, fields: &[FieldPath]) -> Vec<String> {
-    let is_set = |path: &&FieldPath| {
-        let value = path.get(object);
-        let is = |field: &str| matches!(path.split_last(), Some((Step::Field(name), _)) if name == field);
-        !value.is_some_and(|it| {
-            it.is_null() || is("filters") && it.as_array().is_some_and(Vec::is_empty) || is("routability") && it == ""
-        })
-    };
-    fields.iter().filter(is_set).map(ToString::to_string).collect()
+    let set = fields.iter().filter(|path| !is_without_value(object, path));
+    set.map(ToString::to_string).collect()
+}
+
+/// Whether the field at `path` is `null`, an empty list of filters or an empty routability. Any other empty value may
+/// mean that nothing is allowed, so it counts as a value.
+fn is_without_value(object: &Value, path: &FieldPath) -> bool {
+    let is_named = |field: &str| matches!(path.split_last(), Some((Step::Field(name), _)) if name == field);
+    match path.get(object) {
+        Some(Value::Null) => true,
+        Some(Value::Array(items)) => items.is_empty() && is_named("filters"),
+        Some(Value::String(text)) => text.is_empty() && is_named("routability"),
+        _ => false,
+    }
 }
 
 /// The result of one attempt to decode a value.
@@ -176,7 +188,7 @@ fn attempt<T: DeserializeOwned>(value: &Value) -> Attempt<T> {
         )
     });
     Attempt {
-        result: result.map_err(FieldMismatch::of),
+        result: result.map_err(FieldMismatch::from),
         unknown,
     }
 }
@@ -240,7 +252,9 @@ fn normalize(value: &mut Value) {
                     // A patch: null means removal there.
                     ("value", Value::Object(_)) => {}
                     ("limits" | "requests", Value::Object(amounts)) => {
-                        amounts.iter_mut().for_each(|(_, amount)| stringify_quantity(amount));
+                        for amount in amounts.values_mut() {
+                            stringify_quantity(amount);
+                        }
                     }
                     ("sizeLimit" | "divisor" | "averageValue", amount) => stringify_quantity(amount),
                     ("target", Value::Object(target)) => stringify_metric_target(target),
@@ -248,7 +262,11 @@ fn normalize(value: &mut Value) {
                 }
             }
         }
-        Value::Array(items) => items.iter_mut().for_each(normalize),
+        Value::Array(items) => {
+            for item in items {
+                normalize(item);
+            }
+        }
         _ => {}
     }
 }
@@ -271,18 +289,18 @@ fn stringify_quantity(value: &mut Value) {
 
 /// Rewords a serde error message for authors of manifests.
 pub(super) fn reword_serde_error(text: &str) -> String {
-    match text
+    if let Some(field) = text.strip_prefix("missing field ") {
+        return format!("the field {field} is missing");
+    }
+    let mismatch = text
         .strip_prefix("invalid type: ")
-        .or_else(|| text.strip_prefix("invalid value: "))
-    {
-        Some(rest) => match rest.split_once(", expected ") {
-            Some((found, expected)) => format!("must be {}, not {}", yaml_type_name(expected), yaml_type_name(found)),
-            None => format!("has the wrong type: {rest}"),
-        },
-        None => match text.strip_prefix("missing field ") {
-            Some(field) => format!("the field {field} is missing"),
-            None => text.to_owned(),
-        },
+        .or_else(|| text.strip_prefix("invalid value: "));
+    let Some(mismatch) = mismatch else {
+        return text.to_owned();
+    };
+    match mismatch.split_once(", expected ") {
+        Some((found, expected)) => format!("must be {}, not {}", yaml_type_name(expected), yaml_type_name(found)),
+        None => format!("has the wrong type: {mismatch}"),
     }
 }
 

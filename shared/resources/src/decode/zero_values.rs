@@ -16,12 +16,10 @@ pub(super) fn decode_with_zero_values<T: DeserializeOwned>(mut value: Value) -> 
     let mut empty = Vec::new();
     for _ in 0..MAX_CORRECTIONS {
         let read = typed::<T>(value.clone());
-        let Some((path, corrected)) = read
-            .result
-            .as_ref()
-            .err()
-            .and_then(|error| with_field_corrected::<T>(&value, error))
-        else {
+        let Err(error) = &read.result else {
+            return (read, empty);
+        };
+        let Some((path, corrected)) = with_field_corrected::<T>(&value, error) else {
             return (read, empty);
         };
         if path.get(&corrected).is_some_and(|filled| filled == "" || filled == 0) {
@@ -34,60 +32,70 @@ pub(super) fn decode_with_zero_values<T: DeserializeOwned>(mut value: Value) -> 
 
 /// `value` without `error`, and the path of the field that was changed.
 fn with_field_corrected<T: DeserializeOwned>(value: &Value, error: &FieldMismatch) -> Option<(FieldPath, Value)> {
-    let with = |object: &FieldPath, field: &str, content: Value| {
-        let mut changed = value.clone();
-        object
-            .get_mut(&mut changed)?
-            .as_object_mut()?
-            .insert(field.to_owned(), content);
-        Some(changed)
-    };
-    let at = error.steps.get(value)?;
-    if at == "" {
+    let at_error = error.steps.get(value)?;
+
+    // An empty string is the same as an absent value.
+    if at_error == "" {
         let (Step::Field(field), object) = error.steps.split_last()? else {
             return None;
         };
-        return Some((error.steps.clone(), with(&object, field, Value::Null)?));
+        let corrected = with_field(value, &object, field, Value::Null)?;
+        return Some((error.steps.clone(), corrected));
     }
+
+    // A missing field gets the first of the candidates that it accepts.
     let ReadErrorKind::MissingField(field) = error.kind else {
         return None;
     };
     let path = error.steps.clone().child(field.to_owned());
-    let fits = |changed: &Value| {
-        typed::<T>(changed.clone())
-            .result
-            .err()
-            .is_none_or(|next| next.steps != path)
-    };
     let candidates = if field == "type" {
-        type_candidates(&error.path, at)
+        type_candidates(&error.path, at_error)
     } else {
         vec!["".into(), 0.into()]
     };
-    let corrected = candidates
-        .into_iter()
-        .filter_map(|content| with(&error.steps, field, content))
-        .find(fits)?;
-    Some((path, corrected))
+    for candidate in candidates {
+        let corrected = with_field(value, &error.steps, field, candidate)?;
+        if !fails_at::<T>(&corrected, &path) {
+            return Some((path, corrected));
+        }
+    }
+    None
+}
+
+/// A copy of `value` in which the mapping at `object` has `content` in `field`.
+fn with_field(value: &Value, object: &FieldPath, field: &str, content: Value) -> Option<Value> {
+    let mut changed = value.clone();
+    let fields = object.get_mut(&mut changed)?.as_object_mut()?;
+    fields.insert(field.to_owned(), content);
+    Some(changed)
+}
+
+/// Whether reading `value` as a `T` fails at the field `path`.
+fn fails_at<T: DeserializeOwned>(value: &Value, path: &FieldPath) -> bool {
+    typed::<T>(value.clone())
+        .result
+        .is_err_and(|error| error.steps == *path)
 }
 
 /// The values that the missing `type` of `object` may have: the names of its blocks, then its default.
 fn type_candidates(path: &str, object: &Value) -> Vec<Value> {
-    let blocks = object
-        .as_object()
-        .into_iter()
-        .flatten()
-        .filter(|(_, block)| block.is_object());
-    let named = blocks.filter_map(|(name, _)| {
-        let (first, rest) = name.split_at_checked(1)?;
-        Some(first.to_uppercase() + rest)
-    });
-    let default = match path {
-        "provider" | "envoyProxy.provider" => Some("Kubernetes"),
-        "envoyProxy.telemetry.tracing.provider" => Some("OpenTelemetry"),
-        _ => None,
-    };
-    named.chain(default.map(str::to_owned)).map(Value::String).collect()
+    let mut candidates = Vec::new();
+    if let Value::Object(fields) = object {
+        for (name, block) in fields {
+            if block.is_object()
+                && let Some((first, rest)) = name.split_at_checked(1)
+            {
+                candidates.push(Value::String(first.to_uppercase() + rest));
+            }
+        }
+    }
+
+    match path {
+        "provider" | "envoyProxy.provider" => candidates.push("Kubernetes".into()),
+        "envoyProxy.telemetry.tracing.provider" => candidates.push("OpenTelemetry".into()),
+        _ => {}
+    }
+    candidates
 }
 
 #[cfg(test)]

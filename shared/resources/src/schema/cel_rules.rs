@@ -45,24 +45,34 @@ impl CelRules {
         if self.all.is_empty() {
             return Vec::new();
         }
-        let mut content = Xxh3::new();
-        value.hash(&mut content);
-        let content = content.digest128();
-        let passed = || self.passed.lock().unwrap_or_else(PoisonError::into_inner);
-        if passed().contains(&content) {
+
+        let mut hasher = Xxh3::new();
+        value.hash(&mut hasher);
+        let hash = hasher.digest128();
+        if self.has_passed(hash) {
             return Vec::new();
         }
+
         let mut context = Context::with_env(Arc::clone(&ENVIRONMENT));
         context.add_variable_as_val("self", to_cel());
         let broken: Vec<String> = self.all.iter().filter_map(|rule| rule.violation(&context)).collect();
         if broken.is_empty() {
-            let mut passed = passed();
-            if passed.len() >= MAX_CACHED {
-                passed.clear();
-            }
-            passed.insert(content);
+            self.remember_as_passed(hash);
         }
         broken
+    }
+
+    fn has_passed(&self, hash: u128) -> bool {
+        let passed = self.passed.lock().unwrap_or_else(PoisonError::into_inner);
+        passed.contains(&hash)
+    }
+
+    fn remember_as_passed(&self, hash: u128) {
+        let mut passed = self.passed.lock().unwrap_or_else(PoisonError::into_inner);
+        if passed.len() >= MAX_CACHED {
+            passed.clear();
+        }
+        passed.insert(hash);
     }
 }
 
@@ -79,9 +89,11 @@ impl CelRule {
     /// Reads a rule. Transition rules (`oldSelf`) are skipped, since they don't apply to a new object.
     fn new(rule: &Value) -> Option<Self> {
         let text = rule.get("rule")?.as_str()?.trim();
+        if text.contains("oldSelf") {
+            return None;
+        }
         let message = rule.get("message").and_then(Value::as_str).unwrap_or(text);
-        let is_transition_rule = text.contains("oldSelf");
-        (!is_transition_rule).then(|| Self {
+        Some(Self {
             text: text.to_owned(),
             message: message.to_owned(),
             parsed: OnceLock::new(),
@@ -101,7 +113,7 @@ impl CelRule {
             return Some(format!("can't be validated against the rule {}", self.text));
         };
         match cel::Value::resolve_val(parsed, context) {
-            Ok(result) if result.downcast_ref::<CelBool>().is_some_and(|it| *it.inner()) => None,
+            Ok(result) if result.downcast_ref::<CelBool>().is_some_and(|holds| *holds.inner()) => None,
             // An evaluation error, such as a missing field, breaks the rule, as in a cluster.
             Ok(_) | Err(_) => Some(self.message.clone()),
         }

@@ -10,70 +10,80 @@ use gateway_documents::field_path::Cursor;
 use gateway_documents::similar::similar;
 use serde_json::{Map, Value};
 
+use super::FieldError;
 use super::node::{Bounds, Combinator, SchemaNode, SchemaType};
-use super::{FieldError, Suggestion};
 
 /// Collects every fault of `value` and its children.
 pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
     if !has_type(node.type_, value) {
-        let fits = coerced(node, value);
-        let with_unit = if fits.is_none() { in_seconds(node, value) } else { None };
-        let message = match &with_unit {
-            Some(time) => format!("must be a duration with a unit, not {value}; write {time}"),
-            None => wrong_type(node.type_, value),
-        };
-        let instead = fits.or(with_unit.map(Value::from)).map(|value| Suggestion {
-            path: path.path().to_string(),
-            value,
-        });
-        return faults.push(FieldError {
-            instead,
-            ..FieldError::new(path, message)
-        });
+        faults.push(type_error(node, value, path));
+        return;
     }
     if !node.allowed.is_empty() && !node.allowed.contains(value) {
-        let (message, near) = not_allowed(&node.allowed, value);
-        let instead = near.map(|value| Suggestion {
-            path: path.path().to_string(),
-            value,
-        });
-        faults.push(FieldError {
-            instead,
-            ..FieldError::new(path, message)
-        });
+        faults.push(enum_error(&node.allowed, value, path));
     }
-    if let Value::String(text) = value {
-        check_pattern(node, text, path, faults);
-    }
-    let mut fault = |message: String| faults.push(FieldError::new(path, message));
+
     match value {
-        Value::String(text) => check_text(node, text, &mut fault),
-        Value::Number(number) => check_number(node, number, &mut fault),
-        Value::Object(fields) => {
-            check_size(node, fields.len(), "field", &mut fault);
-            for (name, value) in fields {
-                if let Some(field) = node.field(name) {
-                    check(field, value, Cursor::Field(&path, name), faults);
-                }
-            }
-            for name in node.required.iter().filter(|name| !fields.contains_key(*name)) {
-                faults.push(FieldError::new(Cursor::Field(&path, name), "is required".to_owned()));
-            }
+        Value::String(text) => {
+            check_pattern(node, text, path, faults);
+            check_text(node, text, path, faults);
         }
-        Value::Array(items) => {
-            check_size(node, items.len(), "item", &mut fault);
-            if let Some(item) = &node.items {
-                for (index, value) in items.iter().enumerate() {
-                    check(item, value, Cursor::Item(&path, index), faults);
-                }
-            }
-            check_unique(node, items, path, faults);
-        }
+        Value::Number(number) => check_number(node, number, path, faults),
+        Value::Object(fields) => check_mapping(node, fields, path, faults),
+        Value::Array(items) => check_list(node, items, path, faults),
         Value::Null | Value::Bool(_) => {}
     }
-    node.combinators
-        .iter()
-        .for_each(|also| check_combinator(also, value, path, faults));
+
+    for combinator in &node.combinators {
+        check_combinator(combinator, value, path, faults);
+    }
+}
+
+/// The faults of `value` and its children.
+fn faults_of(node: &SchemaNode, value: &Value, path: Cursor<'_>) -> Vec<FieldError> {
+    let mut faults = Vec::new();
+    check(node, value, path, &mut faults);
+    faults
+}
+
+fn is_valid(node: &SchemaNode, value: &Value) -> bool {
+    faults_of(node, value, Cursor::Root).is_empty()
+}
+
+fn check_mapping(node: &SchemaNode, fields: &Map<String, Value>, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    check_size(node, fields.len(), "field", path, faults);
+    for (name, value) in fields {
+        if let Some(field) = node.field(name) {
+            check(field, value, Cursor::Field(&path, name), faults);
+        }
+    }
+    for name in &node.required {
+        if !fields.contains_key(name) {
+            faults.push(FieldError::new(Cursor::Field(&path, name), "is required".to_owned()));
+        }
+    }
+}
+
+fn check_list(node: &SchemaNode, items: &[Value], path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    check_size(node, items.len(), "item", path, faults);
+    if let Some(item) = &node.items {
+        for (index, value) in items.iter().enumerate() {
+            check(item, value, Cursor::Item(&path, index), faults);
+        }
+    }
+    check_unique(node, items, path, faults);
+}
+
+/// The error for a value of the wrong type, with the value that was probably meant.
+fn type_error(node: &SchemaNode, value: &Value, path: Cursor<'_>) -> FieldError {
+    if let Some(fitting) = coerced(node, value) {
+        return FieldError::with_suggestion(path, wrong_type(node.type_, value), fitting);
+    }
+    if let Some(time) = in_seconds(node, value) {
+        let message = format!("must be a duration with a unit, not {value}; write {time}");
+        return FieldError::with_suggestion(path, message, time.into());
+    }
+    FieldError::new(path, wrong_type(node.type_, value))
 }
 
 fn has_type(type_: SchemaType, value: &Value) -> bool {
@@ -103,20 +113,16 @@ pub(super) fn coerced(node: &SchemaNode, value: &Value) -> Option<Value> {
         (SchemaType::Integer, Value::String(text)) => text.parse::<i64>().ok()?.into(),
         _ => return None,
     };
-    let mut faults = Vec::new();
-    check(node, &fitting, Cursor::Root, &mut faults);
-    faults.is_empty().then_some(fitting)
+    is_valid(node, &fitting).then_some(fitting)
 }
 
 /// A number with the unit `s`, if `node` accepts that but not the bare number.
 fn in_seconds(node: &SchemaNode, value: &Value) -> Option<String> {
-    let time = value
-        .as_u64()
-        .filter(|_| node.type_ == SchemaType::String)
-        .map(|number| format!("{number}s"))?;
-    let mut faults = Vec::new();
-    check(node, &Value::from(time.as_str()), Cursor::Root, &mut faults);
-    faults.is_empty().then_some(time)
+    if node.type_ != SchemaType::String {
+        return None;
+    }
+    let time = format!("{}s", value.as_u64()?);
+    is_valid(node, &Value::from(time.as_str())).then_some(time)
 }
 
 /// The message for a value of the wrong type.
@@ -165,27 +171,38 @@ pub(super) fn candidates<'a>(written: &str, names: impl IntoIterator<Item = &'a 
     near
 }
 
-/// The message for a value outside the enum, and the value that may have been meant.
-fn not_allowed(allowed: &[Value], found: &Value) -> (String, Option<Value>) {
-    let words: Vec<String> = allowed
-        .iter()
-        .map(|it| it.as_str().map_or_else(|| it.to_string(), str::to_owned))
-        .collect();
-    let near = found
-        .as_str()
-        .map(|text| candidates(text, words.iter().map(String::as_str)))
-        .unwrap_or_default();
-    let instead = near.first().filter(|_| near.len() == 1).map(|only| Value::from(*only));
-    let near = if near.is_empty() {
-        String::new()
-    } else {
-        format!("; did you mean {}?", near.join(" or "))
+/// The error for a value outside the enum, with the value that may have been meant.
+fn enum_error(allowed: &[Value], found: &Value, path: Cursor<'_>) -> FieldError {
+    let words: Vec<String> = allowed.iter().map(unquoted).collect();
+    let near = match found {
+        Value::String(text) => candidates(text, words.iter().map(String::as_str)),
+        _ => Vec::new(),
     };
-    let words = match words.split_last() {
+
+    let mut message = format!("must be {}, not {}", alternatives(&words), abbreviated(found));
+    if !near.is_empty() {
+        message.push_str(&format!("; did you mean {}?", near.join(" or ")));
+    }
+    match near.as_slice() {
+        [only] => FieldError::with_suggestion(path, message, Value::from(*only)),
+        _ => FieldError::new(path, message),
+    }
+}
+
+/// A value as text; a string without its quotes.
+fn unquoted(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        other => other.to_string(),
+    }
+}
+
+/// The words as `a, b or c`.
+fn alternatives(words: &[String]) -> String {
+    match words.split_last() {
         Some((last, rest)) if !rest.is_empty() => format!("{} or {last}", rest.join(", ")),
         _ => words.concat(),
-    };
-    (format!("must be {words}, not {}{near}", abbreviated(found)), instead)
+    }
 }
 
 /// Descriptions of known patterns, by prefix of the pattern.
@@ -223,35 +240,46 @@ const PATTERN_DESCRIPTIONS: &[(&str, &str)] = &[
 
 /// Checks `text` against the pattern of `node`, and suggests a fix if a small change makes it match.
 fn check_pattern(node: &SchemaNode, text: &str, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let Some(pattern) = node.pattern.as_ref().filter(|pattern| !pattern.is_match(text)) else {
+    let Some(pattern) = &node.pattern else { return };
+    if pattern.is_match(text) {
         return;
-    };
-    let form = PATTERN_DESCRIPTIONS
-        .iter()
-        .find(|(form, _)| pattern.text.starts_with(form));
-    let form = form.map_or_else(
-        || format!("a string that matches {}", pattern.text),
-        |(_, words)| (*words).to_owned(),
+    }
+
+    let message = format!(
+        "{} isn't allowed here: write {}",
+        abbreviated(&text.into()),
+        describe_pattern(&pattern.text)
     );
-    let message = format!("{} isn't allowed here: write {form}", abbreviated(&text.into()));
-    let address = text
-        .parse::<IpAddr>()
-        .map(|address| if address.is_ipv4() { "/32" } else { "/128" });
-    let near = address.map_or_else(|_| text.to_lowercase(), |length| format!("{text}{length}"));
-    let instead = pattern.is_match(&near).then(|| Suggestion {
-        path: path.path().to_string(),
-        value: near.into(),
-    });
-    faults.push(FieldError {
-        instead,
-        ..FieldError::new(path, message)
-    });
+    // An address may be meant as a CIDR. In other text, the usual mistake is a capital letter.
+    let corrected = match text.parse::<IpAddr>() {
+        Ok(IpAddr::V4(_)) => format!("{text}/32"),
+        Ok(IpAddr::V6(_)) => format!("{text}/128"),
+        Err(_) => text.to_lowercase(),
+    };
+    if pattern.is_match(&corrected) {
+        faults.push(FieldError::with_suggestion(path, message, corrected.into()));
+    } else {
+        faults.push(FieldError::new(path, message));
+    }
 }
 
-fn check_text(node: &SchemaNode, text: &str, fault: &mut impl FnMut(String)) {
-    if matches!(node.size, (Some(_), _) | (_, Some(_))) {
-        check_size(node, text.chars().count(), "character", fault);
+/// What `pattern` matches, in words if it is a known one.
+fn describe_pattern(pattern: &str) -> String {
+    match PATTERN_DESCRIPTIONS
+        .iter()
+        .find(|(prefix, _)| pattern.starts_with(prefix))
+    {
+        Some((_, description)) => (*description).to_owned(),
+        None => format!("a string that matches {pattern}"),
     }
+}
+
+fn check_text(node: &SchemaNode, text: &str, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    // Counting takes a pass over the text, so it is done only if there is a bound.
+    if node.size != (None, None) {
+        check_size(node, text.chars().count(), "character", path, faults);
+    }
+
     let expected = match node.format.as_str() {
         "date-time" if text.parse::<Timestamp>().is_err() => "a timestamp such as 2026-01-31T12:00:00Z",
         "byte" if STANDARD.decode(text).is_err() => "base64",
@@ -259,40 +287,52 @@ fn check_text(node: &SchemaNode, text: &str, fault: &mut impl FnMut(String)) {
         "ipv6" if text.parse::<std::net::Ipv6Addr>().is_err() => "an IPv6 address",
         _ => return,
     };
-    fault(format!("must be {expected}, not {}", abbreviated(&text.into())));
+    let message = format!("must be {expected}, not {}", abbreviated(&text.into()));
+    faults.push(FieldError::new(path, message));
 }
 
-fn check_number(node: &SchemaNode, number: &serde_json::Number, fault: &mut impl FnMut(String)) {
-    let (format_least, format_most) = match node.format.as_str() {
-        "int32" => (Some(f64::from(i32::MIN)), Some(f64::from(i32::MAX))),
-        _ => (None, None),
-    };
+fn check_number(node: &SchemaNode, number: &serde_json::Number, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
     let Some(value) = number.as_f64() else { return };
-    let (min, max) = node.range;
-    if let Some(min) = min.or(format_least).filter(|min| value < *min) {
-        fault(format!("must be {min} or more, not {number}"));
+    let (mut min, mut max) = node.range;
+    if node.format == "int32" {
+        min.get_or_insert(f64::from(i32::MIN));
+        max.get_or_insert(f64::from(i32::MAX));
     }
-    if let Some(max) = max.or(format_most).filter(|max| value > *max) {
-        fault(format!("must be {max} or less, not {number}"));
+
+    if let Some(min) = min
+        && value < min
+    {
+        faults.push(FieldError::new(path, format!("must be {min} or more, not {number}")));
+    }
+    if let Some(max) = max
+        && value > max
+    {
+        faults.push(FieldError::new(path, format!("must be {max} or less, not {number}")));
     }
 }
 
-fn check_size(node: &SchemaNode, size: usize, unit: &str, fault: &mut impl FnMut(String)) {
+/// Checks the number of characters, items or fields. `unit` says which, in the singular.
+fn check_size(node: &SchemaNode, size: usize, unit: &str, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
     let (min, max): Bounds<u64> = node.size;
     let size = size as u64;
-    let plural_suffix = |count: u64| if count == 1 { String::new() } else { "s".to_owned() };
-    if let Some(min) = min.filter(|min| size < *min) {
-        fault(format!(
-            "must have at least {min} {unit}{}, not {size}",
-            plural_suffix(min)
-        ));
+    if let Some(min) = min
+        && size < min
+    {
+        let message = format!("must have at least {}, not {size}", with_unit(min, unit));
+        faults.push(FieldError::new(path, message));
     }
-    if let Some(max) = max.filter(|max| size > *max) {
-        fault(format!(
-            "must have at most {max} {unit}{}, not {size}",
-            plural_suffix(max)
-        ));
+    if let Some(max) = max
+        && size > max
+    {
+        let message = format!("must have at most {}, not {size}", with_unit(max, unit));
+        faults.push(FieldError::new(path, message));
     }
+}
+
+/// `1 item`, `2 items`.
+fn with_unit(count: u64, unit: &str) -> String {
+    let plural = if count == 1 { "" } else { "s" };
+    format!("{count} {unit}{plural}")
 }
 
 /// Reports duplicate items in a list of type `set` or `map`.
@@ -300,12 +340,7 @@ fn check_unique(node: &SchemaNode, items: &[Value], path: Cursor<'_>, faults: &m
     let Some(keys) = &node.unique_by else { return };
     let mut seen = BTreeSet::new();
     for (index, item) in items.iter().enumerate() {
-        let of = |fields: &Map<String, Value>| keys.iter().map(|key| fields.get(key).cloned()).collect::<Vec<_>>();
-        let identity = match item {
-            Value::Object(fields) if !keys.is_empty() => format!("{:?}", of(fields)),
-            _ => item.to_string(),
-        };
-        if !seen.insert(identity) {
+        if !seen.insert(item_identity(item, keys)) {
             let what = if keys.is_empty() {
                 "it".to_owned()
             } else {
@@ -317,29 +352,43 @@ fn check_unique(node: &SchemaNode, items: &[Value], path: Cursor<'_>, faults: &m
     }
 }
 
+/// What must be unique about a list item: the values of its `keys`, or without keys the whole item.
+fn item_identity(item: &Value, keys: &[String]) -> String {
+    match item {
+        Value::Object(fields) if !keys.is_empty() => {
+            let values: Vec<Option<&Value>> = keys.iter().map(|key| fields.get(key)).collect();
+            format!("{values:?}")
+        }
+        _ => item.to_string(),
+    }
+}
+
+/// Checks `allOf`, `anyOf`, `oneOf` or `not`. Of several alternatives, the faults of the first that fails are reported.
 fn check_combinator(combinator: &Combinator, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let broken = |node: &SchemaNode| {
-        let mut faults = Vec::new();
-        check(node, value, path, &mut faults);
-        faults
-    };
     match combinator {
-        Combinator::AllOf(nodes) => nodes.iter().for_each(|node| check(node, value, path, faults)),
+        Combinator::AllOf(nodes) => {
+            for node in nodes {
+                check(node, value, path, faults);
+            }
+        }
         Combinator::AnyOf(nodes) => {
-            let mut broken: Vec<_> = nodes.iter().map(broken).collect();
-            if broken.iter().all(|faults| !faults.is_empty()) {
-                faults.append(&mut broken.swap_remove(0));
+            let mut results: Vec<_> = nodes.iter().map(|node| faults_of(node, value, path)).collect();
+            let passes = results.iter().any(Vec::is_empty);
+            if !passes && let Some(first) = results.first_mut() {
+                faults.append(first);
             }
         }
         Combinator::OneOf(nodes) => {
-            let mut broken: Vec<_> = nodes.iter().map(broken).collect();
-            if broken.iter().filter(|faults| faults.is_empty()).count() != 1 {
-                let first_errors = broken.drain(..).find(|faults| !faults.is_empty()).unwrap_or_default();
-                faults.extend(first_errors);
+            let mut results: Vec<_> = nodes.iter().map(|node| faults_of(node, value, path)).collect();
+            let passing = results.iter().filter(|result| result.is_empty()).count();
+            if passing != 1
+                && let Some(first) = results.iter_mut().find(|result| !result.is_empty())
+            {
+                faults.append(first);
             }
         }
         Combinator::Not(node) => {
-            if broken(node).is_empty() {
+            if is_valid(node, value) {
                 let message = format!("{} isn't allowed here", abbreviated(value));
                 faults.push(FieldError::new(path, message));
             }

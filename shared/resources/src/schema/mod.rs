@@ -71,25 +71,36 @@ impl FieldError {
             instead: None,
         }
     }
+
+    /// An error that is fixed by setting the same field to `value`.
+    fn with_suggestion(path: Cursor<'_>, message: String, value: Value) -> Self {
+        let path = path.path().to_string();
+        let instead = Some(Suggestion {
+            path: path.clone(),
+            value,
+        });
+        Self { path, message, instead }
+    }
 }
 
 impl CrdSchema {
     /// The schema of a kind, if there is one; Kubernetes' built-in kinds have none.
-    pub fn of(api_version: &str, kind: &str) -> Option<Arc<Self>> {
+    pub fn for_kind(api_version: &str, kind: &str) -> Option<Arc<Self>> {
         static CACHE: Mutex<SchemaCache> = Mutex::new(BTreeMap::new());
         let (group, version) = api_version.split_once('/')?;
         let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-        let crd_schema = cache
-            .entry((api_version.to_owned(), kind.to_owned()))
-            .or_insert_with(|| {
-                let schema = match (group, version) {
-                    ("gateway.envoyproxy.io", "v1alpha1") => crds::schema_of(kind),
-                    ("gateway.networking.k8s.io", _) => GATEWAY_API.get(&format!("{kind}/{version}")).cloned(),
-                    _ => None,
-                };
-                schema.map(|schema| Arc::new(Self::new(schema)))
-            });
-        crd_schema.clone()
+        let entry = cache.entry((api_version.to_owned(), kind.to_owned()));
+        entry.or_insert_with(|| Self::load(group, version, kind)).clone()
+    }
+
+    /// Parses the embedded schema of a kind.
+    fn load(group: &str, version: &str, kind: &str) -> Option<Arc<Self>> {
+        let schema = match (group, version) {
+            ("gateway.envoyproxy.io", "v1alpha1") => crds::schema_of(kind)?,
+            ("gateway.networking.k8s.io", _) => GATEWAY_API.get(&format!("{kind}/{version}"))?.clone(),
+            _ => return None,
+        };
+        Some(Arc::new(Self::new(schema)))
     }
 
     fn new(mut schema: Value) -> Self {
@@ -112,6 +123,7 @@ impl CrdSchema {
         if let Value::Object(fields) = object {
             fields.remove("status");
         }
+
         let mut admitted = AdmissionResult::default();
         let namespace = object.pointer("/metadata/namespace").cloned();
         let pruned = prune::PrunedObject {
@@ -120,6 +132,7 @@ impl CrdSchema {
         };
         prune::prune(&self.root, object, Cursor::Root, pruned, &mut admitted.unknown);
         prune::apply_defaults(&self.root, object);
+
         check::check(&self.root, object, Cursor::Root, &mut admitted.faults);
         // CEL rules assume that the types are valid.
         if admitted.faults.is_empty() {
@@ -131,17 +144,18 @@ impl CrdSchema {
 
 /// The schemas of Gateway API, by `Kind/version`.
 static GATEWAY_API: LazyLock<Map<String, Value>> = LazyLock::new(|| {
-    let mut text = String::new();
-    let packed: &[u8] = include_bytes!("gateway_api/schemas.json.gz");
     // A test checks that the file can be read.
-    let read = GzDecoder::new(packed).read_to_string(&mut text);
-    let mut schemas = read
-        .ok()
-        .and_then(|_| serde_json::from_str(&text).ok())
-        .unwrap_or_default();
+    let mut schemas = unpack_gateway_api().unwrap_or_default();
     gateway_api_changes::apply(&mut schemas);
     schemas
 });
+
+fn unpack_gateway_api() -> Option<Map<String, Value>> {
+    let packed: &[u8] = include_bytes!("gateway_api/schemas.json.gz");
+    let mut text = String::new();
+    GzDecoder::new(packed).read_to_string(&mut text).ok()?;
+    serde_json::from_str(&text).ok()
+}
 
 /// The schema that an API server enforces for the metadata of every object.
 fn metadata() -> Value {

@@ -62,74 +62,34 @@ pub(super) enum Combinator {
 impl SchemaNode {
     /// Reads a schema.
     pub(super) fn new(schema: &Value) -> Self {
-        let text = |keyword: &str| schema.get(keyword).and_then(Value::as_str).unwrap_or_default();
-        let number = |keyword: &str| schema.get(keyword).and_then(Value::as_f64);
-        let count = |keyword: &str| schema.get(keyword).and_then(Value::as_u64);
-        let inner = |keyword: &str| {
-            schema
-                .get(keyword)
-                .filter(|it| it.is_object())
-                .map(|it| Box::new(Self::new(it)))
-        };
-        let flag = |keyword: &str| schema.get(keyword).and_then(Value::as_bool).unwrap_or_default();
-        let several = |keyword: &str| {
-            schema
-                .get(keyword)
-                .and_then(Value::as_array)
-                .map(|all| all.iter().map(Self::new).collect::<Vec<_>>())
-        };
-        let properties = schema.get("properties").and_then(Value::as_object);
-        let type_ = match text("type") {
-            _ if flag("x-kubernetes-int-or-string") => SchemaType::IntOrString,
-            "object" => SchemaType::Mapping,
-            "array" => SchemaType::List,
-            "string" => SchemaType::String,
-            "integer" => SchemaType::Integer,
-            "number" => SchemaType::Number,
-            "boolean" => SchemaType::Boolean,
-            _ => SchemaType::Any,
-        };
-        let combinators = [
-            several("allOf").map(Combinator::AllOf),
-            several("anyOf").map(Combinator::AnyOf),
-            several("oneOf").map(Combinator::OneOf),
-            inner("not").map(Combinator::Not),
-        ];
+        let type_ = read_type(schema);
+
+        let mut properties = BTreeMap::new();
+        let mut defaults = Vec::new();
+        if let Some(Value::Object(fields)) = schema.get("properties") {
+            for (name, field) in fields {
+                properties.insert(name.clone(), Self::new(field));
+                if let Some(default) = field.get("default") {
+                    defaults.push((name.clone(), default.clone()));
+                }
+            }
+        }
+
         Self {
             type_,
-            properties: properties
-                .into_iter()
-                .flatten()
-                .map(|(name, it)| (name.clone(), Self::new(it)))
-                .collect(),
-            additional: inner("additionalProperties"),
-            items: inner("items"),
-            keeps_unknown: flag("x-kubernetes-preserve-unknown-fields"),
-            defaults: properties
-                .into_iter()
-                .flatten()
-                .filter_map(|(name, it)| Some((name.clone(), it.get("default")?.clone())))
-                .collect(),
-            required: strings(schema.get("required")),
-            allowed: schema
-                .get("enum")
-                .and_then(Value::as_array)
-                .cloned()
-                .unwrap_or_default(),
-            format: text("format").to_owned(),
-            pattern: schema.get("pattern").and_then(Value::as_str).map(Pattern::new),
-            range: (number("minimum"), number("maximum")),
-            size: match type_ {
-                SchemaType::List => (count("minItems"), count("maxItems")),
-                SchemaType::Mapping => (count("minProperties"), count("maxProperties")),
-                _ => (count("minLength"), count("maxLength")),
-            },
-            unique_by: match text("x-kubernetes-list-type") {
-                "set" => Some(Vec::new()),
-                "map" => Some(strings(schema.get("x-kubernetes-list-map-keys"))),
-                _ => None,
-            },
-            combinators: combinators.into_iter().flatten().collect(),
+            properties,
+            additional: read_subschema(schema, "additionalProperties"),
+            items: read_subschema(schema, "items"),
+            keeps_unknown: read_flag(schema, "x-kubernetes-preserve-unknown-fields"),
+            defaults,
+            required: read_strings(schema, "required"),
+            allowed: read_list(schema, "enum").cloned().unwrap_or_default(),
+            format: read_string(schema, "format").unwrap_or_default().to_owned(),
+            pattern: read_string(schema, "pattern").map(Pattern::new),
+            range: read_range(schema),
+            size: read_size(schema, type_),
+            unique_by: read_unique_by(schema),
+            combinators: read_combinators(schema),
             rules: CelRules::new(schema.get("x-kubernetes-validations")),
         }
     }
@@ -140,11 +100,84 @@ impl SchemaNode {
     }
 }
 
-fn strings(list: Option<&Value>) -> Vec<String> {
-    list.and_then(Value::as_array)
-        .into_iter()
-        .flatten()
-        .filter_map(Value::as_str)
-        .map(str::to_owned)
-        .collect()
+fn read_type(schema: &Value) -> SchemaType {
+    if read_flag(schema, "x-kubernetes-int-or-string") {
+        return SchemaType::IntOrString;
+    }
+    match read_string(schema, "type") {
+        Some("object") => SchemaType::Mapping,
+        Some("array") => SchemaType::List,
+        Some("string") => SchemaType::String,
+        Some("integer") => SchemaType::Integer,
+        Some("number") => SchemaType::Number,
+        Some("boolean") => SchemaType::Boolean,
+        _ => SchemaType::Any,
+    }
+}
+
+fn read_range(schema: &Value) -> Bounds<f64> {
+    let number = |keyword: &str| schema.get(keyword).and_then(Value::as_f64);
+    (number("minimum"), number("maximum"))
+}
+
+fn read_size(schema: &Value, type_: SchemaType) -> Bounds<u64> {
+    let count = |keyword: &str| schema.get(keyword).and_then(Value::as_u64);
+    match type_ {
+        SchemaType::List => (count("minItems"), count("maxItems")),
+        SchemaType::Mapping => (count("minProperties"), count("maxProperties")),
+        _ => (count("minLength"), count("maxLength")),
+    }
+}
+
+fn read_unique_by(schema: &Value) -> Option<Vec<String>> {
+    match read_string(schema, "x-kubernetes-list-type")? {
+        "set" => Some(Vec::new()),
+        "map" => Some(read_strings(schema, "x-kubernetes-list-map-keys")),
+        _ => None,
+    }
+}
+
+fn read_combinators(schema: &Value) -> Vec<Combinator> {
+    let mut combinators = Vec::new();
+    if let Some(nodes) = read_subschemas(schema, "allOf") {
+        combinators.push(Combinator::AllOf(nodes));
+    }
+    if let Some(nodes) = read_subschemas(schema, "anyOf") {
+        combinators.push(Combinator::AnyOf(nodes));
+    }
+    if let Some(nodes) = read_subschemas(schema, "oneOf") {
+        combinators.push(Combinator::OneOf(nodes));
+    }
+    if let Some(node) = read_subschema(schema, "not") {
+        combinators.push(Combinator::Not(node));
+    }
+    combinators
+}
+
+fn read_subschema(schema: &Value, keyword: &str) -> Option<Box<SchemaNode>> {
+    let subschema = schema.get(keyword).filter(|subschema| subschema.is_object())?;
+    Some(Box::new(SchemaNode::new(subschema)))
+}
+
+fn read_subschemas(schema: &Value, keyword: &str) -> Option<Vec<SchemaNode>> {
+    Some(read_list(schema, keyword)?.iter().map(SchemaNode::new).collect())
+}
+
+fn read_flag(schema: &Value, keyword: &str) -> bool {
+    schema.get(keyword).and_then(Value::as_bool).unwrap_or(false)
+}
+
+fn read_string<'s>(schema: &'s Value, keyword: &str) -> Option<&'s str> {
+    schema.get(keyword)?.as_str()
+}
+
+fn read_list<'s>(schema: &'s Value, keyword: &str) -> Option<&'s Vec<Value>> {
+    schema.get(keyword)?.as_array()
+}
+
+fn read_strings(schema: &Value, keyword: &str) -> Vec<String> {
+    let Some(items) = read_list(schema, keyword) else {
+        return Vec::new();
+    };
+    items.iter().filter_map(Value::as_str).map(str::to_owned).collect()
 }

@@ -21,10 +21,8 @@ impl Pattern {
 
     /// Whether `text` matches. An invalid pattern matches nothing; a test checks that there is none.
     pub(super) fn is_match(&self, text: &str) -> bool {
-        self.compiled
-            .get_or_init(|| compile_regex(&self.text))
-            .as_ref()
-            .is_some_and(|it| it.is_match(text))
+        let compiled = self.compiled.get_or_init(|| compile_regex(&self.text));
+        compiled.as_ref().is_some_and(|regex| regex.is_match(text))
     }
 }
 

@@ -29,14 +29,15 @@ pub(super) fn prune(
             let set = set_fields(node, fields);
             fields.retain(|name, value| {
                 let path = Cursor::Field(&path, name);
-                let Some(field) = node.field(name) else {
-                    if !node.keeps_unknown {
-                        unknown.push(unknown_field_error(node, &set, (name.as_str(), &*value), path, object));
-                    }
-                    return node.keeps_unknown;
-                };
-                prune(field, value, path, object, unknown);
-                !value.is_null()
+                if let Some(field) = node.field(name) {
+                    prune(field, value, path, object, unknown);
+                    return !value.is_null();
+                }
+                if node.keeps_unknown {
+                    return true;
+                }
+                unknown.push(unknown_field_error(node, &set, (name.as_str(), &*value), path, object));
+                false
             });
         }
         Value::Array(items) => {
@@ -80,51 +81,42 @@ fn unknown_field_error(
     path: Cursor<'_>,
     object: PrunedObject<'_>,
 ) -> FieldError {
-    let consequence = object.consequence;
+    let message = |advice: &str| format!("unknown field, {}; {advice}", object.consequence);
+
     let mut near = candidates(name, node.properties.keys().map(String::as_str));
-    let nearest = near.first().and_then(|field| set.get(*field));
+    let value_of_nearest = near.first().and_then(|field| set.get(*field));
     near.retain(|field| !set.contains_key(*field));
-    if near.is_empty()
-        && let Some(nearest) = nearest
-    {
-        // Any other value may be the one that was meant, such as a Deny.
-        if !is_redundant((name, value), nearest, object) {
-            return FieldError::new(
-                path,
-                format!("unknown field, {consequence}; move its contents, or remove it"),
-            );
-        }
-        let instead = Some(Suggestion {
-            path: path.path().to_string(),
-            value: Value::Null,
-        });
-        return FieldError {
-            instead,
-            ..FieldError::new(path, format!("unknown field, {consequence}; remove it"))
+
+    if near.is_empty() {
+        return match value_of_nearest {
+            None => FieldError::new(path, message("check its spelling and indentation")),
+            Some(nearest) if is_redundant((name, value), nearest, object) => {
+                FieldError::with_suggestion(path, message("remove it"), Value::Null)
+            }
+            // Any other value may be the one that was meant, such as a Deny.
+            Some(_) => FieldError::new(path, message("move its contents, or remove it")),
         };
     }
-    if near.is_empty() {
-        return FieldError::new(
-            path,
-            format!("unknown field, {consequence}; check its spelling and indentation"),
-        );
+
+    let mut error = FieldError::new(path, message(&format!("did you mean {}?", near.join(" or "))));
+    if let [meant] = near.as_slice()
+        && value_of_nearest.is_none()
+    {
+        error.instead = suggest_renaming(node, meant, value, path);
     }
-    let error = FieldError::new(
-        path,
-        format!("unknown field, {consequence}; did you mean {}?", near.join(" or ")),
-    );
-    let ([meant], false) = (near.as_slice(), nearest.is_some()) else {
-        return error;
-    };
-    let value = node
-        .field(meant)
-        .and_then(|field| coerced(field, value))
-        .filter(|value| !value.is_null());
-    let instead = value.map(|value| Suggestion {
+    error
+}
+
+/// The suggestion to move `value` from `path` to its sibling `meant`, if that field accepts it.
+fn suggest_renaming(node: &SchemaNode, meant: &str, value: &Value, path: Cursor<'_>) -> Option<Suggestion> {
+    let value = coerced(node.field(meant)?, value)?;
+    if value.is_null() {
+        return None;
+    }
+    Some(Suggestion {
         path: path.sibling_path(meant).to_string(),
         value,
-    });
-    FieldError { instead, ..error }
+    })
 }
 
 /// Sets the omitted fields of `value` to their defaults.
@@ -144,7 +136,9 @@ pub(super) fn apply_defaults(node: &SchemaNode, value: &mut Value) {
         }
         Value::Array(items) => {
             if let Some(item) = &node.items {
-                items.iter_mut().for_each(|value| apply_defaults(item, value));
+                for value in items {
+                    apply_defaults(item, value);
+                }
             }
         }
         _ => {}

@@ -7,31 +7,13 @@ use cel::common::value::Val;
 use gateway_documents::field_path::Cursor;
 use serde_json::Value;
 
+use super::FieldError;
 use super::node::SchemaNode;
-use super::{FieldError, Suggestion};
 
 /// Collects every rule that `value` or one of its children breaks.
 pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
-    let broken = node.rules.violations(value, || to_cel_value(node, value));
-    let corrected = if broken.is_empty() {
-        None
-    } else {
-        with_leading_slash(node, value)
-    };
-    faults.extend(broken.into_iter().map(|message| match &corrected {
-        Some(corrected) => {
-            let path = Cursor::Field(&path, "value");
-            let instead = Suggestion {
-                path: path.path().to_string(),
-                value: corrected.as_str().into(),
-            };
-            FieldError {
-                instead: Some(instead),
-                ..FieldError::new(path, message)
-            }
-        }
-        None => FieldError::new(path, message),
-    }));
+    check_own_rules(node, value, path, faults);
+
     match value {
         Value::Object(fields) => {
             for (name, value) in fields {
@@ -51,16 +33,34 @@ pub(super) fn check(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: 
     }
 }
 
+/// Collects the rules of `node` itself that `value` breaks.
+fn check_own_rules(node: &SchemaNode, value: &Value, path: Cursor<'_>, faults: &mut Vec<FieldError>) {
+    let broken = node.rules.violations(value, || to_cel_value(node, value));
+    if broken.is_empty() {
+        return;
+    }
+
+    let corrected = with_leading_slash(node, value);
+    for message in broken {
+        let fault = match &corrected {
+            Some(corrected) => {
+                FieldError::with_suggestion(Cursor::Field(&path, "value"), message, corrected.as_str().into())
+            }
+            None => FieldError::new(path, message),
+        };
+        faults.push(fault);
+    }
+}
+
 /// The corrected path of a match that only lacks the leading slash.
 fn with_leading_slash(node: &SchemaNode, value: &Value) -> Option<String> {
     let path = value.get("value")?.as_str().filter(|path| !path.starts_with('/'))?;
     let path = format!("/{path}");
-    let mut whole = value.clone();
-    *whole.get_mut("value")? = path.as_str().into();
-    node.rules
-        .violations(&whole, || to_cel_value(node, &whole))
-        .is_empty()
-        .then_some(path)
+
+    let mut corrected = value.clone();
+    *corrected.get_mut("value")? = path.as_str().into();
+    let still_broken = node.rules.violations(&corrected, || to_cel_value(node, &corrected));
+    still_broken.is_empty().then_some(path)
 }
 
 /// Converts a value to CEL. Field names that are reserved words in CEL are escaped.
@@ -75,24 +75,18 @@ fn to_cel_value<'v>(node: &SchemaNode, value: &'v Value) -> Box<dyn Val + 'v> {
         Value::String(text) => Box::new(CelString::from(text.as_str())),
         Value::Array(items) => {
             let item = node.items.as_deref().unwrap_or(node);
-            Box::new(CelList::from(
-                items.iter().map(|value| to_cel_value(item, value)).collect::<Vec<_>>(),
-            ))
+            let items: Vec<_> = items.iter().map(|value| to_cel_value(item, value)).collect();
+            Box::new(CelList::from(items))
         }
         Value::Object(fields) => {
-            let fields = fields.iter().map(|(name, value)| {
-                let known = node.properties.contains_key(name);
-                let seen = if known && name == "namespace" {
-                    "__namespace__"
-                } else {
-                    name.as_str()
-                };
-                (
-                    CelMapKey::from(seen),
-                    to_cel_value(node.field(name).unwrap_or(node), value),
-                )
-            });
-            Box::new(CelMap::from(fields.collect::<HashMap<_, _>>()))
+            let mut entries = HashMap::with_capacity(fields.len());
+            for (name, value) in fields {
+                let is_reserved = name == "namespace" && node.properties.contains_key(name);
+                let key = if is_reserved { "__namespace__" } else { name.as_str() };
+                let field = node.field(name).unwrap_or(node);
+                entries.insert(CelMapKey::from(key), to_cel_value(field, value));
+            }
+            Box::new(CelMap::from(entries))
         }
     }
 }

@@ -11,7 +11,7 @@ const ENVOY_GATEWAY_V1ALPHA1: &str = "gateway.envoyproxy.io/v1alpha1";
 
 fn admit_spec(api_version: &str, kind: &str, spec: Value) -> (Value, AdmissionResult) {
     let mut object = json!({"metadata": {"name": "a", "namespace": "n"}, "spec": spec});
-    let admitted = CrdSchema::of(api_version, kind).unwrap().admit(&mut object);
+    let admitted = CrdSchema::for_kind(api_version, kind).unwrap().admit(&mut object);
     (object["spec"].take(), admitted)
 }
 
@@ -22,7 +22,7 @@ fn assert_rejected(api_version: &str, kind: &str, spec: Value, faults: &[(&str, 
     let found: Vec<_> = admitted
         .faults
         .iter()
-        .map(|it| (it.path.as_str(), it.message.as_str()))
+        .map(|error| (error.path.as_str(), error.message.as_str()))
         .collect();
     assert_eq!(found, faults);
 }
@@ -72,7 +72,7 @@ fn unknown_fields_are_pruned_and_reported_with_a_suggestion() {
     let warnings: Vec<_> = admitted
         .unknown
         .iter()
-        .map(|it| (it.path.as_str(), it.message.as_str()))
+        .map(|error| (error.path.as_str(), error.message.as_str()))
         .collect();
     let ignored = "unknown field, it is ignored, as it would be in a cluster";
     assert_eq!(
@@ -227,17 +227,17 @@ fn every_cel_rule_and_pattern_in_the_crds_compiles() {
     let mut definitions: Vec<_> = ours
         .iter()
         .chain(&more)
-        .map(|kind| CrdSchema::of(ENVOY_GATEWAY_V1ALPHA1, kind).unwrap())
+        .map(|kind| CrdSchema::for_kind(ENVOY_GATEWAY_V1ALPHA1, kind).unwrap())
         .collect();
     assert!(GATEWAY_API.len() > 10);
     for name in GATEWAY_API.keys() {
         let (kind, version) = name.split_once('/').unwrap();
-        definitions.push(CrdSchema::of(&format!("gateway.networking.k8s.io/{version}"), kind).unwrap());
+        definitions.push(CrdSchema::for_kind(&format!("gateway.networking.k8s.io/{version}"), kind).unwrap());
     }
     let mut rules = 0;
-    definitions
-        .iter()
-        .for_each(|definition| assert_rules_and_patterns_compile(&definition.root, &mut rules));
+    for definition in &definitions {
+        assert_rules_and_patterns_compile(&definition.root, &mut rules);
+    }
     assert!(rules > 500, "{rules}");
 }
 
@@ -254,5 +254,7 @@ fn assert_rules_and_patterns_compile(node: &SchemaNode, rules: &mut usize) {
         .values()
         .chain(node.items.as_deref())
         .chain(node.additional.as_deref());
-    inside.for_each(|node| assert_rules_and_patterns_compile(node, rules));
+    for child in inside {
+        assert_rules_and_patterns_compile(child, rules);
+    }
 }
