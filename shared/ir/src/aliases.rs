@@ -50,6 +50,14 @@ pub mod values {
         pub use self::with_entry_points_corrected as meant;
     }
 
+    pub mod regular_expression {
+        pub use crate::values::regular_expression::*;
+
+        #[deprecated]
+        #[doc(hidden)]
+        pub use self::path_expression as of_path;
+    }
+
     pub mod tls_parameters {
         pub use crate::values::tls_parameters::*;
 
@@ -63,7 +71,43 @@ pub mod values {
 }
 
 #[doc(hidden)]
+impl listener::client_trust::ClientTrust {
+    #[deprecated]
+    pub fn of(
+        settings: Option<&gateway_api::client_traffic_policy::requests::ClientIpDetectionSettings>,
+    ) -> Result<Self, &str> {
+        Self::from_settings(settings)
+    }
+
+    #[deprecated]
+    pub fn of_hops(count: u32) -> Self {
+        Self::from_hops(count)
+    }
+}
+
+#[doc(hidden)]
+impl protection::CertificateRequirement {
+    #[deprecated]
+    pub const fn of(tls: Option<&tls::TlsConfig>) -> Self {
+        Self::from_tls(tls)
+    }
+}
+
+#[doc(hidden)]
+impl traffic::rate_limit::CidrMatch {
+    #[deprecated]
+    pub fn of(text: &str) -> Option<Self> {
+        Self::parse(text)
+    }
+}
+
+#[doc(hidden)]
 impl values::regular_expression::RegularExpression {
+    #[deprecated]
+    pub fn of_wildcard(text: &str) -> Self {
+        Self::from_wildcard(text)
+    }
+
     #[deprecated]
     pub fn meant(text: &str) -> Option<Self> {
         Self::suggest_correction(text)

@@ -281,9 +281,9 @@ impl RouteDestination {
     /// Whether domain names are mixed with other address types. IP addresses and sockets don't count as mixed.
     pub fn has_mixed_endpoints(&self) -> bool {
         let types = || self.settings.iter().filter_map(|setting| setting.address_type);
-        let fqdn = types().any(|kind| kind == DestinationAddressType::Fqdn);
-        types().any(|kind| kind == DestinationAddressType::Mixed)
-            || (fqdn && types().any(|kind| kind != DestinationAddressType::Fqdn))
+        let has_mixed_setting = types().any(|kind| kind == DestinationAddressType::Mixed);
+        let has_names = types().any(|kind| kind == DestinationAddressType::Fqdn);
+        has_mixed_setting || (has_names && types().any(|kind| kind != DestinationAddressType::Fqdn))
     }
 
     /// Whether a backend has filters of its own.
@@ -298,32 +298,36 @@ impl RouteDestination {
 
     /// Whether some backends need HTTP/1.1 and others HTTP/2.
     pub fn has_mixed_upstream_protocols(&self) -> bool {
-        let settings = || self.settings.iter();
-        let used = || settings().filter(|setting| !setting.endpoints.is_empty());
-        if settings().any(DestinationSetting::speaks_http2) {
-            return settings().any(|it| it.force_http1_upstream) || used().any(|it| !it.speaks_http2());
+        if self.settings.iter().any(DestinationSetting::speaks_http2) {
+            return self.settings.iter().any(|setting| setting.force_http1_upstream)
+                || self.settings_with_endpoints().any(|setting| !setting.speaks_http2());
         }
+
         // One backend that can't negotiate makes the whole cluster use HTTP/1.1.
-        used().any(|it| it.can_use_http2() && it.alpn_protocols().is_some()) && used().any(|it| !it.can_use_http2())
+        let one_negotiates_http2 = self
+            .settings_with_endpoints()
+            .any(|setting| setting.can_use_http2() && setting.alpn_protocols().is_some());
+        one_negotiates_http2 && self.settings_with_endpoints().any(|setting| !setting.can_use_http2())
+    }
+
+    fn settings_with_endpoints(&self) -> impl Iterator<Item = &DestinationSetting> {
+        self.settings.iter().filter(|setting| !setting.endpoints.is_empty())
     }
 
     /// Whether some backends, but not all, take the server name from the request's host. Envoy does that for a whole
     /// cluster or not at all, and without a server name it accepts a certificate for any name.
     pub fn has_mixed_request_sni(&self) -> bool {
-        let used = || self.settings.iter().filter(|setting| !setting.endpoints.is_empty());
-        used().any(DestinationSetting::takes_sni_from_request)
-            && !used().all(DestinationSetting::takes_sni_from_request)
+        self.settings_with_endpoints()
+            .any(DestinationSetting::takes_sni_from_request)
+            && !self
+                .settings_with_endpoints()
+                .all(DestinationSetting::takes_sni_from_request)
     }
 
     /// Whether some backends, but not all, take the server name from the endpoint's hostname.
     pub fn has_mixed_auto_sni(&self) -> bool {
-        let automatic = self.settings.iter().filter(|setting| {
-            setting
-                .tls
-                .as_ref()
-                .is_some_and(|tls| tls.auto_sni_from_endpoint_hostname)
-        });
-        let automatic = automatic.count();
+        let with_tls = self.settings.iter().filter_map(|setting| setting.tls.as_ref());
+        let automatic = with_tls.filter(|tls| tls.auto_sni_from_endpoint_hostname).count();
         automatic > 0 && automatic != self.settings.len()
     }
 
@@ -339,24 +343,25 @@ impl DestinationSetting {
         let Some(tls) = self.tls.as_ref().map(|upstream| &upstream.tls) else {
             return Some("it has no TLS");
         };
-        let before_1_3 = matches!(
+        if self.force_http1_upstream {
+            return Some("its application protocol is WebSocket");
+        }
+        if self.is_dynamic_resolver {
+            return Some("it is a dynamic resolver");
+        }
+        if self.endpoints.iter().any(|endpoint| endpoint.path.is_some()) {
+            return Some("it has a Unix socket");
+        }
+        if !tls.client_certificates.is_empty() {
+            return Some("its TLS settings have a client certificate");
+        }
+        if matches!(
             tls.max_version,
             Some(TlsVersion::V1_0 | TlsVersion::V1_1 | TlsVersion::V1_2)
-        );
-        let obstacles = [
-            (self.force_http1_upstream, "its application protocol is WebSocket"),
-            (self.is_dynamic_resolver, "it is a dynamic resolver"),
-            (
-                self.endpoints.iter().any(|endpoint| endpoint.path.is_some()),
-                "it has a Unix socket",
-            ),
-            (
-                !tls.client_certificates.is_empty(),
-                "its TLS settings have a client certificate",
-            ),
-            (before_1_3, "its maximum TLS version is below 1.3"),
-        ];
-        obstacles.into_iter().find_map(|(applies, why)| applies.then_some(why))
+        ) {
+            return Some("its maximum TLS version is below 1.3");
+        }
+        None
     }
 
     /// Whether it uses TLS without a server name of its own.

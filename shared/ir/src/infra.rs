@@ -171,10 +171,10 @@ impl Infra {
     /// Faults that keep this from being rendered.
     pub fn validate(&self) -> Vec<Diagnostic> {
         let Self { proxy } = self;
-        proxy
-            .iter()
-            .flat_map(|proxy| within("proxy", proxy.validate()))
-            .collect()
+        match proxy {
+            Some(proxy) => within("proxy", proxy.validate()).collect(),
+            None => Vec::new(),
+        }
     }
 }
 
@@ -198,10 +198,11 @@ impl ProxyListener {
         if self.ports.is_empty() {
             return vec![fault("ports", "the listener exposes no port; add at least one")];
         }
-        let ports = self.ports.iter().enumerate();
-        ports
-            .flat_map(|(index, port)| within_item("ports", index, port.validate()))
-            .collect()
+        let mut faults = Vec::new();
+        for (index, port) in self.ports.iter().enumerate() {
+            faults.extend(within_item("ports", index, port.validate()));
+        }
+        faults
     }
 }
 

@@ -40,9 +40,9 @@ pub struct EnvoyPatchPolicyStatus {
 impl EnvoyPatchPolicyStatus {
     /// Whether the policy has `Accepted: False`, so that none of its patches is applied.
     pub fn is_refused(&self) -> bool {
-        let ancestors = self.status.iter().flat_map(|status| &status.ancestors);
-        let mut conditions = ancestors.flat_map(|ancestor| &ancestor.conditions);
-        conditions.any(|it| it.r#type == "Accepted" && it.status == ConditionStatus::False)
+        let Some(status) = &self.status else { return false };
+        let mut conditions = status.ancestors.iter().flat_map(|ancestor| &ancestor.conditions);
+        conditions.any(|condition| condition.r#type == "Accepted" && condition.status == ConditionStatus::False)
     }
 }
 
@@ -180,37 +180,40 @@ impl JsonPatchOperation {
         if self.path.is_none() && self.json_path.is_none() {
             return Some(fault("path", "the patch has no target; set path or jsonPath"));
         }
+
         let op = self.op.as_str();
         match self.op {
             JsonPatchOp::Add | JsonPatchOp::Replace | JsonPatchOp::Test => {
                 if self.value.is_none() {
                     return Some(fault("value", format!("{op} needs a value")));
                 }
-                self.from
-                    .as_ref()
-                    .map(|_| fault("from", format!("{op} does not accept from; remove it")))
+                if self.from.is_some() {
+                    return Some(fault("from", format!("{op} does not accept from; remove it")));
+                }
             }
             JsonPatchOp::Remove => {
                 if self.from.is_some() {
                     return Some(fault("from", "remove does not accept from; remove it"));
                 }
-                self.value
-                    .as_ref()
-                    .map(|_| fault("value", "remove does not accept a value; remove it"))
+                if self.value.is_some() {
+                    return Some(fault("value", "remove does not accept a value; remove it"));
+                }
             }
             JsonPatchOp::Move | JsonPatchOp::Copy => {
                 if self.from.is_none() {
                     return Some(fault("from", format!("{op} requires from")));
                 }
-                self.value
-                    .as_ref()
-                    .map(|_| fault("value", format!("{op} does not accept a value; remove it")))
+                if self.value.is_some() {
+                    return Some(fault("value", format!("{op} does not accept a value; remove it")));
+                }
             }
-            JsonPatchOp::Unknown(_) => Some(fault(
-                "op",
-                format!("{op:?} is not a valid patch operation; use add, remove, replace, copy, move or test"),
-            )),
+            JsonPatchOp::Unknown(_) => {
+                let message =
+                    format!("{op:?} is not a valid patch operation; use add, remove, replace, copy, move or test");
+                return Some(fault("op", message));
+            }
         }
+        None
     }
 }
 

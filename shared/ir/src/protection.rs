@@ -57,7 +57,7 @@ pub enum CertificateRequirement {
 
 impl CertificateRequirement {
     /// The requirement of a listener that terminates `tls`.
-    pub const fn of(tls: Option<&TlsConfig>) -> Self {
+    pub const fn from_tls(tls: Option<&TlsConfig>) -> Self {
         match tls {
             Some(tls) if tls.require_client_certificate && tls.accept_untrusted => Self::Any,
             Some(tls) if tls.require_client_certificate => Self::Verified,
@@ -103,10 +103,9 @@ impl HttpRoute {
     /// Whether the SecurityPolicies of both routes refuse the same requests.
     pub fn has_security_like(&self, other: &Self) -> bool {
         let none = SecurityFeatures::default();
-        self.security
-            .as_deref()
-            .unwrap_or(&none)
-            .refuses_like(other.security.as_deref().unwrap_or(&none))
+        let security = self.security.as_deref().unwrap_or(&none);
+        let other_security = other.security.as_deref().unwrap_or(&none);
+        security.refuses_like(other_security)
     }
 
     /// Whether both routes refuse the same requests, apart from their SecurityPolicies.
@@ -234,7 +233,7 @@ fn same_rule(one: &AuthorizationRule, other: &AuthorizationRule) -> bool {
 impl HttpListener {
     /// What it requires of a client's certificate.
     pub const fn certificate_requirement(&self) -> CertificateRequirement {
-        CertificateRequirement::of(self.tls.as_ref())
+        CertificateRequirement::from_tls(self.tls.as_ref())
     }
 
     /// Whether a client needs a certificate, trusted or not.

@@ -40,7 +40,7 @@ impl ClientTrust {
     ///
     /// # Errors
     /// The first of `trustedCIDRs` that is invalid.
-    pub fn of(settings: Option<&ClientIpDetectionSettings>) -> Result<Self, &str> {
+    pub fn from_settings(settings: Option<&ClientIpDetectionSettings>) -> Result<Self, &str> {
         let Some(ClientIpDetectionSettings {
             x_forwarded_for,
             custom_header,
@@ -59,7 +59,7 @@ impl ClientTrust {
             return Ok(Self::NoProxy);
         };
         if forwarded.trusted_cidrs.is_empty() {
-            return Ok(Self::of_hops(forwarded.num_trusted_hops.unwrap_or(0)));
+            return Ok(Self::from_hops(forwarded.num_trusted_hops.unwrap_or(0)));
         }
         let mut ranges = Vec::new();
         for text in &forwarded.trusted_cidrs {
@@ -69,7 +69,7 @@ impl ClientTrust {
     }
 
     /// Trust in `count` proxies, which can be none.
-    pub fn of_hops(count: u32) -> Self {
+    pub fn from_hops(count: u32) -> Self {
         NonZeroU32::new(count).map_or(Self::NoProxy, Self::Hops)
     }
 
@@ -90,25 +90,14 @@ impl ClientTrust {
     /// The client address in the `value` of [`Self::header`]; `None` if the client is `peer`. An unknown peer is in no
     /// trusted range.
     pub fn client_in(&self, value: &str, peer: Option<IpAddr>) -> Option<IpAddr> {
-        let mut from_right = value.rsplit(',').map(|entry| entry.trim().parse::<IpAddr>().ok());
         match self {
             Self::NoProxy => None,
-            Self::Hops(count) => from_right.nth(usize::try_from(count.get() - 1).ok()?)?,
-            Self::Header { .. } => value.trim().parse().ok(),
-            Self::Ranges(ranges) => {
-                let is_trusted = |address: IpAddr| ranges.iter().any(|range| range.contains(address));
-                if !peer.is_some_and(is_trusted) {
-                    return None;
-                }
-                let mut client = None;
-                for address in from_right.map_while(|entry| entry) {
-                    client = Some(address);
-                    if !is_trusted(address) {
-                        break;
-                    }
-                }
-                client
+            Self::Hops(count) => {
+                let index = usize::try_from(count.get() - 1).ok()?;
+                parse_address(value.rsplit(',').nth(index)?)
             }
+            Self::Header { .. } => parse_address(value),
+            Self::Ranges(ranges) => client_behind_ranges(ranges, value, peer?),
         }
     }
 
@@ -119,4 +108,26 @@ impl ClientTrust {
             Self::NoProxy | Self::Hops(_) | Self::Header { .. } => false,
         }
     }
+}
+
+/// The first address from the right of `forwarded_for` that is in none of the trusted `ranges`. If all are trusted, it
+/// is the leftmost one; an entry that isn't an address ends the search. `None` if `peer` itself isn't trusted.
+fn client_behind_ranges(ranges: &[AddressRange], forwarded_for: &str, peer: IpAddr) -> Option<IpAddr> {
+    let is_trusted = |address: IpAddr| ranges.iter().any(|range| range.contains(address));
+    if !is_trusted(peer) {
+        return None;
+    }
+
+    let mut client = None;
+    for address in forwarded_for.rsplit(',').map_while(parse_address) {
+        client = Some(address);
+        if !is_trusted(address) {
+            break;
+        }
+    }
+    client
+}
+
+fn parse_address(text: &str) -> Option<IpAddr> {
+    text.trim().parse().ok()
 }

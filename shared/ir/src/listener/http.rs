@@ -101,6 +101,6 @@ impl HttpListener {
     /// # Errors
     /// The first trusted range that is invalid.
     pub fn client_trust(&self) -> Result<ClientTrust, &str> {
-        ClientTrust::of(self.client_ip_detection.as_ref())
+        ClientTrust::from_settings(self.client_ip_detection.as_ref())
     }
 }

@@ -46,14 +46,21 @@ impl Allowance {
         }
         self.charge_empty_values(1)?;
         match value {
-            Value::Null | Value::Bool(_) | Value::Number(_) => Ok(()),
-            Value::String(text) => self.charge_bytes(text.len()),
-            Value::Array(items) => items.iter().try_for_each(|item| self.charge_at_depth(item, depth + 1)),
-            Value::Object(fields) => fields.iter().try_for_each(|(name, field)| {
-                self.charge_bytes(name.len())?;
-                self.charge_at_depth(field, depth + 1)
-            }),
+            Value::Null | Value::Bool(_) | Value::Number(_) => {}
+            Value::String(text) => self.charge_bytes(text.len())?,
+            Value::Array(items) => {
+                for item in items {
+                    self.charge_at_depth(item, depth + 1)?;
+                }
+            }
+            Value::Object(fields) => {
+                for (name, field) in fields {
+                    self.charge_bytes(name.len())?;
+                    self.charge_at_depth(field, depth + 1)?;
+                }
+            }
         }
+        Ok(())
     }
 
     fn charge_bytes(&mut self, bytes: usize) -> Result<(), String> {
@@ -79,8 +86,13 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
     if bare.matches('$').count() > 1 {
         return Err("has `$` in a filter; compare with a value, or with a field below `@`".to_owned());
     }
+    check_brackets(&bare)
+}
+
+/// Checks how deeply the brackets of a path without strings are nested, and how many alternatives they list.
+fn check_brackets(bare: &str) -> Result<(), String> {
     // The number of comma-separated parts so far in each open bracket.
-    let mut open = Vec::new();
+    let mut open: Vec<usize> = Vec::new();
     let mut repeats = 1_usize;
     for character in bare.chars() {
         match character {
@@ -88,9 +100,15 @@ pub(super) fn check_path(path: &str) -> Result<(), String> {
                 return Err(format!("has more than {MAX_PATH_DEPTH} nested brackets"));
             }
             '[' | '(' => open.push(1),
-            ',' => open.last_mut().into_iter().for_each(|parts| *parts += 1),
+            ',' => {
+                if let Some(parts) = open.last_mut() {
+                    *parts += 1;
+                }
+            }
             ']' => repeats = repeats.saturating_mul(open.pop().unwrap_or(1)),
-            ')' => drop(open.pop()),
+            ')' => {
+                open.pop();
+            }
             _ => {}
         }
     }
@@ -110,8 +128,12 @@ fn without_strings(path: &str) -> String {
         match (quote, character) {
             (None, '"' | '\'') => quote = Some(character),
             (None, _) => bare.push(character),
-            (Some(_), '\\') => drop(characters.next()),
-            (Some(_), _) => quote = quote.filter(|quote| *quote != character),
+            (Some(_), '\\') => {
+                // An escaped character can't end the string.
+                characters.next();
+            }
+            (Some(opening), _) if character == opening => quote = None,
+            (Some(_), _) => {}
         }
     }
     bare

@@ -25,9 +25,10 @@ const INVALID: &str = "Invalid";
 /// `list`.
 pub fn apply(document: &mut Value, operations: &[JsonPatchOperation], list: &str) -> Result<(), Diagnostic> {
     let mut allowance = Allowance::OBJECT;
-    operations.iter().enumerate().try_for_each(|(index, operation)| {
-        apply_one(document, operation, &mut allowance).map_err(|fault| fault.within_item(list, index))
-    })
+    for (index, operation) in operations.iter().enumerate() {
+        apply_one(document, operation, &mut allowance).map_err(|fault| fault.within_item(list, index))?;
+    }
+    Ok(())
 }
 
 /// Applies one operation to `document`, and deducts what it adds from `allowance`.
@@ -42,29 +43,46 @@ pub fn apply_one(
     if let Some(fault) = operation.validate() {
         return Err(fault);
     }
+
     let mut pointers = selected_pointers(document, operation)?;
     if operation.op == JsonPatchOp::Remove {
         // Last first, because removing a list item shifts the later ones.
         pointers.reverse();
     }
+
     for place in pointers {
         let pointer = joined(&place, operation.path.as_deref().unwrap_or_default());
-        let fault = |reason: &dyn std::fmt::Display| {
+        if let Err(reason) = apply_at(document, operation, &pointer, allowance) {
             let message = format!("{} at \"{pointer:.200}\" failed: {reason}", operation.op.as_str());
-            Diagnostic::new(FieldPath::root(), INVALID, message)
-        };
-        let one = serde_json::from_value::<PatchOperation>(operation_at(operation, &pointer))
-            .map_err(|error| fault(&error))?;
-        let source = operation.from.as_deref().and_then(|from| document.pointer(from));
-        for value in source.into_iter().chain(&operation.value) {
-            allowance.charge_value(value, &pointer).map_err(|wrong| fault(&wrong))?;
+            return Err(Diagnostic::new(FieldPath::root(), INVALID, message));
         }
-        if operation.op == JsonPatchOp::Add {
-            create_parents(document, &pointer, allowance).map_err(|wrong| fault(&wrong))?;
-        }
-        json_patch::patch(document, std::slice::from_ref(&one)).map_err(|error| fault(&error.kind))?;
     }
     Ok(())
+}
+
+/// Applies `operation` at the one location `pointer`.
+fn apply_at(
+    document: &mut Value,
+    operation: &JsonPatchOperation,
+    pointer: &str,
+    allowance: &mut Allowance,
+) -> Result<(), String> {
+    let standard_operation: PatchOperation =
+        serde_json::from_value(operation_at(operation, pointer)).map_err(|error| error.to_string())?;
+
+    if let Some(from) = &operation.from
+        && let Some(source) = document.pointer(from)
+    {
+        allowance.charge_value(source, pointer)?;
+    }
+    if let Some(value) = &operation.value {
+        allowance.charge_value(value, pointer)?;
+    }
+
+    if operation.op == JsonPatchOp::Add {
+        create_parents(document, pointer, allowance)?;
+    }
+    json_patch::patch(document, &[standard_operation]).map_err(|error| error.kind.to_string())
 }
 
 /// The locations that the operation's `path` is relative to, as JSON pointers.
@@ -73,36 +91,43 @@ fn selected_pointers(document: &Value, operation: &JsonPatchOperation) -> Result
         return Ok(vec![String::new()]);
     };
     let fault = |message: String| Diagnostic::new(FieldPath::field("jsonPath"), INVALID, message);
-    let rooted = match json_path.chars().next() {
-        Some('$') => json_path.to_owned(),
-        Some('.' | '[') => format!("${json_path}"),
-        _ => format!("$.{json_path}"),
-    };
-    if rooted == "$" {
-        return Err(fault("`$` selects the whole document; select a part of it".to_owned()));
-    }
-    let rooted = to_standard_json_path(&rooted);
-    super::limits::check_path(&rooted).map_err(fault)?;
-    let path =
-        JsonPath::parse(&rooted).map_err(|error| fault(format!("{json_path:?} is not a valid JSONPath: {error}")))?;
+
+    let path = parse_json_path(json_path).map_err(fault)?;
     let found = path.query_located(document);
-    let found: Vec<String> = found.locations().map(|place| place.to_json_pointer()).collect();
-    if found.is_empty() {
+    let pointers: Vec<String> = found.locations().map(|place| place.to_json_pointer()).collect();
+    if pointers.is_empty() {
         let message = format!(
             "{json_path:?} matches nothing; to add a field, select its parent here and set the new field in path"
         );
         return Err(fault(message));
     }
-    Ok(found)
+    Ok(pointers)
+}
+
+/// Parses a JSON path that is within the limits. The leading `$` may be left out.
+fn parse_json_path(written: &str) -> Result<JsonPath, String> {
+    let rooted = match written.chars().next() {
+        Some('$') => written.to_owned(),
+        Some('.' | '[') => format!("${written}"),
+        _ => format!("$.{written}"),
+    };
+    if rooted == "$" {
+        return Err("`$` selects the whole document; select a part of it".to_owned());
+    }
+
+    let standard = to_standard_json_path(&rooted);
+    super::limits::check_path(&standard)?;
+    JsonPath::parse(&standard).map_err(|error| format!("{written:?} is not a valid JSONPath: {error}"))
 }
 
 /// Converts Envoy Gateway's `@.name =~ "a.*"` to the standard `search(@.name, "a.*")`.
 fn to_standard_json_path(path: &str) -> Cow<'_, str> {
     static MATCHES: OnceLock<Option<Regex>> = OnceLock::new();
     let matches = MATCHES.get_or_init(|| Regex::new(r#"(@[^\s=~!<>&|()]*)\s*=~\s*("[^"]*"|'[^']*')"#).ok());
-    matches.as_ref().map_or(Cow::Borrowed(path), |matches| {
-        matches.replace_all(path, "search($1, $2)")
-    })
+    match matches {
+        Some(regex) => regex.replace_all(path, "search($1, $2)"),
+        None => Cow::Borrowed(path),
+    }
 }
 
 /// Appends the relative pointer `below` to `pointer`.
@@ -129,11 +154,12 @@ fn operation_at(operation: &JsonPatchOperation, pointer: &str) -> Value {
     let mut fields = Map::new();
     fields.insert("op".to_owned(), Value::from(op.as_str()));
     fields.insert("path".to_owned(), Value::from(pointer));
-    fields.extend(
-        from.as_ref()
-            .map(|from| ("from".to_owned(), Value::from(from.as_str()))),
-    );
-    fields.extend(value.as_ref().map(|value| ("value".to_owned(), value.clone())));
+    if let Some(from) = from {
+        fields.insert("from".to_owned(), Value::from(from.as_str()));
+    }
+    if let Some(value) = value {
+        fields.insert("value".to_owned(), value.clone());
+    }
     Value::Object(fields)
 }
 
@@ -144,20 +170,30 @@ fn create_parents(document: &mut Value, pointer: &str, allowance: &mut Allowance
         .skip(1)
         .map(|step| step.replace("~1", "/").replace("~0", "~"))
         .collect();
+
     let mut place = document;
     for (step, next) in steps.iter().zip(steps.iter().skip(1)) {
         let Some(child) = child(place, step) else { break };
         if child.is_null() {
-            allowance.charge_empty_values(next.parse().unwrap_or(1).max(1))?;
-            *child = match next.parse() {
-                Ok(index) => Value::Array(vec![Value::Null; index]),
-                Err(_) if next == "-" => Value::Array(Vec::new()),
-                Err(_) => Value::Object(Map::new()),
-            };
+            *child = new_parent(next, allowance)?;
         }
         place = child;
     }
     Ok(())
+}
+
+/// A new list or object to which `step` can be added. A list is filled with `null` up to that index.
+fn new_parent(step: &str, allowance: &mut Allowance) -> Result<Value, String> {
+    if let Ok(index) = step.parse::<usize>() {
+        allowance.charge_empty_values(index.max(1))?;
+        return Ok(Value::Array(vec![Value::Null; index]));
+    }
+    allowance.charge_empty_values(1)?;
+    if step == "-" {
+        Ok(Value::Array(Vec::new()))
+    } else {
+        Ok(Value::Object(Map::new()))
+    }
 }
 
 /// The child at `step`, inserted as `null` if it is a missing field or the next list item; `None` if it can't exist.

@@ -117,30 +117,34 @@ impl Shape {
 /// # Errors
 /// A message, when a directive is unknown or an item lacks its merge key.
 pub(super) fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>, shape: &Shape) -> Result<(), String> {
-    match patch.get(DIRECTIVE).map(Value::as_str) {
-        None | Some(Some("merge")) => {}
-        Some(Some("replace")) => {
-            object.clear();
-            object.extend(fields_without_directives(patch));
-            return Ok(());
+    if let Some(directive) = patch.get(DIRECTIVE) {
+        match directive.as_str() {
+            Some("merge") => {}
+            Some("replace") => {
+                object.clear();
+                object.extend(fields_without_directives(patch));
+                return Ok(());
+            }
+            Some("delete") => {
+                object.clear();
+                return Ok(());
+            }
+            _ => return Err(format!("{DIRECTIVE} must be merge, replace or delete")),
         }
-        Some(Some("delete")) => {
-            object.clear();
-            return Ok(());
-        }
-        Some(_) => return Err(format!("{DIRECTIVE} must be merge, replace or delete")),
     }
-    if let Some(kept) = patch.get(RETAIN_KEYS) {
-        let kept = kept
-            .as_array()
-            .ok_or_else(|| format!("{RETAIN_KEYS} must be a list of field names"))?;
-        object.retain(|name, _| kept.iter().any(|kept| kept.as_str() == Some(name)));
+
+    if let Some(names) = patch.get(RETAIN_KEYS) {
+        let Value::Array(names) = names else {
+            return Err(format!("{RETAIN_KEYS} must be a list of field names"));
+        };
+        object.retain(|name, _| names.iter().any(|kept| kept.as_str() == Some(name)));
     }
+
     for (name, value) in patch {
         if let Some(list) = name.strip_prefix(DELETE_FROM) {
-            let gone = value.as_array().ok_or_else(|| format!("{name} must be a list"))?;
+            let deleted = value.as_array().ok_or_else(|| format!("{name} must be a list"))?;
             if let Some(Value::Array(items)) = object.get_mut(list) {
-                items.retain(|item| !gone.contains(item));
+                items.retain(|item| !deleted.contains(item));
             }
         } else if !name.starts_with('$') {
             let order = patch.get(&format!("{ORDER_OF}{name}")).and_then(Value::as_array);
@@ -150,6 +154,7 @@ pub(super) fn merge(object: &mut Map<String, Value>, patch: &Map<String, Value>,
     Ok(())
 }
 
+/// Merges `patch` into the field `name` of `object`. `order` is the order that the patch sets for a list.
 fn merge_field(
     object: &mut Map<String, Value>,
     name: &str,
@@ -168,34 +173,32 @@ fn merge_field(
         // Its fields have their own rules, which apply even if the object didn't exist before.
         object.insert(name.to_owned(), Value::Object(Map::new()));
     }
+
     match (object.get_mut(name), patch, rule) {
         (Some(Value::Object(current)), Value::Object(patch), Some(MergeRule::Object(shape))) => {
-            merge(current, patch, shape)
+            merge(current, patch, shape)?;
         }
-        (Some(Value::Object(current)), Value::Object(patch), None) => merge(current, patch, &PLAIN),
+        (Some(Value::Object(current)), Value::Object(patch), None) => merge(current, patch, &PLAIN)?,
         (Some(Value::Array(current)), Value::Array(patch), Some(MergeRule::Items(key, shape))) => {
-            merge_items(current, patch, key, shape, order)
+            merge_items(current, patch, key, shape, order)?;
         }
-        (Some(Value::Array(current)), Value::Array(patch), Some(MergeRule::Set)) => {
-            let before = current.clone();
-            let new: Vec<Value> = patch.iter().filter(|value| !before.contains(value)).cloned().collect();
-            current.extend(new);
-            order_items(current, &before, order.unwrap_or(patch), |a, b| a == b);
-            Ok(())
-        }
-        (Some(current @ Value::Object(_)), _, Some(MergeRule::Patch)) => {
-            json_patch::merge(current, patch);
-            Ok(())
-        }
+        (Some(Value::Array(current)), Value::Array(patch), Some(MergeRule::Set)) => merge_set(current, patch, order),
+        (Some(current @ Value::Object(_)), _, Some(MergeRule::Patch)) => json_patch::merge(current, patch),
         (_, _, Some(MergeRule::Patch)) => {
             object.insert(name.to_owned(), patch.clone());
-            Ok(())
         }
         _ => {
             object.insert(name.to_owned(), without_directives(patch));
-            Ok(())
         }
     }
+    Ok(())
+}
+
+/// Adds the values of `patch` that a list of scalars lacks.
+fn merge_set(current: &mut Vec<Value>, patch: &[Value], order: Option<&Vec<Value>>) {
+    let before = current.clone();
+    current.extend(patch.iter().filter(|value| !before.contains(value)).cloned());
+    order_items(current, &before, order.map_or(patch, Vec::as_slice), Value::eq);
 }
 
 /// Merges a list item by item.
@@ -206,17 +209,15 @@ fn merge_items(
     shape: &Shape,
     order: Option<&Vec<Value>>,
 ) -> Result<(), String> {
-    let directive = |item: &Value| item.get(DIRECTIVE).and_then(Value::as_str).map(str::to_owned);
     // An item with only this directive applies to the whole list.
-    if patch.iter().any(|item| directive(item).as_deref() == Some("replace")) {
-        let kept = patch
-            .iter()
-            .filter(|item| directive(item).as_deref() != Some("replace"));
+    if patch.iter().any(|item| has_directive(item, "replace")) {
+        let kept = patch.iter().filter(|item| !has_directive(item, "replace"));
         *current = kept.map(without_directives).collect();
         return Ok(());
     }
+
     let before = current.clone();
-    let same = |a: &Value, b: &Value| a.get(key).is_some() && a.get(key) == b.get(key);
+    let has_same_key = |item: &Value, other: &Value| item.get(key).is_some() && item.get(key) == other.get(key);
     for item in patch {
         let Value::Object(fields) = item else {
             return Err("its items must be objects".to_owned());
@@ -226,41 +227,46 @@ fn merge_items(
                 "an item has no {key}, which is the merge key of this list; add it"
             ));
         }
-        if directive(item).as_deref() == Some("delete") {
-            current.retain(|known| !same(known, item));
+        if has_directive(item, "delete") {
+            current.retain(|known| !has_same_key(known, item));
             continue;
         }
-        match current.iter_mut().find(|known| same(known, item)) {
+        match current.iter_mut().find(|known| has_same_key(known, item)) {
             Some(Value::Object(known)) => merge(known, fields, shape)?,
             _ => current.push(without_directives(item)),
         }
     }
-    order_items(current, &before, order.map_or(patch, Vec::as_slice), same);
+
+    order_items(current, &before, order.map_or(patch, Vec::as_slice), has_same_key);
     Ok(())
+}
+
+fn has_directive(item: &Value, directive: &str) -> bool {
+    item.get(DIRECTIVE).and_then(Value::as_str) == Some(directive)
 }
 
 /// Puts a merged list in order: items of the patch in the order of the patch, the others as they were; an item the
 /// patch didn't name goes before the first one it preceded, and items that are new come as early as they can.
 fn order_items(merged: &mut Vec<Value>, before: &[Value], patch: &[Value], same: impl Fn(&Value, &Value) -> bool) {
-    let place = |list: &[Value], item: &Value| list.iter().position(|known| same(known, item));
-    let (mut named, mut others): (Vec<Value>, Vec<Value>) =
-        merged.drain(..).partition(|item| place(patch, item).is_some());
-    named.sort_by_key(|item| place(patch, item));
-    others.sort_by_key(|item| place(before, item));
-    let mut others = others.into_iter().peekable();
-    let mut named = named.into_iter().peekable();
-    loop {
-        let others_first = match (others.peek(), named.peek()) {
-            (None, None) => return,
-            (Some(_), None) => true,
-            (None, Some(_)) => false,
-            (Some(other), Some(named)) => match (place(before, other), place(before, named)) {
-                (Some(other), Some(named)) => other < named,
-                _ => false,
-            },
-        };
-        merged.extend(if others_first { others.next() } else { named.next() });
+    let position = |list: &[Value], item: &Value| list.iter().position(|known| same(known, item));
+    let preceded = |first: &Value, second: &Value| match (position(before, first), position(before, second)) {
+        (Some(first), Some(second)) => first < second,
+        _ => false,
+    };
+
+    let (mut patched, mut untouched): (Vec<Value>, Vec<Value>) =
+        merged.drain(..).partition(|item| position(patch, item).is_some());
+    patched.sort_by_key(|item| position(patch, item));
+    untouched.sort_by_key(|item| position(before, item));
+
+    let mut untouched = untouched.into_iter().peekable();
+    for item in patched {
+        while let Some(earlier) = untouched.next_if(|other| preceded(other, &item)) {
+            merged.push(earlier);
+        }
+        merged.push(item);
     }
+    merged.extend(untouched);
 }
 
 /// A new value from a patch, without nulls and directives.
@@ -289,7 +295,10 @@ mod tests {
     use super::*;
 
     fn merged(object: Value, patch: Value, shape: &Shape) -> Result<Value, String> {
-        let (Value::Object(mut object), Value::Object(patch)) = (object, patch) else {
+        let Value::Object(mut object) = object else {
+            return Err("two objects are wanted".to_owned());
+        };
+        let Value::Object(patch) = patch else {
             return Err("two objects are wanted".to_owned());
         };
         merge(&mut object, &patch, shape)?;

@@ -99,23 +99,17 @@ impl HttpRoute {
     /// The route's own request timeout, or else that of its traffic policy. Without either, it is the time that the
     /// route's own tries need, if [`Self::DEFAULT_TIMEOUT`] would cut them short.
     pub fn request_timeout(&self) -> Option<Duration> {
-        let of_policy = || {
-            self.traffic
-                .as_ref()?
-                .cluster
-                .timeout
-                .as_ref()?
-                .http
-                .as_ref()?
-                .request_timeout
-        };
-        let of_tries = || {
-            self.retry
-                .as_ref()?
-                .total_time()
-                .filter(|it| it.is_zero() || *it > Self::DEFAULT_TIMEOUT)
-        };
-        self.timeout.or_else(of_policy).or_else(of_tries)
+        if let Some(timeout) = self.timeout.or_else(|| self.policy_request_timeout()) {
+            return Some(timeout);
+        }
+        let all_tries = self.retry.as_ref()?.total_time()?;
+        let needs_more_time = all_tries.is_zero() || all_tries > Self::DEFAULT_TIMEOUT;
+        needs_more_time.then_some(all_tries)
+    }
+
+    fn policy_request_timeout(&self) -> Option<Duration> {
+        let timeout = self.traffic.as_ref()?.cluster.timeout.as_ref()?;
+        timeout.http.as_ref()?.request_timeout
     }
 
     /// The route's own retry policy, or else that of its traffic policy.
@@ -128,11 +122,10 @@ impl HttpRoute {
     /// Whether each backend needs its own cluster: for zone-aware or zone-weighted load balancing, to return errors for
     /// the unusable backends' share of requests, or because the backends are too different.
     pub fn needs_cluster_per_setting(&self) -> bool {
-        let load_balancer = self
-            .traffic
-            .as_ref()
-            .and_then(|traffic| traffic.cluster.load_balancer.as_ref());
-        if load_balancer.is_some_and(|it| it.prefer_local.is_some() || !it.weighted_zones.is_empty()) {
+        if let Some(traffic) = &self.traffic
+            && let Some(load_balancer) = &traffic.cluster.load_balancer
+            && (load_balancer.prefer_local.is_some() || !load_balancer.weighted_zones.is_empty())
+        {
             return true;
         }
         self.destination.as_ref().is_some_and(|destination| {
@@ -143,10 +136,13 @@ impl HttpRoute {
     /// Whether the route's own clusters use the client's HTTP version. gRPC needs HTTP/2, also if Envoy converts the
     /// request of an HTTP/1 client from gRPC-Web or JSON.
     pub fn follows_client_protocol(&self) -> bool {
-        let mut settings = self.destination.iter().flat_map(|destination| &destination.settings);
+        if self.use_client_protocol != Some(true) {
+            return false;
+        }
         let sends_grpc = self.is_http2 || self.grpc_json_transcoder.is_some();
-        self.use_client_protocol == Some(true)
-            && !(sends_grpc && settings.all(|it| it.protocol.is_none() || it.speaks_http2()))
+        let mut settings = self.destination.iter().flat_map(|destination| &destination.settings);
+        let needs_http2 = sends_grpc && settings.all(|setting| setting.protocol.is_none() || setting.speaks_http2());
+        !needs_http2
     }
 
     /// The filters of each backend that has any, with the name of its cluster.

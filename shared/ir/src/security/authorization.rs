@@ -49,6 +49,22 @@ pub struct Principal {
     pub client_ip_geo_locations: Vec<ClientIpGeoLocation>,
 }
 
+impl AuthorizationRule {
+    /// The rule without any condition but the client's address.
+    fn with_only_addresses(&self) -> Self {
+        Self {
+            name: self.name.clone(),
+            action: self.action,
+            operation: None,
+            principal: Principal {
+                client_cidrs: self.principal.client_cidrs.clone(),
+                ..Principal::default()
+            },
+            cel: None,
+        }
+    }
+}
+
 impl Authorization {
     /// The rules reduced to client addresses: whatever they deny, the full rules deny too. `None` if they can't tell
     /// addresses apart.
@@ -58,32 +74,21 @@ impl Authorization {
             default_action: self.default_action,
         };
         for rule in &self.rules {
-            let principal = Principal {
-                client_cidrs: rule.principal.client_cidrs.clone(),
-                ..Principal::default()
-            };
-            let bare = AuthorizationRule {
-                name: rule.name.clone(),
-                action: rule.action,
-                operation: None,
-                principal,
-                cel: None,
-            };
-            // A rule with more conditions may allow, and may not deny.
+            let bare = rule.with_only_addresses();
+            // Without its other conditions, a rule matches more requests. That is safe only if it allows them.
             if rule.action == AuthorizationAction::Deny && bare != *rule {
                 continue;
             }
+            // A rule without addresses matches every request, so no later rule is reached.
             if bare.principal.client_cidrs.is_empty() {
                 reduced.default_action = rule.action;
                 break;
             }
             reduced.rules.push(bare);
         }
-        reduced
-            .rules
-            .iter()
-            .any(|rule| rule.action != reduced.default_action)
-            .then_some(reduced)
+
+        let tells_addresses_apart = reduced.rules.iter().any(|rule| rule.action != reduced.default_action);
+        tells_addresses_apart.then_some(reduced)
     }
 
     /// Whether any rule matches on the client's geolocation.

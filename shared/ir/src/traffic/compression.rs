@@ -38,18 +38,26 @@ impl Compression {
             zstd,
             min_content_length: _,
         } = spec;
-        let is_valid = spec
-            .numeric_settings()
-            .iter()
-            .all(|(_, value, range)| value.is_none_or(|value| range.contains(&value)));
-        let is = |algorithm| is_valid && *r#type == algorithm;
-        Self {
+        let mut compression = Self {
             r#type: *r#type,
             choose_first: false,
             min_content_length: None,
-            brotli: brotli.filter(|_| is(CompressorType::Brotli)).unwrap_or_default(),
-            gzip: gzip.filter(|_| is(CompressorType::Gzip)).unwrap_or_default(),
-            zstd: zstd.filter(|_| is(CompressorType::Zstd)).unwrap_or_default(),
+            brotli: BrotliCompressor::default(),
+            gzip: GzipCompressor::default(),
+            zstd: ZstdCompressor::default(),
+        };
+
+        for (_, value, accepted) in spec.numeric_settings() {
+            if value.is_some_and(|value| !accepted.contains(&value)) {
+                return compression;
+            }
         }
+
+        match r#type {
+            CompressorType::Brotli => compression.brotli = brotli.unwrap_or_default(),
+            CompressorType::Gzip => compression.gzip = gzip.unwrap_or_default(),
+            CompressorType::Zstd => compression.zstd = zstd.unwrap_or_default(),
+        }
+        compression
     }
 }

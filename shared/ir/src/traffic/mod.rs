@@ -68,21 +68,17 @@ pub struct ClusterTrafficFeatures {
 impl ClusterTrafficFeatures {
     /// The policy's setting that excludes HTTP/3 in `mode`, if any.
     pub fn http3_obstacle(&self, mode: BackendHttp3Mode, use_client_protocol: Option<bool>) -> Option<&'static str> {
-        let grpc_check = self
-            .health_check
-            .as_ref()
-            .and_then(|check| check.active.as_ref()?.grpc.as_ref());
-        let obstacles = [
-            (self.proxy_protocol.is_some(), "`proxyProtocol`"),
-            (use_client_protocol == Some(true), "`useClientProtocol`"),
-            (
-                mode == BackendHttp3Mode::Always && grpc_check.is_some(),
-                "a gRPC health check in mode Always",
-            ),
-        ];
-        obstacles
-            .into_iter()
-            .find_map(|(applies, what)| applies.then_some(what))
+        if self.proxy_protocol.is_some() {
+            return Some("`proxyProtocol`");
+        }
+        if use_client_protocol == Some(true) {
+            return Some("`useClientProtocol`");
+        }
+        let active_check = self.health_check.as_ref().and_then(|check| check.active.as_ref());
+        if mode == BackendHttp3Mode::Always && active_check.is_some_and(|check| check.grpc.is_some()) {
+            return Some("a gRPC health check in mode Always");
+        }
+        None
     }
 }
 

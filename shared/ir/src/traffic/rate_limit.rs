@@ -1,11 +1,12 @@
 //! Rate limits.
 
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use gateway_api::backend_traffic_policy::rate_limit::{RateLimitUnit, XRateLimitHeadersOption};
 
 use crate::route::string_match::StringMatch;
 use crate::serialization::absence::{empty_as_none, null_as_default};
+use crate::values::address_range::AddressRange;
 
 /// Global and local rate limits.
 #[apply(ir_struct!)]
@@ -154,44 +155,31 @@ impl RateLimitRule {
 
 impl CidrMatch {
     /// Parses a CIDR range and clears its host bits; `None` if `text` is invalid.
-    pub fn of(text: &str) -> Option<Self> {
-        let written = Self {
-            cidr: text.to_owned(),
-            ..Self::default()
-        };
-        let network = written.network()?;
-        let mask_len = text.split_once('/')?.1.parse().ok()?;
+    pub fn parse(text: &str) -> Option<Self> {
+        let range = AddressRange::read(text)?;
+        let network = range.network();
         Some(Self {
-            cidr: format!("{network}/{mask_len}"),
-            mask_len,
+            cidr: format!("{network}/{}", range.length),
+            mask_len: range.length.into(),
             is_ipv6: network.is_ipv6(),
-            ..written
+            ..Self::default()
         })
     }
 
     /// Whether every address of `other` is in this range.
     pub fn contains(&self, other: &Self) -> bool {
-        let widened = other
-            .network()
-            .and_then(|network| Self::of(&format!("{network}/{}", self.mask_len)));
-        self.mask_len <= other.mask_len && widened.is_some_and(|widened| widened.cidr == self.cidr)
+        let Some(outer) = AddressRange::read(&self.cidr) else {
+            return false;
+        };
+        let Some(inner) = AddressRange::read(&other.cidr) else {
+            return false;
+        };
+        outer.length <= inner.length && outer.contains(inner.address)
     }
 
     /// The first address of the range, host bits cleared; `None` if the range is invalid.
     pub fn network(&self) -> Option<IpAddr> {
-        let (address, length) = self.cidr.split_once('/')?;
-        let length: u32 = length.parse().ok()?;
-        match address.parse().ok()? {
-            IpAddr::V4(address) if length <= 32 => {
-                let mask = u32::MAX.checked_shl(32 - length).unwrap_or(0);
-                Some(IpAddr::V4(Ipv4Addr::from_bits(address.to_bits() & mask)))
-            }
-            IpAddr::V6(address) if length <= 128 => {
-                let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
-                Some(IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & mask)))
-            }
-            IpAddr::V4(_) | IpAddr::V6(_) => None,
-        }
+        AddressRange::read(&self.cidr).map(|range| range.network())
     }
 }
 

@@ -48,27 +48,24 @@ impl Retry {
     pub fn total_time(&self) -> Option<Duration> {
         let PerRetryPolicy { timeout, back_off } = self.per_retry.as_ref()?;
         let timeout = timeout.as_ref()?.as_millis();
-        let retries = i64::from(self.retries());
         if timeout == 0 {
             return Some(Duration::ZERO);
         }
-        let base = back_off
-            .as_ref()
-            .and_then(|it| it.base_interval)
-            .unwrap_or(Self::DEFAULT_BACK_OFF)
-            .as_millis();
+
+        let retries = i64::from(self.retries());
+        let base_interval = back_off.as_ref().and_then(|back_off| back_off.base_interval);
+        let base_interval = base_interval.unwrap_or(Self::DEFAULT_BACK_OFF).as_millis();
         // Envoy waits up to 2^n - 1 base intervals before retry n, and by default at most 10.
         let intervals = match retries {
             0 | 1 => retries,
             2 => 4,
             _ => 11 + 10 * (retries - 3),
         };
-        let millis = timeout
-            .saturating_mul(retries + 1)
-            .saturating_add(base.saturating_mul(intervals));
-        Some(Duration::from_secs(
-            (millis.saturating_add(999) / 1000).min(i32::MAX.into()),
-        ))
+
+        let trying = timeout.saturating_mul(retries + 1);
+        let waiting = base_interval.saturating_mul(intervals);
+        let seconds_rounded_up = trying.saturating_add(waiting).saturating_add(999) / 1000;
+        Some(Duration::from_secs(seconds_rounded_up.min(i32::MAX.into())))
     }
 }
 

@@ -20,6 +20,7 @@ pub struct TcpTimeout {
 
 /// The timeouts that are set on a cluster.
 #[apply(ir_struct!)]
+#[deprecated = "no part of the IR has this type; use `Timeout`"]
 pub struct ClusterTimeout {
     /// Of connections.
     pub tcp: Option<TcpTimeout>,

@@ -1,6 +1,6 @@
 //! CIDR ranges: `10.0.0.0/8`, `2001:db8::/32`.
 
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The error message for an invalid range.
 pub const INVALID_CIDR_MESSAGE: &str =
@@ -19,27 +19,65 @@ impl AddressRange {
     /// Parses a range; `None` if it is invalid.
     pub fn read(text: &str) -> Option<Self> {
         let (address, length) = text.split_once('/')?;
-        let (address, length): (IpAddr, u8) = (address.parse().ok()?, length.parse().ok()?);
-        (length <= if address.is_ipv4() { 32 } else { 128 }).then_some(Self { address, length })
+        let address: IpAddr = address.parse().ok()?;
+        let length: u8 = length.parse().ok()?;
+        let max_length = Self::single(address).length;
+        (length <= max_length).then_some(Self { address, length })
     }
 
-    /// Whether `address` lies in the range.
+    /// The range that has only `address`.
+    pub const fn single(address: IpAddr) -> Self {
+        let length = if address.is_ipv4() { 32 } else { 128 };
+        Self { address, length }
+    }
+
+    /// The first address of the range: its address with the host bits cleared.
+    pub fn network(&self) -> IpAddr {
+        let length = u32::from(self.length);
+        // `checked_shr` is `None` if the prefix is the whole address, which leaves no host bits.
+        match self.address {
+            IpAddr::V4(address) => {
+                let host_bits = u32::MAX.checked_shr(length).unwrap_or(0);
+                IpAddr::V4(Ipv4Addr::from_bits(address.to_bits() & !host_bits))
+            }
+            IpAddr::V6(address) => {
+                let host_bits = u128::MAX.checked_shr(length).unwrap_or(0);
+                IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !host_bits))
+            }
+        }
+    }
+
+    /// Whether `address` lies in the range. An address of the other IP family never does.
     pub fn contains(&self, address: IpAddr) -> bool {
-        let (difference, bits): (u128, u32) = match (self.address, address) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => ((own.to_bits() ^ other.to_bits()).into(), 32),
-            (IpAddr::V6(own), IpAddr::V6(other)) => (own.to_bits() ^ other.to_bits(), 128),
-            _ => return false,
-        };
-        difference
-            .checked_shr(bits.saturating_sub(self.length.into()))
-            .unwrap_or(0)
-            == 0
+        let around_address = Self { address, ..*self };
+        around_address.network() == self.network()
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn range_contains_only_addresses_of_its_family_with_its_prefix() {
+        for (range, address, is_inside) in [
+            ("10.1.2.3/8", "10.255.0.1", true),
+            ("10.1.2.3/8", "11.0.0.0", false),
+            ("10.1.2.3/32", "10.1.2.3", true),
+            ("10.1.2.3/32", "10.1.2.2", false),
+            ("0.0.0.0/0", "255.255.255.255", true),
+            ("0.0.0.0/0", "::", false),
+            ("::/0", "ffff::1", true),
+            ("::/0", "0.0.0.0", false),
+            ("2001::/23", "2001:1ff::1", true),
+            ("2001::/23", "2001:200::", false),
+            ("::1/128", "::1", true),
+            ("::1/128", "::", false),
+        ] {
+            let contains = AddressRange::read(range).unwrap().contains(address.parse().unwrap());
+            assert_eq!(contains, is_inside, "{address} in {range}");
+        }
+    }
 
     #[test]
     fn cidr_needs_a_valid_address_and_prefix_length() {

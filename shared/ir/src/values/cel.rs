@@ -59,16 +59,16 @@ pub fn parse(expression: &str) -> Result<IdedExpr, String> {
         return Err(format!("it is longer than {MAX_LENGTH} characters"));
     }
     check_nesting(expression)?;
+
     let parser = PrattParser::new()
         .enable_optional_syntax(true)
         .enable_ident_escape_syntax(true);
-    let tree = parser.parse(expression).map_err(|all| {
-        let first = all
-            .errors
-            .first()
-            .map(|it| format!("{} (line {}, column {})", it.msg, it.pos.0, it.pos.1));
-        first.unwrap_or_default()
-    })?;
+    let tree = parser
+        .parse(expression)
+        .map_err(|failure| match failure.errors.first() {
+            Some(error) => format!("{} (line {}, column {})", error.msg, error.pos.0, error.pos.1),
+            None => String::new(),
+        })?;
     walk(&tree, MAX_DEPTH)?;
     Ok(tree)
 }
@@ -77,34 +77,45 @@ fn too_deep() -> String {
     format!("it has more than {MAX_DEPTH} nested operations")
 }
 
+/// How deep a token is in its expression.
+#[derive(Clone, Copy, Default)]
+struct Nesting {
+    /// The number of open brackets and conditionals.
+    depth: u16,
+    /// The length of the operator chains around the token.
+    chain: u16,
+}
+
 /// Rejects deep nesting from the tokens alone, because the parser and its tree recurse.
 fn check_nesting(expression: &str) -> Result<(), String> {
-    // The number of open brackets and conditionals, and the length of the operator chains around this token.
-    let mut depth = 0;
-    let mut chain = 0;
-    // Both numbers at each open bracket.
-    let mut brackets: Vec<(u16, u16)> = Vec::new();
+    let mut nesting = Nesting::default();
+    // The nesting just inside each open bracket.
+    let mut brackets: Vec<Nesting> = Vec::new();
     let mut lexer = Lexer::new(expression);
     loop {
         let kind = lexer.lex().kind;
-        let around = brackets.last().copied();
+        let at_bracket = brackets.last().copied().unwrap_or_default();
         match (kind, kind.as_str()) {
             (TokenKind::TokEnd, _) => return Ok(()),
             (TokenKind::TokWhitespace | TokenKind::TokComment | TokenKind::TokIdent, _) => {}
             (_, "(" | "[" | "{") => {
-                (depth, chain) = (depth + 1, chain + 1);
-                brackets.push((depth, chain));
+                nesting.depth += 1;
+                nesting.chain += 1;
+                brackets.push(nesting);
             }
             (_, ")" | "]" | "}") => {
-                (depth, chain) = brackets.pop().map_or((depth, chain), |(at, chain)| (at - 1, chain))
+                if let Some(inside) = brackets.pop() {
+                    nesting.depth = inside.depth - 1;
+                    nesting.chain = inside.chain;
+                }
             }
-            (_, ",") => (depth, chain) = around.unwrap_or_default(),
+            (_, ",") => nesting = at_bracket,
             // A chain of these becomes a balanced tree.
-            (_, "&&" | "||") => chain = around.unwrap_or_default().1,
-            (_, "?") => depth += 1,
-            _ => chain += 1,
+            (_, "&&" | "||") => nesting.chain = at_bracket.chain,
+            (_, "?") => nesting.depth += 1,
+            _ => nesting.chain += 1,
         }
-        if depth > MAX_DEPTH || chain > MAX_CHAIN {
+        if nesting.depth > MAX_DEPTH || nesting.chain > MAX_CHAIN {
             return Err(too_deep());
         }
     }
@@ -120,21 +131,20 @@ fn walk(tree: &IdedExpr, levels: u16) -> Result<(), String> {
         Expr::Map(map) => map.entries.iter().flat_map(operands).collect(),
         Expr::Struct(message) => message.entries.iter().flat_map(operands).collect(),
         Expr::Call(call) if is_available(call) => call.target.as_deref().into_iter().chain(&call.args).collect(),
-        Expr::Call(CallExpr {
-            func_name,
-            target: _,
-            args,
-        }) => {
-            return Err(format!(
-                "Envoy has no function {func_name} that takes {} arguments",
-                args.len()
-            ));
+        Expr::Call(call) => {
+            let name = &call.func_name;
+            let count = call.args.len();
+            return Err(format!("Envoy has no function {name} that takes {count} arguments"));
         }
         Expr::Comprehension(_) | Expr::Unspecified => {
             return Err("Envoy doesn't support comprehensions such as exists and map".to_owned());
         }
     };
-    children.into_iter().try_for_each(|child| walk(child, below))
+
+    for child in children {
+        walk(child, below)?;
+    }
+    Ok(())
 }
 
 fn operands(entry: &IdedEntryExpr) -> Vec<&IdedExpr> {
@@ -151,17 +161,28 @@ fn is_available(call: &CallExpr) -> bool {
         target,
         args,
     } = call;
-    let is_operator = func_name.contains(|character: char| !character.is_ascii_alphanumeric() && character != '_')
-        && !func_name.trim_start_matches('.').starts_with(char::is_alphabetic);
+    if is_operator(func_name) {
+        return true;
+    }
+
     let name = func_name.trim_start_matches('.');
-    is_operator
-        || FUNCTIONS.iter().any(
-            |(known, global, method)| match target.as_deref().map(|target| &target.expr) {
-                None => *known == name && global.contains(&args.len()),
-                Some(Expr::Ident(namespace)) if *known == format!("{namespace}.{name}") => global.contains(&args.len()),
-                Some(_) => *known == name && method.contains(&args.len()),
-            },
-        )
+    let target = target.as_deref().map(|target| &target.expr);
+    FUNCTIONS
+        .iter()
+        .any(|(known, global_counts, method_counts)| match target {
+            None => *known == name && global_counts.contains(&args.len()),
+            // The parser reads the global function `re.extract` as a method of `re`.
+            Some(Expr::Ident(namespace)) if *known == format!("{namespace}.{name}") => {
+                global_counts.contains(&args.len())
+            }
+            Some(_) => *known == name && method_counts.contains(&args.len()),
+        })
+}
+
+/// Whether `name` is the parser's name for an operator, such as `_+_` or `@in`.
+fn is_operator(name: &str) -> bool {
+    let has_symbol = name.contains(|character: char| !character.is_ascii_alphanumeric() && character != '_');
+    has_symbol && !name.trim_start_matches('.').starts_with(char::is_alphabetic)
 }
 
 #[cfg(test)]

@@ -60,35 +60,43 @@ pub struct Command<'t> {
 impl<'t> Command<'t> {
     /// Parses a command from `text`, which follows its opening percent sign. Also returns the remaining text.
     pub(super) fn read(text: &'t str) -> Option<(Self, &'t str)> {
-        let end = text.find(|it: char| !(it.is_ascii_uppercase() || it.is_ascii_digit() || it == '_'))?;
-        let (name, after) = text.split_at_checked(end).filter(|(name, _)| !name.is_empty())?;
-        let Some(inside) = after.strip_prefix('(') else {
-            let (has_length, rest) = end_of_command(after)?;
-            return Some((
-                Self {
-                    name,
-                    parameters: "",
-                    has_length,
-                },
-                rest,
-            ));
+        let is_in_name = |character: char| matches!(character, 'A'..='Z' | '0'..='9' | '_');
+        let name_end = text.find(|character: char| !is_in_name(character))?;
+        let (name, after_name) = text.split_at_checked(name_end)?;
+        if name.is_empty() {
+            return None;
+        }
+
+        let Some(inside) = after_name.strip_prefix('(') else {
+            return Self::finish(name, "", after_name);
         };
+
         // Parameters end at the first `)` after which the command can end, and contain no line break.
-        inside
-            .match_indices([')', '\n'])
-            .take_while(|(_, found)| *found == ")")
-            .find_map(|(at, _)| {
-                let (parameters, after) = inside.split_at_checked(at)?;
-                let (has_length, rest) = end_of_command(after.strip_prefix(')')?)?;
-                Some((
-                    Self {
-                        name,
-                        parameters,
-                        has_length,
-                    },
-                    rest,
-                ))
-            })
+        for (at, found) in inside.match_indices([')', '\n']) {
+            if found == "\n" {
+                break;
+            }
+            let (parameters, after) = inside.split_at_checked(at)?;
+            if let Some(parsed) = Self::finish(name, parameters, after.strip_prefix(')')?) {
+                return Some(parsed);
+            }
+        }
+        None
+    }
+
+    /// Completes a command with the optional length and the closing percent sign that `text` begins with. Also returns
+    /// the remaining text.
+    fn finish(name: &'t str, parameters: &'t str, text: &'t str) -> Option<(Self, &'t str)> {
+        let (has_length, rest) = match text.strip_prefix(':') {
+            Some(length) => (true, skip_length(length)?),
+            None => (false, text),
+        };
+        let command = Self {
+            name,
+            parameters,
+            has_length,
+        };
+        Some((command, rest.strip_prefix('%')?))
     }
 
     /// Its colon-separated parameters.
@@ -129,16 +137,12 @@ impl<'t> Command<'t> {
     }
 }
 
-/// Parses an optional length and the closing percent sign. Returns whether there is a length, and the remaining text.
-fn end_of_command(text: &str) -> Option<(bool, &str)> {
-    match text.strip_prefix(':') {
-        None => Some((false, text.strip_prefix('%')?)),
-        Some(text) => {
-            // This runs for each `)`, so it must not search the rest of the format.
-            let (digits, rest) = text.split_at_checked(text.find(|it: char| !it.is_ascii_digit())?)?;
-            digits.parse::<u64>().ok().and(Some((true, rest.strip_prefix('%')?)))
-        }
-    }
+/// The rest of `text` after the number that it begins with; `None` if there is no valid one.
+fn skip_length(text: &str) -> Option<&str> {
+    // This runs for each `)`, so it must not search the rest of the format.
+    let end = text.find(|character: char| !character.is_ascii_digit())?;
+    let (digits, rest) = text.split_at_checked(end)?;
+    digits.parse::<u64>().is_ok().then_some(rest)
 }
 
 /// Checks a command in the value of a header.
@@ -153,7 +157,8 @@ pub(super) fn check_in_header(command: &Command<'_>) -> Result<(), String> {
 /// Checks a command in the format of a log or trace.
 pub(super) fn check_in_log(command: &Command<'_>) -> Result<(), String> {
     if command.name == WITHOUT_QUERY {
-        return command.needs_parameters().and_then(|()| check_header_names(command));
+        command.needs_parameters()?;
+        return check_header_names(command);
     }
     check_in_any_format(command)
 }
@@ -166,7 +171,10 @@ pub(super) fn check_in_any_format(command: &Command<'_>) -> Result<(), String> {
             check_header_names(command)
         }
         "DYNAMIC_METADATA" | "ENVIRONMENT" | "QUERY_PARAM" => command.needs_parameters(),
-        "CLUSTER_METADATA" | "UPSTREAM_METADATA" => command.needs_parameters().and_then(|()| command.takes_no_length()),
+        "CLUSTER_METADATA" | "UPSTREAM_METADATA" => {
+            command.needs_parameters()?;
+            command.takes_no_length()
+        }
         "RESPONSE_CODE_DETAILS"
         | "DOWNSTREAM_DIRECT_LOCAL_ADDRESS_WITHOUT_PORT"
         | "DOWNSTREAM_DIRECT_REMOTE_ADDRESS_WITHOUT_PORT"
@@ -181,7 +189,10 @@ pub(super) fn check_in_any_format(command: &Command<'_>) -> Result<(), String> {
         | "DOWNSTREAM_PEER_CERT_V_START"
         | "DOWNSTREAM_PEER_CERT_V_END"
         | "UPSTREAM_PEER_CERT_V_START"
-        | "UPSTREAM_PEER_CERT_V_END" => command.takes_no_length().and_then(|()| check_time_format(command)),
+        | "UPSTREAM_PEER_CERT_V_END" => {
+            command.takes_no_length()?;
+            check_time_format(command)
+        }
         "FILTER_STATE" | "UPSTREAM_FILTER_STATE" => check_filter_state(command, command.parameters),
         "GRPC_STATUS" => {
             command.takes_no_length()?;
@@ -197,17 +208,12 @@ pub(super) fn check_in_any_format(command: &Command<'_>) -> Result<(), String> {
             command.check_option(0, &["SNI_ONLY", "SNI_FIRST", "HOST_FIRST"])?;
             command.check_option(1, &["ORIG_OR_HOST", "HOST", "ORIG"])
         }
-        "COMMON_DURATION" => command.takes_no_length().and_then(|()| check_common_duration(command)),
-        "METADATA" => check_metadata(command),
-        "XFCC_VALUE" => {
-            let known = ["by", "hash", "cert", "chain", "subject", "uri", "dns"];
-            let written = command.parameters.to_ascii_lowercase();
-            if known.contains(&written.as_str()) {
-                Ok(())
-            } else {
-                Err(command.invalid_parameter(command.parameters, &known))
-            }
+        "COMMON_DURATION" => {
+            command.takes_no_length()?;
+            check_common_duration(command)
         }
+        "METADATA" => check_metadata(command),
+        "XFCC_VALUE" => check_xfcc_key(command),
         "CEL" => cel::check(command.parameters).map_err(|fault| format!("has an invalid CEL expression: {fault}")),
         "COALESCE" => check_coalesce(command),
         name if WITHOUT_PARAMETERS.split(' ').any(|known| known == name) => {
@@ -236,6 +242,16 @@ fn check_parameters_one_of(command: &Command<'_>, known: &[&str]) -> Result<(), 
     }
 }
 
+/// Checks that the parameter is a key of the `X-Forwarded-Client-Cert` header, in any case.
+fn check_xfcc_key(command: &Command<'_>) -> Result<(), String> {
+    let known = ["by", "hash", "cert", "chain", "subject", "uri", "dns"];
+    if known.iter().any(|key| key.eq_ignore_ascii_case(command.parameters)) {
+        Ok(())
+    } else {
+        Err(command.invalid_parameter(command.parameters, &known))
+    }
+}
+
 /// Checks a header name and an optional fallback header.
 fn check_header_names(command: &Command<'_>) -> Result<(), String> {
     let names = command.parameters.split('?');
@@ -245,22 +261,28 @@ fn check_header_names(command: &Command<'_>) -> Result<(), String> {
             command.name, command.parameters
         ));
     }
-    let belongs = |it: u8| it.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&it);
-    let is_name = |name: &str| match name.strip_prefix(':') {
-        Some(name) => !name.is_empty() && name.bytes().all(belongs),
-        None => name.bytes().all(belongs),
-    };
-    names
-        .into_iter()
-        .find(|name| !is_name(name))
-        .map_or(Ok(()), |name| Err(format!("{name:?} is not a valid header name")))
+    for name in names {
+        if !is_header_name(name) {
+            return Err(format!("{name:?} is not a valid header name"));
+        }
+    }
+    Ok(())
+}
+
+/// Whether `name` is the name of a header or pseudo-header, or is empty.
+fn is_header_name(name: &str) -> bool {
+    let is_token_byte = |byte: u8| byte.is_ascii_alphanumeric() || b"!#$%&'*+-.^_`|~".contains(&byte);
+    match name.strip_prefix(':') {
+        Some(pseudo) => !pseudo.is_empty() && pseudo.bytes().all(is_token_byte),
+        None => name.bytes().all(is_token_byte),
+    }
 }
 
 /// Checks that a time format has no newline specifier: `%n`, with any modifiers.
 fn check_time_format(command: &Command<'_>) -> Result<(), String> {
     let breaks_line = |after: &str| {
         let after = after.trim_start_matches(['-', '_', '0', '^', '#']);
-        let after = after.trim_start_matches(|it: char| matches!(it, '1'..='9'));
+        let after = after.trim_start_matches(|digit: char| matches!(digit, '1'..='9'));
         after.strip_prefix(['E', 'O']).unwrap_or(after).starts_with('n')
     };
     if command.parameters.split('%').skip(1).any(breaks_line) {
@@ -274,14 +296,14 @@ fn check_filter_state(command: &Command<'_>, parameters: &str) -> Result<(), Str
     if parts.next().is_none_or(str::is_empty) {
         return Err(format!("{} requires a filter state key in parentheses", command.name));
     }
-    let field = |name: Option<&str>| name.is_some_and(|name| !name.is_empty());
-    match (parts.next().unwrap_or_default(), parts.next()) {
-        ("" | "PLAIN" | "TYPED", None | Some("")) => Ok(()),
-        ("FIELD", name) if field(name) => Ok(()),
-        ("" | "PLAIN" | "TYPED" | "FIELD", _) => {
-            Err("FIELD requires a field name, and only FIELD accepts one".to_owned())
-        }
-        (other, _) => Err(command.invalid_parameter(other, &["PLAIN", "TYPED", "FIELD"])),
+
+    let format = parts.next().unwrap_or_default();
+    let has_field_name = parts.next().is_some_and(|name| !name.is_empty());
+    match format {
+        "" | "PLAIN" | "TYPED" if !has_field_name => Ok(()),
+        "FIELD" if has_field_name => Ok(()),
+        "" | "PLAIN" | "TYPED" | "FIELD" => Err("FIELD requires a field name, and only FIELD accepts one".to_owned()),
+        other => Err(command.invalid_parameter(other, &["PLAIN", "TYPED", "FIELD"])),
     }
 }
 
@@ -322,29 +344,37 @@ fn check_coalesce(command: &Command<'_>) -> Result<(), String> {
         format!("{} requires JSON such as {example}", command.name)
     };
     let json: Value = serde_json::from_str(command.parameters).map_err(|_| malformed())?;
-    let operators = json
-        .get("operators")
-        .and_then(Value::as_array)
-        .filter(|it| !it.is_empty())
-        .ok_or_else(malformed)?;
+    let operators = match json.get("operators") {
+        Some(Value::Array(operators)) if !operators.is_empty() => operators,
+        _ => return Err(malformed()),
+    };
+
     for operator in operators {
-        let name = operator
-            .as_str()
-            .or_else(|| operator.get("command")?.as_str())
-            .ok_or_else(malformed)?;
-        let parameters = operator
-            .get("param")
-            .map_or(Some(""), Value::as_str)
-            .ok_or_else(malformed)?;
-        let length = operator.get("max_length");
-        if length.is_some_and(|length| length.as_u64().is_none_or(|length| length == 0)) {
-            return Err(malformed());
-        }
-        check_in_any_format(&Command {
-            name,
-            parameters,
-            has_length: length.is_some(),
-        })?;
+        let inner = coalesced_command(operator).ok_or_else(malformed)?;
+        check_in_any_format(&inner)?;
     }
     Ok(())
+}
+
+/// One operator of `COALESCE`: a name, or an object with `command`, `param` and `max_length`. `None` if malformed.
+fn coalesced_command(operator: &Value) -> Option<Command<'_>> {
+    let name = match operator {
+        Value::String(name) => name.as_str(),
+        _ => operator.get("command")?.as_str()?,
+    };
+    let parameters = match operator.get("param") {
+        Some(parameters) => parameters.as_str()?,
+        None => "",
+    };
+    let length = operator.get("max_length");
+    if let Some(length) = length
+        && length.as_u64()? == 0
+    {
+        return None;
+    }
+    Some(Command {
+        name,
+        parameters,
+        has_length: length.is_some(),
+    })
 }

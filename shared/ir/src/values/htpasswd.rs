@@ -19,18 +19,20 @@ pub fn read(written: &[u8]) -> Result<String, String> {
         .split('\n')
         .map(str::trim)
         .collect();
+
     let mut users = BTreeMap::new();
-    for (number, line) in (1..)
-        .zip(&lines)
-        .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
-    {
-        let user = user(line).map_err(|error| format!("line {number}: {error}"))?;
+    for (number, line) in (1..).zip(&lines) {
+        if line.is_empty() || line.starts_with('#') {
+            continue;
+        }
+        let user = read_user(line).map_err(|error| format!("line {number}: {error}"))?;
         if let Some(first) = users.insert(user, number) {
             return Err(format!(
                 "line {number} is for the same user as line {first}; remove one of them"
             ));
         }
     }
+
     if users.is_empty() {
         Err("there is no user; add one with `htpasswd -s`".to_owned())
     } else {
@@ -39,7 +41,7 @@ pub fn read(written: &[u8]) -> Result<String, String> {
 }
 
 /// Checks that a line has a user and a SHA-1 password hash, and returns the user.
-fn user(line: &str) -> Result<&str, &'static str> {
+fn read_user(line: &str) -> Result<&str, &'static str> {
     let both = line.split_once(':').filter(|(user, _)| !user.is_empty());
     let (user, password) = both.ok_or("expected user:password")?;
     let hash = password

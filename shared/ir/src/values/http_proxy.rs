@@ -3,6 +3,8 @@
 
 use std::net::IpAddr;
 
+use super::address_range::AddressRange;
+
 /// The proxy settings of a process.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct HttpProxies {
@@ -30,21 +32,12 @@ impl HttpProxies {
 
     /// Reads the settings from environment variables. An upper-case name wins over its lower-case form.
     pub fn from_variables(variable: impl Fn(&str) -> Option<String>) -> Self {
-        let set = |name: &str| variable(name).filter(|value| !value.is_empty());
-        let either = |name: &str| set(name).or_else(|| set(&name.to_lowercase()));
-        let url = |name| {
-            either(name).map(|url| {
-                if url.contains("://") {
-                    url
-                } else {
-                    format!("http://{url}")
-                }
-            })
-        };
+        let non_empty = |name: &str| variable(name).filter(|value| !value.is_empty());
+        let read = |name: &str| non_empty(name).or_else(|| non_empty(&name.to_lowercase()));
         Self {
-            https: url("HTTPS_PROXY"),
-            http: url("HTTP_PROXY"),
-            no_proxy: either("NO_PROXY").unwrap_or_default(),
+            https: read("HTTPS_PROXY").map(with_scheme),
+            http: read("HTTP_PROXY").map(with_scheme),
+            no_proxy: read("NO_PROXY").unwrap_or_default(),
         }
     }
 
@@ -56,30 +49,56 @@ impl HttpProxies {
             (&self.http, 80)
         };
         let host = host.trim_matches(['[', ']']).to_lowercase();
-        let is_local = host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
-        let mut entries = self.no_proxy.split(',').map(|entry| entry.trim().to_lowercase());
-        let is_direct = is_local || entries.any(|entry| covers(&entry, &host, port.unwrap_or(default_port)));
-        proxy.as_deref().filter(|_| !is_direct)
+        let port = port.unwrap_or(default_port);
+
+        if host == "localhost" || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback()) {
+            return None;
+        }
+        for entry in self.no_proxy.split(',') {
+            if covers(&entry.trim().to_lowercase(), &host, port) {
+                return None;
+            }
+        }
+        proxy.as_deref()
+    }
+}
+
+/// A proxy's URL, with `http://` if it has no scheme.
+fn with_scheme(url: String) -> String {
+    if url.contains("://") {
+        url
+    } else {
+        format!("http://{url}")
     }
 }
 
 /// Whether one entry of `NO_PROXY` covers a host and port.
 fn covers(entry: &str, host: &str, port: u16) -> bool {
     let ip = host.parse::<IpAddr>().ok();
-    if let Some((network, length)) = entry.split_once('/') {
-        return match (network.parse(), length.parse(), ip) {
-            (Ok(network), Ok(length), Some(ip)) => is_within(ip, network, length),
+    if entry.contains('/') {
+        return match (AddressRange::read(entry), ip) {
+            (Some(range), Some(ip)) => range.contains(ip),
             _ => false,
         };
     }
-    let name = match entry
-        .rsplit_once(':')
-        .filter(|_| entry.parse::<IpAddr>().is_err() && !entry.ends_with(']'))
-    {
-        Some((name, only)) if only.parse() == Ok(port) => name,
-        Some(_) => return false,
-        None => entry,
-    };
+
+    match split_port(entry) {
+        Some((name, only_port)) => only_port.parse() == Ok(port) && name_covers(name, host, ip),
+        None => name_covers(entry, host, ip),
+    }
+}
+
+/// The name and the port of an entry of `NO_PROXY`, if it has a port.
+fn split_port(entry: &str) -> Option<(&str, &str)> {
+    let is_only_an_address = entry.parse::<IpAddr>().is_ok() || entry.ends_with(']');
+    if is_only_an_address {
+        return None;
+    }
+    entry.rsplit_once(':')
+}
+
+/// Whether the name or address in an entry of `NO_PROXY` covers `host`. `ip` is the host, if that is an address.
+fn name_covers(name: &str, host: &str, ip: Option<IpAddr>) -> bool {
     match name.trim_matches(['[', ']']) {
         "" => false,
         "*" => true,
@@ -93,14 +112,6 @@ fn covers(entry: &str, host: &str, port: u16) -> bool {
 
 fn is_below(host: &str, domain: &str) -> bool {
     host.strip_suffix(domain).is_some_and(|rest| rest.ends_with('.'))
-}
-
-fn is_within(ip: IpAddr, network: IpAddr, length: u32) -> bool {
-    match (ip, network) {
-        (IpAddr::V4(ip), IpAddr::V4(network)) => (ip.to_bits() ^ network.to_bits()).leading_zeros() >= length,
-        (IpAddr::V6(ip), IpAddr::V6(network)) => (ip.to_bits() ^ network.to_bits()).leading_zeros() >= length,
-        _ => false,
-    }
 }
 
 #[cfg(test)]

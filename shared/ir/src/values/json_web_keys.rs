@@ -25,14 +25,12 @@ pub fn check(set: &Value) -> Result<(), String> {
         .and_then(Value::as_array)
         .map(Vec::as_slice)
         .unwrap_or_default();
-    let mut first = None;
+    let mut first_fault = None;
     for key in keys {
-        match check_key(key) {
-            Ok(()) => return Ok(()),
-            Err(fault) => drop(first.get_or_insert(fault)),
-        }
+        let Err(fault) = check_key(key) else { return Ok(()) };
+        first_fault.get_or_insert(fault);
     }
-    let fault = first.unwrap_or_else(|| "it is empty".to_owned());
+    let fault = first_fault.unwrap_or_else(|| "it is empty".to_owned());
     Err(format!("the JWKS has no key that Envoy can use: {fault}"))
 }
 
@@ -48,57 +46,77 @@ pub fn check_text(set: &str) -> Result<(), String> {
 }
 
 fn check_key(key: &Value) -> Result<(), String> {
-    let kind = text(key, "kty")?;
-    let alg = key.get("alg").and_then(Value::as_str);
-    // For some key types, Envoy checks only the first two letters of `alg`.
-    let check_alg = |known: &[&str]| match alg {
-        Some(alg) if !known.iter().any(|known| alg == *known || alg.get(..2) == Some(known)) => {
-            Err(format!("alg {alg} is not valid for kty {kind}"))
-        }
-        _ => Ok(()),
-    };
-    match kind {
-        "RSA" => {
-            check_alg(&["RS", "PS"])?;
-            let modulus = decoded_field(key, "n")?;
-            let exponent = decoded_field(key, "e")?;
-            check_rsa(&modulus, &exponent).ok_or_else(|| "n and e are not a valid RSA modulus and exponent".to_owned())
-        }
-        "EC" => {
-            check_alg(&["ES"])?;
-            let curve = key.get("crv").and_then(Value::as_str).unwrap_or("P-256");
-            let (algorithm, length, signature) = match curve {
-                "P-256" => (Some(&ECDH_P256), 32, "ES256"),
-                "P-384" => (Some(&ECDH_P384), 48, "ES384"),
-                "P-521" => (None, 66, "ES512"),
-                _ => return Err(format!("crv {curve} must be P-256, P-384 or P-521")),
-            };
-            if alg.is_some_and(|alg| alg != signature) {
-                return Err(format!("alg of a key on {curve} must be {signature}"));
-            }
-            let point = [decoded_field(key, "x")?, decoded_field(key, "y")?];
-            is_on_curve(algorithm, length, &point)
-                .then_some(())
-                .ok_or_else(|| format!("x and y are not a point on {curve}"))
-        }
-        "oct" => {
-            check_alg(&["HS256", "HS384", "HS512"])?;
-            decoded_field(key, "k").map(drop)
-        }
-        "OKP" => {
-            check_alg(&["EdDSA"])?;
-            if text(key, "crv")? != "Ed25519" {
-                return Err("crv of a key with kty OKP must be Ed25519".to_owned());
-            }
-            (decoded_field(key, "x")?.len() == 32)
-                .then_some(())
-                .ok_or_else(|| "x isn't 32 bytes long".to_owned())
-        }
-        _ => Err(format!("kty {kind} must be RSA, EC, OKP or oct")),
+    match string_field(key, "kty")? {
+        "RSA" => check_rsa_key(key),
+        "EC" => check_elliptic_curve_key(key),
+        "oct" => check_symmetric_key(key),
+        "OKP" => check_edwards_key(key),
+        kind => Err(format!("kty {kind} must be RSA, EC, OKP or oct")),
     }
 }
 
-fn text<'k>(key: &'k Value, field: &str) -> Result<&'k str, String> {
+/// Checks that `alg` is absent or one of `known`. For some key types, Envoy checks only its first two letters, and
+/// `known` has those.
+fn check_alg(key: &Value, kind: &str, known: &[&str]) -> Result<(), String> {
+    let Some(alg) = key.get("alg").and_then(Value::as_str) else {
+        return Ok(());
+    };
+    let has_known_prefix = alg.get(..2).is_some_and(|prefix| known.contains(&prefix));
+    if known.contains(&alg) || has_known_prefix {
+        return Ok(());
+    }
+    Err(format!("alg {alg} is not valid for kty {kind}"))
+}
+
+fn check_rsa_key(key: &Value) -> Result<(), String> {
+    check_alg(key, "RSA", &["RS", "PS"])?;
+    let modulus = decoded_field(key, "n")?;
+    let exponent = decoded_field(key, "e")?;
+    if !is_rsa_modulus(&modulus) || !is_rsa_exponent(&exponent) {
+        return Err("n and e are not a valid RSA modulus and exponent".to_owned());
+    }
+    Ok(())
+}
+
+fn check_elliptic_curve_key(key: &Value) -> Result<(), String> {
+    check_alg(key, "EC", &["ES"])?;
+
+    let name = key.get("crv").and_then(Value::as_str).unwrap_or("P-256");
+    let Some(curve) = Curve::from_name(name) else {
+        return Err(format!("crv {name} must be P-256, P-384 or P-521"));
+    };
+    if let Some(alg) = key.get("alg").and_then(Value::as_str)
+        && alg != curve.alg
+    {
+        return Err(format!("alg of a key on {name} must be {}", curve.alg));
+    }
+
+    let x = decoded_field(key, "x")?;
+    let y = decoded_field(key, "y")?;
+    if !curve.has_point(&x, &y) {
+        return Err(format!("x and y are not a point on {name}"));
+    }
+    Ok(())
+}
+
+fn check_symmetric_key(key: &Value) -> Result<(), String> {
+    check_alg(key, "oct", &["HS256", "HS384", "HS512"])?;
+    decoded_field(key, "k")?;
+    Ok(())
+}
+
+fn check_edwards_key(key: &Value) -> Result<(), String> {
+    check_alg(key, "OKP", &["EdDSA"])?;
+    if string_field(key, "crv")? != "Ed25519" {
+        return Err("crv of a key with kty OKP must be Ed25519".to_owned());
+    }
+    if decoded_field(key, "x")?.len() != 32 {
+        return Err("x isn't 32 bytes long".to_owned());
+    }
+    Ok(())
+}
+
+fn string_field<'k>(key: &'k Value, field: &str) -> Result<&'k str, String> {
     key.get(field)
         .and_then(Value::as_str)
         .ok_or_else(|| format!("it has no {field}"))
@@ -106,40 +124,84 @@ fn text<'k>(key: &'k Value, field: &str) -> Result<&'k str, String> {
 
 /// The base64url-decoded bytes of `field`.
 fn decoded_field(key: &Value, field: &str) -> Result<Vec<u8>, String> {
-    let bytes = BASE64_URL
-        .decode(text(key, field)?)
-        .ok()
-        .filter(|bytes| !bytes.is_empty());
-    bytes.ok_or_else(|| format!("{field} must be base64url"))
-}
-
-/// Whether BoringSSL would take the numbers: an odd modulus of 512 to 16,384 bits, and an odd exponent from 3 to 33 bits long.
-fn check_rsa(modulus: &[u8], exponent: &[u8]) -> Option<()> {
-    const BYTES: RangeInclusive<usize> = 64..=2048;
-    let zeros = modulus.iter().take_while(|digit| **digit == 0).count();
-    let value = exponent
-        .iter()
-        .try_fold(0_u64, |value, digit| Some(value.checked_mul(256)? + u64::from(*digit)))?;
-    let is_odd = |last: Option<&u8>| last.is_some_and(|last| last % 2 == 1);
-    let fits = BYTES.contains(&(modulus.len() - zeros)) && is_odd(modulus.last());
-    (fits && is_odd(exponent.last()) && (3..1 << 33).contains(&value)).then_some(())
-}
-
-/// Whether the point is on the curve. For P-521, where we can't check that, only the length is checked.
-fn is_on_curve(algorithm: Option<&'static Algorithm>, length: usize, coordinates: &[Vec<u8>; 2]) -> bool {
-    if coordinates.iter().any(|it| it.len() > length) {
-        return false;
+    match BASE64_URL.decode(string_field(key, field)?) {
+        Ok(bytes) if !bytes.is_empty() => Ok(bytes),
+        _ => Err(format!("{field} must be base64url")),
     }
-    let Some(algorithm) = algorithm else { return true };
-    let padded = coordinates
-        .iter()
-        .flat_map(|it| std::iter::repeat_n(0, length - it.len()).chain(it.iter().copied()));
-    let point: Vec<u8> = std::iter::once(4).chain(padded).collect();
-    // Key agreement only succeeds with a point on the curve, whatever our private key is.
-    let private_key = EphemeralPrivateKey::generate(algorithm, &SystemRandom::new());
-    private_key.is_ok_and(|private_key| {
+}
+
+/// Whether BoringSSL accepts this big-endian number as a modulus: it is odd, and has 512 to 16,384 bits.
+fn is_rsa_modulus(modulus: &[u8]) -> bool {
+    const BYTES: RangeInclusive<usize> = 64..=2048;
+    let leading_zeros = modulus.iter().take_while(|byte| **byte == 0).count();
+    let is_odd = modulus.last().is_some_and(|last| last % 2 == 1);
+    is_odd && BYTES.contains(&(modulus.len() - leading_zeros))
+}
+
+/// Whether BoringSSL accepts this big-endian number as an exponent: it is odd, at least 3, and has at most 33 bits.
+fn is_rsa_exponent(exponent: &[u8]) -> bool {
+    let mut value: u64 = 0;
+    for byte in exponent {
+        value = value * 256 + u64::from(*byte);
+        if value >= 1 << 33 {
+            return false;
+        }
+    }
+    value >= 3 && value % 2 == 1
+}
+
+/// An elliptic curve.
+struct Curve {
+    /// The key agreement on it, which checks a point. `ring` has none for P-521.
+    agreement: Option<&'static Algorithm>,
+    /// The length of a coordinate, in bytes.
+    coordinate_length: usize,
+    /// The `alg` of a key on it.
+    alg: &'static str,
+}
+
+impl Curve {
+    fn from_name(name: &str) -> Option<Self> {
+        match name {
+            "P-256" => Some(Self {
+                agreement: Some(&ECDH_P256),
+                coordinate_length: 32,
+                alg: "ES256",
+            }),
+            "P-384" => Some(Self {
+                agreement: Some(&ECDH_P384),
+                coordinate_length: 48,
+                alg: "ES384",
+            }),
+            "P-521" => Some(Self {
+                agreement: None,
+                coordinate_length: 66,
+                alg: "ES512",
+            }),
+            _ => None,
+        }
+    }
+
+    /// Whether the point is on the curve. For P-521, only the lengths are checked.
+    fn has_point(&self, x: &[u8], y: &[u8]) -> bool {
+        if x.len() > self.coordinate_length || y.len() > self.coordinate_length {
+            return false;
+        }
+        let Some(algorithm) = self.agreement else { return true };
+
+        // The uncompressed form of a point: the byte 4, then both coordinates with leading zeros.
+        let mut point: Vec<u8> = vec![4];
+        for coordinate in [x, y] {
+            point.extend(std::iter::repeat_n(0, self.coordinate_length - coordinate.len()));
+            point.extend_from_slice(coordinate);
+        }
+
+        // Key agreement only succeeds with a point on the curve, whatever our private key is.
+        let Ok(private_key) = EphemeralPrivateKey::generate(algorithm, &SystemRandom::new()) else {
+            return false;
+        };
         agreement::agree_ephemeral(private_key, &UnparsedPublicKey::new(algorithm, point), |_shared| ()).is_ok()
-    })
+    }
 }
 
 #[cfg(test)]

@@ -77,16 +77,17 @@ pub fn is_metadata_host(host: &str) -> bool {
 
 /// All loopback and metadata ranges with their prefix lengths, IPv4-mapped forms included.
 pub fn ranges() -> impl Iterator<Item = (IpAddr, u32)> {
-    let metadata = METADATA
-        .into_iter()
-        .map(|address| (address, if address.is_ipv4() { 32 } else { 128 }));
-    LOOPBACK.into_iter().chain(metadata).flat_map(|(address, bits)| {
-        let mapped = match address {
-            IpAddr::V4(address) => Some((address.to_ipv6_mapped().into(), bits + 96)),
-            IpAddr::V6(_) => None,
-        };
-        std::iter::once((address, bits)).chain(mapped)
-    })
+    let metadata = METADATA.map(|address| (address, if address.is_ipv4() { 32 } else { 128 }));
+    LOOPBACK.into_iter().chain(metadata).flat_map(with_mapped_form)
+}
+
+/// A range and, if it is one of IPv4, the same range in IPv4-mapped IPv6 addresses.
+fn with_mapped_form((address, bits): (IpAddr, u32)) -> impl Iterator<Item = (IpAddr, u32)> {
+    let mapped = match address {
+        IpAddr::V4(address) => Some((IpAddr::V6(address.to_ipv6_mapped()), bits + 96)),
+        IpAddr::V6(_) => None,
+    };
+    std::iter::once((address, bits)).chain(mapped)
 }
 
 #[cfg(test)]

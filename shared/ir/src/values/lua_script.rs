@@ -48,37 +48,49 @@ pub fn check(code: &str, check: LuaCheck<'_>) -> Result<(), String> {
     if !ENTRY_POINTS.iter().any(|name| code.contains(name)) {
         return Err("the script defines neither envoy_on_request nor envoy_on_response".to_owned());
     }
-    let describe = |error: &mlua::Error| {
-        let error = error.to_string();
-        let line = error.lines().next().unwrap_or_default();
-        line.chars().take(MAX_MESSAGE_LENGTH).collect::<String>()
-    };
+
     let LuaCheck::Run(allowed) = check else {
-        let lua = Lua::new_with(StdLib::NONE, LuaOptions::default()).map_err(|error| describe(&error))?;
-        return script(&lua, code).map(drop).map_err(|error| describe(&error));
+        return check_syntax(code).map_err(|error| short_message(&error));
     };
-    for name in ENTRY_POINTS.iter().filter(|name| code.contains(**name)) {
-        run(code, name, allowed).map_err(|error| format!("{name} fails: {}", describe(&error)))?;
+    for name in ENTRY_POINTS {
+        if code.contains(name) {
+            run(code, name, allowed).map_err(|error| format!("{name} fails: {}", short_message(&error)))?;
+        }
     }
     Ok(())
 }
 
+/// The beginning of the first line of an error.
+fn short_message(error: &mlua::Error) -> String {
+    let message = error.to_string();
+    let line = message.lines().next().unwrap_or_default();
+    line.chars().take(MAX_MESSAGE_LENGTH).collect()
+}
+
 /// The script with misspelt names of Envoy's entry points corrected; `None` if there are none.
 pub fn with_entry_points_corrected(code: &str) -> Option<String> {
-    let plain = |name: &str| name.replace('_', "").to_lowercase().trim_end_matches('s').to_owned();
     let mut corrected = code.to_owned();
-    for word in code.split(|c: char| !c.is_ascii_alphanumeric() && c != '_') {
-        if let Some(name) = ENTRY_POINTS
-            .into_iter()
-            .find(|name| *name != word && plain(name) == plain(word))
-        {
+    for word in code.split(|character: char| !character.is_ascii_alphanumeric() && character != '_') {
+        if let Some(name) = ENTRY_POINTS.into_iter().find(|name| is_misspelling(word, name)) {
             corrected = corrected.replace(word, name);
         }
     }
     (corrected != code).then_some(corrected)
 }
 
-fn script(lua: &Lua, code: &str) -> mlua::Result<Function> {
+/// Whether `word` differs from `name`, but only in underscores, case or a plural.
+fn is_misspelling(word: &str, name: &str) -> bool {
+    let normalized = |text: &str| text.replace('_', "").to_lowercase().trim_end_matches('s').to_owned();
+    word != name && normalized(word) == normalized(name)
+}
+
+fn check_syntax(code: &str) -> mlua::Result<()> {
+    let lua = Lua::new_with(StdLib::NONE, LuaOptions::default())?;
+    compile(&lua, code)?;
+    Ok(())
+}
+
+fn compile(lua: &Lua, code: &str) -> mlua::Result<Function> {
     lua.load(code)
         .set_name("=script")
         .set_mode(ChunkMode::Text)
@@ -90,7 +102,7 @@ fn run(code: &str, function: &str, allowed: Option<&StrictValidation>) -> mlua::
     let lua = Lua::new_with(StdLib::TABLE | StdLib::STRING | StdLib::MATH, LuaOptions::default())?;
     lua.set_memory_limit(MAX_MEMORY)?;
     let handle = set_up_mock_environment(&lua, allowed)?;
-    script(&lua, code)?.call::<()>(())?;
+    compile(&lua, code)?.call::<()>(())?;
     match lua.globals().get(function)? {
         Value::Function(called) => called.call(handle),
         _ => Err(mlua::Error::runtime(format!("{function} is not a function"))),
@@ -99,75 +111,108 @@ fn run(code: &str, function: &str, allowed: Option<&StrictValidation>) -> mlua::
 
 /// Sets up the mock environment and returns the request handle.
 fn set_up_mock_environment(lua: &Lua, allowed: Option<&StrictValidation>) -> mlua::Result<Table> {
-    let left = Rc::new(Cell::new(MAX_INSTRUCTIONS));
-    let too_long = || mlua::Error::runtime("the script runs too long");
-    let counted = Rc::clone(&left);
-    let still_running = lua.create_function(move |_, ()| if left.get() == 0 { Err(too_long()) } else { Ok(()) })?;
+    let instructions_left = Rc::new(Cell::new(MAX_INSTRUCTIONS));
+    let still_running = still_running_function(lua, Rc::clone(&instructions_left))?;
+    let can_search = can_search_function(lua)?;
+    let allows = match allowed {
+        Some(allowed) => Some(allows_function(lua, allowed.clone())?),
+        None => None,
+    };
+
+    let environment = lua.load(MOCK_ENVIRONMENT).set_name("=envoy");
+    let handle = environment.call((still_running, can_search, allows))?;
+
+    // The limit starts here, so that setting up the environment doesn't count.
+    limit_instructions(lua, instructions_left)?;
+    Ok(handle)
+}
+
+fn runs_too_long() -> mlua::Error {
+    mlua::Error::runtime("the script runs too long")
+}
+
+/// Counts `instructions_left` down while Lua runs, and raises an error at zero.
+fn limit_instructions(lua: &Lua, instructions_left: Rc<Cell<u32>>) -> mlua::Result<()> {
+    let triggers = HookTriggers::new().every_nth_instruction(INSTRUCTIONS_PER_CHECK);
+    lua.set_global_hook(triggers, move |_, _| {
+        instructions_left.set(instructions_left.get().saturating_sub(INSTRUCTIONS_PER_CHECK));
+        if instructions_left.get() == 0 {
+            return Err(runs_too_long());
+        }
+        Ok(VmState::Continue)
+    })
+}
+
+/// A Lua function that raises an error if no instructions are left.
+fn still_running_function(lua: &Lua, instructions_left: Rc<Cell<u32>>) -> mlua::Result<Function> {
+    lua.create_function(move |_, ()| {
+        if instructions_left.get() == 0 {
+            return Err(runs_too_long());
+        }
+        Ok(())
+    })
+}
+
+/// A Lua function that adds up the steps of pattern matches, and raises an error once they are too many.
+fn can_search_function(lua: &Lua) -> mlua::Result<Function> {
     let steps = Cell::new(0.0);
-    let can_search = lua.create_function(move |_, (subject, pattern): (LuaString, LuaString)| {
+    lua.create_function(move |_, (subject, pattern): (LuaString, LuaString)| {
         steps.set(steps.get() + steps_of(subject.as_bytes().len(), &pattern.as_bytes()));
         if steps.get() > MAX_PATTERN_STEPS {
-            Err(mlua::Error::runtime("the pattern match can take too long"))
-        } else {
-            Ok(())
+            return Err(mlua::Error::runtime("the pattern match can take too long"));
         }
-    })?;
-    let allows = allowed.cloned().map(
-        |StrictValidation {
-             allowed_paths,
-             allowed_env_vars,
-         }| {
-            let accesses = Cell::new(0_u32);
-            lua.create_function(move |_, (list, name): (LuaString, LuaString)| {
-                accesses.set(accesses.get().saturating_add(1));
-                if accesses.get() > MAX_ACCESSES {
-                    return Err(too_long());
-                }
-                let name = name.to_str()?;
-                Ok(if list == "allowedPaths" {
-                    is_allowed_path(&name, &allowed_paths)
-                } else {
-                    allowed_env_vars.iter().any(|allowed| **allowed == *name)
-                })
-            })
-        },
-    );
-    let handle =
-        lua.load(MOCK_ENVIRONMENT)
-            .set_name("=envoy")
-            .call((still_running, can_search, allows.transpose()?))?;
-    lua.set_global_hook(
-        HookTriggers::new().every_nth_instruction(INSTRUCTIONS_PER_CHECK),
-        move |_, _| {
-            counted.set(counted.get().saturating_sub(INSTRUCTIONS_PER_CHECK));
-            if counted.get() == 0 {
-                Err(too_long())
-            } else {
-                Ok(VmState::Continue)
-            }
-        },
-    )?;
-    Ok(handle)
+        Ok(())
+    })
+}
+
+/// A Lua function that says whether an allow-list has a path or an environment variable.
+fn allows_function(lua: &Lua, allowed: StrictValidation) -> mlua::Result<Function> {
+    let StrictValidation {
+        allowed_paths,
+        allowed_env_vars,
+    } = allowed;
+    let accesses = Cell::new(0_u32);
+    lua.create_function(move |_, (list, name): (LuaString, LuaString)| {
+        accesses.set(accesses.get().saturating_add(1));
+        if accesses.get() > MAX_ACCESSES {
+            return Err(runs_too_long());
+        }
+
+        let name = name.to_str()?;
+        if list == "allowedPaths" {
+            Ok(is_allowed_path(&name, &allowed_paths))
+        } else {
+            Ok(allowed_env_vars.iter().any(|allowed| **allowed == *name))
+        }
+    })
 }
 
 /// Whether `path` is in one of the `allowed` files or directories. A relative path starts at the root.
 fn is_allowed_path(path: &str, allowed: &[String]) -> bool {
     /// The longest path that Linux opens.
     const LONGEST: usize = 4096;
-    fn segments(path: &str) -> impl Iterator<Item = &str> {
-        path.split(['/', '\\']).filter(|segment| !segment.is_empty())
-    }
     if path.len() > LONGEST {
         return false;
     }
-    let own: Vec<&str> = segments(path).collect();
-    let is_in = |directory: &str| {
-        let mut own = own.iter();
-        segments(directory).next().is_some() && segments(directory).all(|segment| own.next() == Some(&segment))
-    };
-    !own.iter().any(|segment| matches!(*segment, "." | ".."))
-        && !DENIED_PATHS.into_iter().any(is_in)
-        && allowed.iter().any(|directory| is_in(directory))
+    let path: Vec<&str> = segments(path).collect();
+    if path.iter().any(|segment| matches!(*segment, "." | "..")) {
+        return false;
+    }
+    if DENIED_PATHS.iter().any(|directory| is_in_directory(&path, directory)) {
+        return false;
+    }
+    allowed.iter().any(|directory| is_in_directory(&path, directory))
+}
+
+/// Whether the segments of `path` begin with those of `directory`. The root directory contains nothing.
+fn is_in_directory(path: &[&str], directory: &str) -> bool {
+    let is_root = segments(directory).next().is_none();
+    let mut path = path.iter();
+    !is_root && segments(directory).all(|segment| path.next() == Some(&segment))
+}
+
+fn segments(path: &str) -> impl Iterator<Item = &str> {
+    path.split(['/', '\\']).filter(|segment| !segment.is_empty())
 }
 
 /// An upper bound on the steps of a pattern match: each repetition can end anywhere in the text that the earlier ones
@@ -180,10 +225,13 @@ fn steps_of(length: usize, pattern: &[u8]) -> f64 {
         .count();
     let repetitions = u32::try_from(repetitions).unwrap_or(u32::MAX).min(64);
     // Each attempt compares up to the whole pattern. Short patterns count as one step.
-    let each = f64::from(u32::try_from(pattern.len() / 64 + 1).unwrap_or(u32::MAX));
-    (1..=repetitions)
-        .map(f64::from)
-        .fold(length * each, |ways, nth| ways * (length + nth) / nth)
+    let steps_per_attempt = f64::from(u32::try_from(pattern.len() / 64 + 1).unwrap_or(u32::MAX));
+
+    let mut steps = length * steps_per_attempt;
+    for nth in (1..=repetitions).map(f64::from) {
+        steps = steps * (length + nth) / nth;
+    }
+    steps
 }
 
 #[cfg(test)]

@@ -18,15 +18,14 @@ const MAX_STEPS: u64 = 500_000;
 /// # Errors
 /// A message on what is wrong with it.
 pub(super) fn to_rust_syntax(expression: &str) -> Result<String, String> {
-    let rust = String::with_capacity(2 * expression.len());
-    Re2Parser {
+    let parser = Re2Parser {
         rest: expression,
         group: Group::default(),
         outer_groups: Vec::new(),
-        rust,
+        rust: String::with_capacity(2 * expression.len()),
         part_end: 0,
-    }
-    .read()
+    };
+    parser.read()
 }
 
 /// A part that a repetition can follow.
@@ -75,11 +74,31 @@ struct Re2Parser<'e> {
     part_end: usize,
 }
 
-impl Re2Parser<'_> {
+impl<'e> Re2Parser<'e> {
+    /// Consumes `text` if it comes next, and returns whether it did.
     fn take(&mut self, text: &str) -> bool {
         let rest = self.rest.strip_prefix(text);
         self.rest = rest.unwrap_or(self.rest);
         rest.is_some()
+    }
+
+    /// Consumes the text up to and including `end`, and returns it without `end`. `None` if `end` doesn't follow.
+    fn take_until(&mut self, end: &str) -> Option<&'e str> {
+        let (text, rest) = self.rest.split_once(end)?;
+        self.rest = rest;
+        Some(text)
+    }
+
+    /// Consumes this many bytes. `None` if there are fewer, or they end inside a character.
+    fn take_bytes(&mut self, count: usize) -> Option<&'e str> {
+        let (text, rest) = self.rest.split_at_checked(count)?;
+        self.rest = rest;
+        Some(text)
+    }
+
+    /// The text that was consumed since `self.rest` was `before`.
+    fn consumed_since(&self, before: &'e str) -> &'e str {
+        before.strip_suffix(self.rest).unwrap_or_default()
     }
 
     fn next(&mut self) -> Option<char> {
@@ -96,41 +115,20 @@ impl Re2Parser<'_> {
     fn read(mut self) -> Result<String, String> {
         let mut after_repetition = false;
         while let Some(next) = self.next() {
-            let repetition = match next {
-                '*' => Some((0, None)),
-                '+' => Some((1, None)),
-                '?' => Some((0, Some(1))),
-                '{' => self.counted_repetition(),
-                _ => None,
-            };
-            if let Some((min, max)) = repetition {
-                let most_written = max.map(|max| max.to_string()).unwrap_or_default();
-                let lazy = if self.take("?") { "?" } else { "" };
-                self.rust
-                    .insert_str(self.part_end, &format!("{{{min},{most_written}}}{lazy}"));
-                if after_repetition {
+            let repetition = self.repetition(next);
+            match repetition {
+                Some(_) if after_repetition => {
                     return Err("a repetition follows a repetition: put the first one in parentheses".to_owned());
                 }
-                self.repeat(min, max)?;
-                after_repetition = true;
-                continue;
-            }
-            after_repetition = false;
-            match next {
-                '(' => self.open_group()?,
-                ')' => self.end_group()?,
-                '|' => {
-                    self.rust.push('|');
-                    self.group.close();
-                    self.group.steps = self.group.steps.saturating_add(1);
+                Some((min, max)) => {
+                    self.write_repetition(min, max);
+                    self.repeat(min, max)?;
                 }
-                '^' | '$' => self.write(1, next),
-                '.' => self.write(8, next),
-                '[' => self.class()?,
-                '\\' => self.escape()?,
-                other => self.literal(other.into()),
+                None => self.read_part(next)?,
             }
+            after_repetition = repetition.is_some();
         }
+
         if !self.outer_groups.is_empty() {
             return Err("a closing ) is missing".to_owned());
         }
@@ -141,20 +139,54 @@ impl Re2Parser<'_> {
         Ok(self.rust)
     }
 
+    /// Parses what begins with the character `first`, and isn't a repetition.
+    fn read_part(&mut self, first: char) -> Result<(), String> {
+        match first {
+            '(' => self.open_group()?,
+            ')' => self.end_group()?,
+            '|' => {
+                self.rust.push('|');
+                self.group.close();
+                self.group.steps = self.group.steps.saturating_add(1);
+            }
+            '^' | '$' => self.write(1, first),
+            '.' => self.write(8, first),
+            '[' => self.class()?,
+            '\\' => self.escape()?,
+            other => self.literal(other.into()),
+        }
+        Ok(())
+    }
+
+    /// Writes a part that takes this many steps.
     fn write(&mut self, steps: u64, text: impl std::fmt::Display) {
         // Writing to a String never fails.
         let _ = write!(self.rust, "{text}");
         self.part_end = self.rust.len();
-        self.push(steps);
-    }
-
-    fn push(&mut self, steps: u64) {
         self.group.push(Part { steps, repeats: 1 });
     }
 
     fn literal(&mut self, character: u32) {
         let steps = steps_of(character, self.group.ignores_case);
         self.write(steps, Character(character));
+    }
+
+    /// Parses the repetition that begins with the character `first`, if there is one. Returns its minimum and maximum.
+    fn repetition(&mut self, first: char) -> Option<(u64, Option<u64>)> {
+        match first {
+            '*' => Some((0, None)),
+            '+' => Some((1, None)),
+            '?' => Some((0, Some(1))),
+            '{' => self.counted_repetition(),
+            _ => None,
+        }
+    }
+
+    /// Writes a repetition after the last part, and consumes the `?` that makes it lazy.
+    fn write_repetition(&mut self, min: u64, max: Option<u64>) {
+        let max = max.map(|max| max.to_string()).unwrap_or_default();
+        let lazy = if self.take("?") { "?" } else { "" };
+        self.rust.insert_str(self.part_end, &format!("{{{min},{max}}}{lazy}"));
     }
 
     /// Parses a counted repetition after `{`: `2}`, `2,}` or `2,5}`. Otherwise the brace is a literal.
@@ -169,6 +201,7 @@ impl Re2Parser<'_> {
         Some((min, max))
     }
 
+    /// Checks a repetition of the last part, and multiplies the part's steps.
     fn repeat(&mut self, min: u64, max: Option<u64>) -> Result<(), String> {
         let too_often = || format!("a repetition count must not exceed {MAX_REPETITION}, including nested repetitions");
         if min.max(max.unwrap_or(0)) > MAX_REPETITION {
@@ -180,6 +213,7 @@ impl Re2Parser<'_> {
         let Some(Part { steps, repeats }) = self.group.last else {
             return Err("there is nothing to repeat before a repetition".to_owned());
         };
+
         let times = max.unwrap_or(min);
         let repeats = repeats.saturating_mul(times.max(1));
         if repeats > MAX_REPETITION && times >= 2 {
@@ -199,51 +233,66 @@ impl Re2Parser<'_> {
             ..Group::default()
         };
         self.rust.push('(');
+
         if self.take("?") {
-            let named = self.take("P<")
-                || (self.rest.starts_with('<')
-                    && !self.rest.starts_with("<=")
-                    && !self.rest.starts_with("<!")
-                    && self.take("<"));
-            if named {
-                let (name, rest) = self
-                    .rest
-                    .split_once('>')
-                    .ok_or("a group name is not closed: write (?P<name>…)")?;
-                if name.is_empty() || !name.chars().all(|it| it == '_' || it.is_alphanumeric()) {
-                    return Err(format!("{name:?} is not a valid group name: use letters, digits and _"));
-                }
-                self.rest = rest;
+            if self.take_start_of_name() {
+                self.group_name()?;
             } else {
                 let before = self.rest;
-                let follows = self.flags(&mut inside)?;
+                let group_follows = self.flags(&mut inside)?;
                 // Rust has the same flags.
-                let flags = before.strip_suffix(self.rest).unwrap_or_default();
+                let flags = self.consumed_since(before);
                 let _ = write!(self.rust, "?{flags}");
-                if !follows {
+                if !group_follows {
                     self.group.ignores_case = inside.ignores_case;
                     return Ok(());
                 }
             }
         }
+
         self.outer_groups.push(std::mem::replace(&mut self.group, inside));
+        Ok(())
+    }
+
+    /// Consumes the `P<` or `<` before the name of a group, and returns whether it was there.
+    fn take_start_of_name(&mut self) -> bool {
+        let is_lookbehind = self.rest.starts_with("<=") || self.rest.starts_with("<!");
+        !is_lookbehind && (self.take("P<") || self.take("<"))
+    }
+
+    /// Checks the name of a group. The translation leaves it out.
+    fn group_name(&mut self) -> Result<(), String> {
+        let name = self
+            .take_until(">")
+            .ok_or("a group name is not closed: write (?P<name>…)")?;
+        if name.is_empty()
+            || !name
+                .chars()
+                .all(|character| character == '_' || character.is_alphanumeric())
+        {
+            return Err(format!("{name:?} is not a valid group name: use letters, digits and _"));
+        }
         Ok(())
     }
 
     /// Parses the flags after `(?`; returns whether a group follows.
     fn flags(&mut self, group: &mut Group) -> Result<bool, String> {
-        let mut off = false;
-        let mut any = false;
+        // The flags after `-` are turned off, and there must be at least one.
+        let mut is_after_minus = false;
+        let mut needs_flag = false;
         loop {
-            let next = self.next();
-            match next {
-                Some('i') => group.ignores_case = !off,
-                Some('m' | 's' | 'U') => {}
-                Some('-') if !off => {
-                    (off, any) = (true, false);
-                    continue;
+            match self.next() {
+                Some('i') => {
+                    group.ignores_case = !is_after_minus;
+                    needs_flag = false;
                 }
-                Some(end @ (':' | ')')) if any || !off => return Ok(end == ':'),
+                Some('m' | 's' | 'U') => needs_flag = false,
+                Some('-') if !is_after_minus => {
+                    is_after_minus = true;
+                    needs_flag = true;
+                }
+                Some(':') if !needs_flag => return Ok(true),
+                Some(')') if !needs_flag => return Ok(false),
                 Some(other) => {
                     return Err(format!(
                         "(?{other} is not supported by RE2, which has the flags i, m, s and U, and (?P<name>…)"
@@ -251,7 +300,6 @@ impl Re2Parser<'_> {
                 }
                 None => return Err("a closing ) is missing".to_owned()),
             }
-            any = true;
         }
     }
 
@@ -273,9 +321,12 @@ impl Re2Parser<'_> {
         if self.take("Q") {
             let (text, rest) = self.rest.split_once("\\E").unwrap_or((self.rest, ""));
             self.rest = rest;
-            text.chars().for_each(|character| self.literal(character.into()));
+            for character in text.chars() {
+                self.literal(character.into());
+            }
             return Ok(());
         }
+
         // Word boundaries are ASCII-only, and `\C` is any byte.
         let others = [
             ("b", r"(?-u:\b)"),
@@ -290,6 +341,7 @@ impl Re2Parser<'_> {
                 return Ok(());
             }
         }
+
         if let Some((steps, class)) = self.escaped_class()? {
             self.write(steps, class);
             return Ok(());
@@ -304,46 +356,38 @@ impl Re2Parser<'_> {
         match self.peek() {
             Some(letter @ ('d' | 's' | 'w' | 'D' | 'S' | 'W')) => {
                 self.next();
-                let members = match letter.to_ascii_lowercase() {
-                    'd' => "0-9",
-                    's' => r"\t\n\f\r\x20",
-                    _ => "0-9A-Za-z_",
-                };
-                let (steps, not) = if letter.is_ascii_lowercase() {
-                    (4, "")
-                } else {
-                    (12, "^")
-                };
-                Ok(Some((steps, format!("[{not}{members}]"))))
+                Ok(Some(perl_class(letter)))
             }
             Some(letter @ ('p' | 'P')) => {
                 self.next();
-                let name = if self.take("{") {
-                    let (name, rest) = self
-                        .rest
-                        .split_once('}')
-                        .ok_or("a class such as \\p{Greek} is not closed")?;
-                    self.rest = rest;
-                    name
-                } else {
-                    let before = self.rest;
-                    self.next();
-                    before.strip_suffix(self.rest).unwrap_or_default()
-                };
-                let (bare, negated) = name.strip_prefix('^').map_or((name, false), |bare| (bare, true));
-                let letter = if (letter == 'P') == negated { 'p' } else { 'P' };
-                let known = unicode_groups::steps(bare);
-                known
-                    .map(|steps| Some((steps, format!("\\{letter}{{{bare}}}"))))
-                    .ok_or_else(|| {
-                        format!(
-                            "RE2 has no class {name:?}: it supports general categories such as Lu, and scripts such as \
-                         Greek"
-                        )
-                    })
+                self.unicode_class(letter).map(Some)
             }
             _ => Ok(None),
         }
+    }
+
+    /// Parses the name of a class after `\p` or `\P`, which is `letter`; returns the class's steps and its Rust form.
+    fn unicode_class(&mut self, letter: char) -> Result<(u64, String), String> {
+        let written = if self.take("{") {
+            self.take_until("}").ok_or("a class such as \\p{Greek} is not closed")?
+        } else {
+            let before = self.rest;
+            self.next();
+            self.consumed_since(before)
+        };
+
+        // Both `\P` and `^` negate the class, so together they cancel out.
+        let (name, is_negated) = match written.strip_prefix('^') {
+            Some(name) => (name, letter == 'p'),
+            None => (written, letter == 'P'),
+        };
+        let Some(steps) = unicode_groups::steps(name) else {
+            return Err(format!(
+                "RE2 has no class {written:?}: it supports general categories such as Lu, and scripts such as Greek"
+            ));
+        };
+        let letter = if is_negated { 'P' } else { 'p' };
+        Ok((steps, format!("\\{letter}{{{name}}}")))
     }
 
     /// Parses an escaped character; returns its code point.
@@ -359,97 +403,107 @@ impl Re2Parser<'_> {
             'r' => Ok(0x0d),
             't' => Ok(0x09),
             'v' => Ok(0x0b),
-            'x' => {
-                let digits = if self.take("{") {
-                    let (digits, rest) = self.rest.split_once('}').ok_or_else(unknown)?;
-                    self.rest = rest;
-                    digits
-                } else {
-                    let (digits, rest) = self.rest.split_at_checked(2).ok_or_else(unknown)?;
-                    self.rest = rest;
-                    digits
-                };
-                let digits = digits
-                    .bytes()
-                    .all(|digit| digit.is_ascii_hexdigit())
-                    .then_some(digits)
-                    .ok_or_else(unknown)?;
-                u32::from_str_radix(digits, 16)
-                    .ok()
-                    .filter(|code| *code <= 0x10_FFFF)
-                    .ok_or_else(unknown)
-            }
-            '0'..='7' => {
-                let octal = |it: Option<char>| it.and_then(|it| it.to_digit(8));
-                // A single digit would be a backreference, which RE2 doesn't support.
-                if next != '0' && octal(self.peek()).is_none() {
-                    return Err(format!("\\{next} is a backreference, which RE2 does not support"));
-                }
-                let mut code = octal(Some(next)).unwrap_or_default();
-                for _ in 0..2 {
-                    let Some(digit) = octal(self.peek()) else { break };
-                    code = code * 8 + digit;
-                    self.next();
-                }
-                Ok(code)
-            }
+            'x' => self.hexadecimal_code().ok_or_else(unknown),
+            '0'..='7' => self.octal_code(next),
             other if other.is_ascii() && !other.is_ascii_alphanumeric() => Ok(other.into()),
             _ => Err(unknown()),
         }
     }
 
+    /// Parses the code point after `\x`: two digits, or any number of them in braces.
+    fn hexadecimal_code(&mut self) -> Option<u32> {
+        let digits = if self.take("{") {
+            self.take_until("}")?
+        } else {
+            self.take_bytes(2)?
+        };
+        if !digits.bytes().all(|digit| digit.is_ascii_hexdigit()) {
+            return None;
+        }
+        let code = u32::from_str_radix(digits, 16).ok()?;
+        (code <= 0x10_FFFF).then_some(code)
+    }
+
+    /// Parses a code point of up to three octal digits, of which `first` is already consumed.
+    fn octal_code(&mut self, first: char) -> Result<u32, String> {
+        // A single digit would be a backreference, which RE2 doesn't support.
+        if first != '0' && self.peek_octal_digit().is_none() {
+            return Err(format!("\\{first} is a backreference, which RE2 does not support"));
+        }
+        let mut code = first.to_digit(8).unwrap_or_default();
+        for _ in 0..2 {
+            let Some(digit) = self.peek_octal_digit() else { break };
+            code = code * 8 + digit;
+            self.next();
+        }
+        Ok(code)
+    }
+
+    fn peek_octal_digit(&self) -> Option<u32> {
+        self.peek()?.to_digit(8)
+    }
+
     /// Parses a character class after `[`.
     fn class(&mut self) -> Result<(), String> {
-        let mut steps: u64 = if self.take("^") { 10 } else { 1 };
-        self.rust.push_str(if steps == 10 { "[^" } else { "[" });
-        let mut first = true;
+        let is_negated = self.take("^");
+        self.rust.push_str(if is_negated { "[^" } else { "[" });
+        let mut steps: u64 = if is_negated { 10 } else { 1 };
+
+        // A class has at least one item, so a `]` at its start is a literal.
         loop {
-            if !first && self.take("]") {
+            steps = steps.saturating_add(self.class_item()?);
+            if self.take("]") {
                 self.write(steps, ']');
                 return Ok(());
             }
-            first = false;
-            if self.rest.starts_with("[:")
-                && let Some((name, rest)) = self
-                    .rest
-                    .split_once(":]")
-                    .map(|(name, rest)| (name.trim_start_matches("[:"), rest))
-            {
-                if !POSIX_CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
-                    return Err(format!(
-                        "there is no class [:{name}:]; use one of {}",
-                        POSIX_CLASSES.join(", ")
-                    ));
-                }
-                self.rest = rest;
-                steps = steps.saturating_add(10);
-                let _ = write!(self.rust, "[:{name}:]");
-                continue;
-            }
-            if let Some(after) = self.rest.strip_prefix('\\') {
-                let before = std::mem::replace(&mut self.rest, after);
-                match self.escaped_class()? {
-                    Some((more, class)) => {
-                        steps = steps.saturating_add(more);
-                        self.rust.push_str(&class);
-                        continue;
-                    }
-                    None => self.rest = before,
-                }
-            }
-            let from = self.class_member()?;
-            let to = if self.rest.starts_with('-') && !self.rest.starts_with("-]") && self.rest.len() > 1 {
-                self.take("-");
-                self.class_member()?
-            } else {
-                from
-            };
-            if to < from {
-                return Err("a character range is reversed".to_owned());
-            }
-            let _ = write!(self.rust, "{}-{}", Character(from), Character(to));
-            steps = steps.saturating_add(if to < 0x80 && !self.group.ignores_case { 1 } else { 34 });
         }
+    }
+
+    /// Parses and writes one item of a class: a named class, a range or a character. Returns its steps.
+    fn class_item(&mut self) -> Result<u64, String> {
+        if self.rest.starts_with("[:")
+            && let Some(opened) = self.take_until(":]")
+        {
+            return self.write_posix_class(opened.trim_start_matches("[:"));
+        }
+
+        let before = self.rest;
+        if self.take("\\")
+            && let Some((steps, class)) = self.escaped_class()?
+        {
+            self.rust.push_str(&class);
+            return Ok(steps);
+        }
+        // Any other escape is a character, which is read with its backslash.
+        self.rest = before;
+        self.class_range()
+    }
+
+    /// Writes a class such as `[:alpha:]`, and returns its steps.
+    fn write_posix_class(&mut self, name: &str) -> Result<u64, String> {
+        if !POSIX_CLASSES.contains(&name.strip_prefix('^').unwrap_or(name)) {
+            return Err(format!(
+                "there is no class [:{name}:]; use one of {}",
+                POSIX_CLASSES.join(", ")
+            ));
+        }
+        let _ = write!(self.rust, "[:{name}:]");
+        Ok(10)
+    }
+
+    /// Parses and writes a range such as `a-z`, or a single character. Returns its steps.
+    fn class_range(&mut self) -> Result<u64, String> {
+        let from = self.class_member()?;
+        // A `-` at the end is a literal.
+        let is_range = !self.rest.starts_with("-]") && self.rest != "-" && self.take("-");
+        let to = if is_range { self.class_member()? } else { from };
+        if to < from {
+            return Err("a character range is reversed".to_owned());
+        }
+
+        let _ = write!(self.rust, "{}-{}", Character(from), Character(to));
+        let is_plain_ascii = to < 0x80 && !self.group.ignores_case;
+        Ok(if is_plain_ascii { 1 } else { 34 })
     }
 
     /// One character of a class.
@@ -481,14 +535,29 @@ const POSIX_CLASSES: [&str; 14] = [
     "xdigit",
 ];
 
+/// The steps and the Rust form of `\d`, `\s` or `\w`, which match only ASCII. A capital `letter` negates the class.
+fn perl_class(letter: char) -> (u64, String) {
+    let members = match letter.to_ascii_lowercase() {
+        'd' => "0-9",
+        's' => r"\t\n\f\r\x20",
+        _ => "0-9A-Za-z_",
+    };
+    if letter.is_ascii_lowercase() {
+        (4, format!("[{members}]"))
+    } else {
+        (12, format!("[^{members}]"))
+    }
+}
+
 /// Parses a repetition count. A leading 0 makes it invalid, and the brace a literal.
 fn count(digits: &str) -> Option<u64> {
-    let number = !digits.is_empty() && digits.bytes().all(|digit| digit.is_ascii_digit());
-    let plain = digits.len() == 1 || !digits.starts_with('0');
+    let has_only_digits = digits.bytes().all(|digit| digit.is_ascii_digit());
+    let has_leading_zero = digits.len() > 1 && digits.starts_with('0');
     // RE2 reads at most nine digits.
-    (number && plain && digits.len() <= 9)
-        .then(|| digits.parse().ok())
-        .flatten()
+    if !has_only_digits || has_leading_zero || digits.len() > 9 {
+        return None;
+    }
+    digits.parse().ok()
 }
 
 /// The steps of one character, including its other cases if matching is case-insensitive.

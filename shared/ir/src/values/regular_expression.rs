@@ -27,18 +27,21 @@ impl RegularExpression {
     }
 
     /// The expression for `text`, where each `*` stands for anything.
-    pub fn of_wildcard(text: &str) -> Self {
+    pub fn from_wildcard(text: &str) -> Self {
         Self(text.split('*').map(quoted).collect::<Vec<_>>().join(".*"))
     }
 
     /// A likely correction of an invalid expression: closes its last bracket, or converts it from a glob pattern.
     pub fn suggest_correction(text: &str) -> Option<Self> {
-        let closed = [")", "]"]
-            .iter()
-            .filter(|_| !text.ends_with('\\'))
-            .map(|bracket| format!("{text}{bracket}"));
-        let closed = closed.filter_map(|text| Self::new(text).ok()).next();
-        closed.or_else(|| text.starts_with('*').then(|| Self::of_wildcard(text)))
+        // After a backslash, a bracket would be a literal.
+        if !text.ends_with('\\') {
+            for bracket in [')', ']'] {
+                if let Ok(closed) = Self::new(format!("{text}{bracket}")) {
+                    return Some(closed);
+                }
+            }
+        }
+        text.starts_with('*').then(|| Self::from_wildcard(text))
     }
 
     /// The compiled expression, which matches what Envoy would match. `None` if it is too large to compile here.
@@ -48,7 +51,9 @@ impl RegularExpression {
 
     /// Whether the whole of `text` matches. `None` if the expression is too large to compile here.
     pub fn matches_whole(&self, text: &str) -> Option<bool> {
-        Some(compile(&format!(r"\A(?:{})\z", re2::to_rust_syntax(&self.0).ok()?))?.is_match(text.as_bytes()))
+        let expression = re2::to_rust_syntax(&self.0).ok()?;
+        let anchored = compile(&format!(r"\A(?:{expression})\z"))?;
+        Some(anchored.is_match(text.as_bytes()))
     }
 
     /// The expression as written.
@@ -91,7 +96,7 @@ pub fn quoted(text: &str) -> String {
 
 /// An expression that matches `path` with any query and, as a prefix, with further segments: /a is a prefix of /a/b but
 /// not of /ab. Over HTTP/2 a query may contain invalid UTF-8, which `\C` matches and `.` doesn't.
-pub fn of_path(path: &str, is_prefix: bool) -> String {
+pub fn path_expression(path: &str, is_prefix: bool) -> String {
     let rest = r"\C*";
     let (path, below) = if is_prefix {
         (path.strip_suffix('/').unwrap_or(path), format!("/{rest}|"))
@@ -205,7 +210,7 @@ mod tests {
 
     #[test]
     fn wildcard_expression_escapes_everything_but_stars() {
-        let expression = RegularExpression::of_wildcard("https://*.example.com");
+        let expression = RegularExpression::from_wildcard("https://*.example.com");
         assert_eq!(expression.as_str(), r"https://.*\.example\.com");
         assert!(RegularExpression::new(expression.as_str()).is_ok());
     }

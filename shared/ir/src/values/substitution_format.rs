@@ -61,20 +61,19 @@ pub fn check_body_format(text: &str) -> Result<(), String> {
 fn check(text: &str, check_command: fn(&Command<'_>) -> Result<(), String>) -> Result<(), String> {
     let mut rest = text;
     while let Some((_, after)) = rest.split_once('%') {
-        rest = match after.strip_prefix('%') {
-            Some(remainder) => remainder,
-            None => {
-                let (command, remainder) = Command::read(after).ok_or_else(|| {
-                    let place = text.len() - after.len();
-                    format!(
-                        "has a percent sign at position {place} that does not start a command operator; write %% for \
-                         a percent sign"
-                    )
-                })?;
-                check_command(&command)?;
-                remainder
-            }
+        if let Some(after_escape) = after.strip_prefix('%') {
+            rest = after_escape;
+            continue;
+        }
+        let Some((command, after_command)) = Command::read(after) else {
+            let place = text.len() - after.len();
+            return Err(format!(
+                "has a percent sign at position {place} that does not start a command operator; write %% for \
+                 a percent sign"
+            ));
         };
+        check_command(&command)?;
+        rest = after_command;
     }
     Ok(())
 }
@@ -151,8 +150,9 @@ mod tests {
         let (send, results) = std::sync::mpsc::channel();
         std::thread::spawn(move || {
             let after_line_break = format!("{}\n{}", "a".repeat(4 << 20), ")%".repeat(2 << 20));
-            let rejected = ["):".repeat(2 << 20), after_line_break].map(|it| check_log_format(&format!("%REQ({it}")));
-            send.send(rejected.map(|it| it.is_err()))
+            let checked =
+                ["):".repeat(2 << 20), after_line_break].map(|rest| check_log_format(&format!("%REQ({rest}")));
+            send.send(checked.map(|result| result.is_err()))
         });
         assert_eq!(
             results.recv_timeout(std::time::Duration::from_secs(60)),

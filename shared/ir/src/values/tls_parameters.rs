@@ -75,34 +75,50 @@ pub struct UnknownTlsParameter {
 
 /// The first name that Envoy doesn't have.
 pub fn first_unknown(ciphers: &[String], curves: &[String], signatures: &[String]) -> Option<UnknownTlsParameter> {
-    let of = |field, what: &str, names: &[String], is_known: fn(&str) -> bool| {
-        let (index, name) = names.iter().enumerate().find(|(_, name)| !is_known(name))?;
-        Some(UnknownTlsParameter {
-            field,
-            index,
-            message: format!("{name} is not a {what} that Envoy supports; remove it"),
-        })
-    };
-    of("ciphers", "cipher suite", ciphers, is_cipher)
-        .or_else(|| of("ecdhCurves", "curve", curves, |name| CURVES.contains(&name)))
-        .or_else(|| of("signatureAlgorithms", "signature algorithm", signatures, is_signature))
+    if let Some(unknown) = find_unknown("ciphers", "cipher suite", ciphers, is_cipher) {
+        return Some(unknown);
+    }
+    if let Some(unknown) = find_unknown("ecdhCurves", "curve", curves, is_curve) {
+        return Some(unknown);
+    }
+    find_unknown("signatureAlgorithms", "signature algorithm", signatures, is_signature)
+}
+
+/// The first unknown one of the `names` in `field`. `noun` says in the message what they name.
+fn find_unknown(
+    field: &'static str,
+    noun: &str,
+    names: &[String],
+    is_known: fn(&str) -> bool,
+) -> Option<UnknownTlsParameter> {
+    let (index, name) = names.iter().enumerate().find(|(_, name)| !is_known(name))?;
+    Some(UnknownTlsParameter {
+        field,
+        index,
+        message: format!("{name} is not a {noun} that Envoy supports; remove it"),
+    })
+}
+
+fn is_curve(name: &str) -> bool {
+    CURVES.contains(&name)
 }
 
 /// Also accepts a group of equally preferred suites: `[A|B]`.
 fn is_cipher(name: &str) -> bool {
-    let is_one = |name: &str| CIPHERS.iter().any(|(openssl, iana)| name == *openssl || name == *iana);
-    let group = name.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
-    group.map_or_else(|| is_one(name), |group| group.split('|').all(is_one))
+    let is_suite = |name: &str| CIPHERS.iter().any(|(openssl, iana)| name == *openssl || name == *iana);
+    match name.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+        Some(group) => group.split('|').all(is_suite),
+        None => is_suite(name),
+    }
 }
 
 /// Also accepts OpenSSL's names, which combine signature and hash: `RSA+SHA256`.
 fn is_signature(name: &str) -> bool {
-    let of_openssl = |(signed, hashed): (&str, &str)| match hashed {
-        "SHA1" => ["RSA", "ECDSA"].contains(&signed),
-        "SHA256" | "SHA384" | "SHA512" => ["RSA", "RSA-PSS", "PSS", "ECDSA"].contains(&signed),
-        _ => false,
-    };
-    SIGNATURES.contains(&name) || name.split_once('+').is_some_and(of_openssl)
+    match name.split_once('+') {
+        Some((signature, "SHA1")) => ["RSA", "ECDSA"].contains(&signature),
+        Some((signature, "SHA256" | "SHA384" | "SHA512")) => ["RSA", "RSA-PSS", "PSS", "ECDSA"].contains(&signature),
+        _ => SIGNATURES.contains(&name),
+    }
 }
 
 #[cfg(test)]
@@ -114,7 +130,7 @@ mod tests {
         let list = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect::<Vec<_>>();
         let path = |ciphers: &[&str], curves: &[&str], signatures: &[&str]| {
             first_unknown(&list(ciphers), &list(curves), &list(signatures))
-                .map(|it| format!("{}[{}]", it.field, it.index))
+                .map(|unknown| format!("{}[{}]", unknown.field, unknown.index))
         };
         assert_eq!(
             path(&["AES128-SHA"], &["P-256", "X25519"], &["ed25519", "RSA+SHA256"]),

@@ -70,15 +70,18 @@ struct CustomPattern {
 /// Checks the options of the methods of `services`. `pool` was decoded from `encoded`, and has the same order.
 pub(super) fn check(encoded: &[u8], pool: &DescriptorPool, services: &[String]) -> Result<(), String> {
     let set = Set::decode(encoded).map_err(|error| format!("a google.api.http option is invalid: {error}"))?;
-    let all = pool.services().zip(set.files.iter().flat_map(|file| &file.services));
-    for (service, Service { methods }) in all.filter(|(it, _)| services.iter().any(|name| name == it.full_name())) {
+    let decoded_services = set.files.iter().flat_map(|file| &file.services);
+    for (service, Service { methods }) in pool.services().zip(decoded_services) {
+        if !services.iter().any(|name| name == service.full_name()) {
+            continue;
+        }
         for (method, Method { options }) in service.methods().zip(methods) {
             let Some(rule) = options.as_ref().and_then(|options| options.http.as_ref()) else {
                 continue;
             };
-            check_paths(rule)
-                .and_then(|()| check_bodies(rule, &method))
-                .map_err(|fault| format!("the google.api.http option of {} {fault}", method.full_name()))?;
+            let in_method = |fault: String| format!("the google.api.http option of {} {fault}", method.full_name());
+            check_paths(rule).map_err(in_method)?;
+            check_bodies(rule, &method).map_err(in_method)?;
         }
     }
     Ok(())
@@ -96,16 +99,26 @@ fn check_paths(rule: &HttpRule) -> Result<(), String> {
         additional_bindings,
         response_body: _,
     } = rule;
-    let mut paths = [get, put, post, delete, patch]
-        .into_iter()
-        .flatten()
-        .chain(custom.iter().map(|it| &it.path));
-    match paths.find(|path| !is_template(path)) {
-        Some(path) => Err(format!(
-            "has the invalid path template {path:?}: write it like /v1/carts/{{id}}"
-        )),
-        None => additional_bindings.iter().try_for_each(check_paths),
+
+    for path in [get, put, post, delete, patch].into_iter().flatten() {
+        check_template(path)?;
     }
+    if let Some(custom) = custom {
+        check_template(&custom.path)?;
+    }
+    for binding in additional_bindings {
+        check_paths(binding)?;
+    }
+    Ok(())
+}
+
+fn check_template(path: &str) -> Result<(), String> {
+    if is_template(path) {
+        return Ok(());
+    }
+    Err(format!(
+        "has the invalid path template {path:?}: write it like /v1/carts/{{id}}"
+    ))
 }
 
 /// Whether `path` is a path template: segments, variables that aren't nested, and an optional verb.
@@ -115,11 +128,15 @@ fn is_template(path: &str) -> bool {
         let segment = format!(r"(?:{plain}|\{{[^./=}}]+(?:\.[^./=}}]+)*(?:={plain}(?:/{plain})*)?\}})");
         Regex::new(&format!(r"\A(?:/|(?:/{segment})+(?::[^/:}}]+)?)\z")).ok()
     });
+    let follows_grammar = GRAMMAR.as_ref().is_some_and(|grammar| grammar.is_match(path));
     // Only literals may follow `**`.
-    let is_bare = |variable: &str| variable.split('}').next().is_some_and(|inside| !inside.contains('='));
-    let is_wild = |rest: &str| rest.contains('*') || rest.split("/{").skip(1).any(is_bare);
-    GRAMMAR.as_ref().is_some_and(|grammar| grammar.is_match(path))
-        && path.split_once("**").is_none_or(|(_, rest)| !is_wild(rest))
+    follows_grammar && path.split_once("**").is_none_or(|(_, rest)| !has_wildcard(rest))
+}
+
+/// Whether a part of a template has a `*`, or a variable without a pattern, which stands for one.
+fn has_wildcard(part: &str) -> bool {
+    let mut variables = part.split("/{").skip(1).filter_map(|rest| rest.split('}').next());
+    part.contains('*') || variables.any(|variable| !variable.contains('='))
 }
 
 /// Envoy doesn't check the bodies of additional bindings.
@@ -127,25 +144,28 @@ fn check_bodies(rule: &HttpRule, method: &MethodDescriptor) -> Result<(), String
     field(method.input(), &rule.body).map_err(|fault| format!("has an invalid body: {fault}"))?;
     let response = field(method.output(), &rule.response_body);
     let response = response.map_err(|fault| format!("has an invalid response_body: {fault}"))?;
-    match response.map(|field| field.kind()) {
-        Some(kind)
-            if kind
-                .as_message()
-                .is_none_or(|message| message.full_name() != "google.api.HttpBody") =>
-        {
-            Err(format!(
-                "has the response_body {:?}, which must be a google.api.HttpBody",
-                rule.response_body
-            ))
-        }
-        _ => Ok(()),
+    let Some(response) = response else { return Ok(()) };
+
+    let kind = response.kind();
+    if kind
+        .as_message()
+        .is_some_and(|message| message.full_name() == "google.api.HttpBody")
+    {
+        return Ok(());
     }
+    Err(format!(
+        "has the response_body {:?}, which must be a google.api.HttpBody",
+        rule.response_body
+    ))
 }
 
 /// The field at a dotted `path`; `None` for the whole message.
 fn field(mut message: MessageDescriptor, path: &str) -> Result<Option<FieldDescriptor>, String> {
+    if path == "*" {
+        return Ok(None);
+    }
     let mut found: Option<FieldDescriptor> = None;
-    for name in path.split('.').filter(|name| !name.is_empty() && path != "*") {
+    for name in path.split('.').filter(|name| !name.is_empty()) {
         if let Some(outer) = &found {
             let inner = outer.kind().as_message().cloned();
             message = inner.ok_or_else(|| format!("{} is not a message", outer.full_name()))?;

@@ -40,13 +40,13 @@ impl<'b> ProtoDescriptors<'b> {
             );
         }
         check_files(&files)?;
+
         // The library indexes by values from its input, and one tenant's ConfigMap must not stop a translation.
-        let pool = catch_unwind(|| DescriptorPool::decode(encoded).map_err(|error| error.to_string()));
-        let pool = pool.unwrap_or_else(|_| Err("its definitions are inconsistent".to_owned()));
-        Ok(Self {
-            encoded,
-            pool: pool.map_err(|error| format!("the descriptor set is invalid: {error}"))?,
-        })
+        match catch_unwind(|| DescriptorPool::decode(encoded).map_err(|error| error.to_string())) {
+            Ok(Ok(pool)) => Ok(Self { encoded, pool }),
+            Ok(Err(error)) => Err(format!("the descriptor set is invalid: {error}")),
+            Err(_panic) => Err("the descriptor set is invalid: its definitions are inconsistent".to_owned()),
+        }
     }
 
     /// The services to transcode: `wanted` without repetitions, or else those of the files that no file imports.
@@ -54,39 +54,56 @@ impl<'b> ProtoDescriptors<'b> {
     /// # Errors
     /// A service isn't defined, or there is none.
     pub fn services(&self, wanted: &[String]) -> Result<Vec<String>, String> {
-        let names = || self.pool.services().map(|service| service.full_name().to_owned());
-        if names().next().is_none() {
+        if self.service_names().next().is_none() {
             return Err("the descriptor set defines no gRPC service: compile the file that has the service".to_owned());
         }
-        let defined = || names().take(MAX_LISTED).collect::<Vec<_>>().join(", ");
-        if let Some(unknown) = wanted.iter().find(|name| !names().any(|known| known == **name)) {
+        if wanted.is_empty() {
+            return self.top_level_services();
+        }
+
+        let mut seen = BTreeSet::new();
+        let mut services = Vec::new();
+        for name in wanted {
+            if !self.service_names().any(|known| known == *name) {
+                let defined = self.listed_services();
+                return Err(format!(
+                    "the descriptor set has no service {name:?}; it defines {defined}"
+                ));
+            }
+            if seen.insert(name) {
+                services.push(name.clone());
+            }
+        }
+        Ok(services)
+    }
+
+    /// The services of the files that no file imports; an error if there are none.
+    fn top_level_services(&self) -> Result<Vec<String>, String> {
+        let imports = self.pool.file_descriptor_protos().flat_map(|file| &file.dependency);
+        let imported: BTreeSet<&str> = imports.map(String::as_str).collect();
+
+        let mut services = Vec::new();
+        for service in self.pool.services() {
+            if !imported.contains(service.parent_file().name()) {
+                services.push(service.full_name().to_owned());
+            }
+        }
+        if services.is_empty() {
+            let defined = self.listed_services();
             return Err(format!(
-                "the descriptor set has no service {unknown:?}; it defines {}",
-                defined()
+                "all services are in imported files: list those to transcode, out of {defined}"
             ));
         }
-        if !wanted.is_empty() {
-            let mut seen = BTreeSet::new();
-            return Ok(wanted.iter().filter(|name| seen.insert(*name)).cloned().collect());
-        }
-        let imported: BTreeSet<&str> = self
-            .pool
-            .file_descriptor_protos()
-            .flat_map(|file| &file.dependency)
-            .map(String::as_str)
-            .collect();
-        let own = self
-            .pool
-            .services()
-            .filter(|service| !imported.contains(service.parent_file().name()));
-        let own: Vec<String> = own.map(|service| service.full_name().to_owned()).collect();
-        if own.is_empty() {
-            return Err(format!(
-                "all services are in imported files: list those to transcode, out of {}",
-                defined()
-            ));
-        }
-        Ok(own)
+        Ok(services)
+    }
+
+    fn service_names(&self) -> impl Iterator<Item = String> {
+        self.pool.services().map(|service| service.full_name().to_owned())
+    }
+
+    /// The names of the first services, for a message.
+    fn listed_services(&self) -> String {
+        self.service_names().take(MAX_LISTED).collect::<Vec<_>>().join(", ")
     }
 
     /// Checks the `google.api.http` options of `services`, which `protoc` doesn't do.
@@ -102,17 +119,15 @@ impl<'b> ProtoDescriptors<'b> {
     /// # Errors
     /// The set uses the name of one of those files or messages for something else.
     pub fn check_status_conversion(&self) -> Result<(), String> {
-        let file_of = |message| {
-            self.pool
-                .get_message_by_name(message)
-                .map(|it| it.parent_file().name().to_owned())
-        };
-        let has = |file| self.pool.get_file_by_name(file).is_some();
-        let any = file_of("google.protobuf.Any");
-        let clashes = (any.is_none() && has(ANY_FILE))
-            || (file_of("google.rpc.Status").is_none()
-                && (has("google/rpc/status.proto") || any.is_some_and(|file| file != ANY_FILE)));
-        if clashes {
+        let has_file = |name: &str| self.pool.get_file_by_name(name).is_some();
+        let any = self.pool.get_message_by_name("google.protobuf.Any");
+        let status = self.pool.get_message_by_name("google.rpc.Status");
+
+        // Envoy adds each missing message in a file of the usual name. The file of `Status` imports that of `Any`.
+        let cannot_add_any = any.is_none() && has_file(ANY_FILE);
+        let is_any_elsewhere = any.is_some_and(|any| any.parent_file().name() != ANY_FILE);
+        let cannot_add_status = status.is_none() && (has_file("google/rpc/status.proto") || is_any_elsewhere);
+        if cannot_add_any || cannot_add_status {
             return Err(format!(
                 "the descriptor set conflicts with {ANY_FILE} and google/rpc/status.proto, which Envoy adds: import \
                  the original files under these names"
@@ -130,13 +145,12 @@ fn check_files(files: &[FileDescriptorProto]) -> Result<(), String> {
             files.len()
         ));
     }
+
     let mut loaded = BTreeSet::new();
     for file in files {
         let name = file.name();
-        if let Some(syntax) = file
-            .syntax
-            .as_deref()
-            .filter(|syntax| !matches!(*syntax, "proto2" | "proto3"))
+        if let Some(syntax) = file.syntax.as_deref()
+            && !matches!(syntax, "proto2" | "proto3")
         {
             return Err(format!(
                 "{name:?} has the syntax {syntax:?}, which is not supported: use proto2 or proto3"
