@@ -31,15 +31,19 @@ pub struct PipelineOutput {
 impl PipelineOutput {
     /// The results of translating the IR to xDS: patch results and rejected route rules.
     pub fn xds_build_report(&self) -> XdsBuildReport {
-        let problems = self.snapshots.values().flat_map(|snapshot| snapshot.problems.iter());
-        let refused = problems.filter(|problem| problem.object.contains("route/"));
-        let refused = refused.map(|it| RefusedRule {
-            route: Arc::clone(&it.object),
-            message: it.message.clone(),
-        });
+        let mut refused = Vec::new();
+        for problem in self.snapshots.values().flat_map(|snapshot| snapshot.problems.iter()) {
+            if problem.object.contains("route/") {
+                refused.push(RefusedRule {
+                    route: Arc::clone(&problem.object),
+                    message: problem.message.clone(),
+                });
+            }
+        }
+
         XdsBuildReport {
             patched: self.patch_results().cloned().collect(),
-            refused: refused.collect(),
+            refused,
         }
     }
 
@@ -55,14 +59,15 @@ impl PipelineOutput {
 }
 
 fn envoy_version(resources: &Resources, config: &Config, translation: &Translation, ir_key: &str) -> EnvoyVersion {
-    let gateways = translation
-        .fleets
-        .get(ir_key)
-        .into_iter()
-        .flat_map(|fleet| &fleet.gateways);
+    let Some(fleet) = translation.fleets.get(ir_key) else {
+        return EnvoyVersion::DEFAULT;
+    };
     let older = resources.older_proxies();
-    let each = gateways.map(|it| older.fleet_version(config, Some(&it.gateway), it.envoy_proxy.as_deref(), drop));
-    each.max().unwrap_or(EnvoyVersion::DEFAULT)
+    let versions = fleet
+        .gateways
+        .iter()
+        .map(|member| older.fleet_version(config, Some(&member.gateway), member.envoy_proxy.as_deref(), drop));
+    versions.max().unwrap_or(EnvoyVersion::DEFAULT)
 }
 
 /// The xDS resources served to one fleet.
@@ -88,17 +93,11 @@ pub struct Snapshot {
 impl Snapshot {
     /// Why this snapshot doesn't reflect the current objects, if it doesn't.
     pub fn stale_reason(&self) -> Option<String> {
-        let faults = |held: &HeldBack| {
-            held.faults
-                .iter()
-                .map(ToString::to_string)
-                .collect::<Vec<_>>()
-                .join("; ")
-        };
-        self.held_back
-            .as_ref()
-            .map(faults)
-            .or_else(|| self.without.as_deref().map(str::to_owned))
+        if let Some(held_back) = &self.held_back {
+            let faults: Vec<String> = held_back.faults.iter().map(ToString::to_string).collect();
+            return Some(faults.join("; "));
+        }
+        self.without.as_deref().map(str::to_owned)
     }
 }
 
@@ -147,19 +146,21 @@ struct ExtensionHookState {
 /// that are held back or wait for extension servers: those depend on what was served before.
 pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
     let translation = translate::translate(resources, config, &mut cache.translation);
-    let mut options = xds::XdsBuildOptions::from(config);
     cache.fleets.retain(|key, _| translation.xds.contains_key(key));
+
+    let mut options = xds::XdsBuildOptions::from(config);
     for (key, ir) in &translation.xds {
         options.is_envoy_outdated = envoy_version(resources, config, &translation, key) < EnvoyVersion::OLDEST;
-        let infra = translation
-            .fleets
-            .get(key)
-            .map(|fleet| &fleet.infra)
-            .filter(|_| config.request_log);
-        let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
-        options.log_cluster = infra.and_then(|infra| fleet.update_log_cluster(infra, config));
+
+        let cached = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
+        options.log_cluster = match translation.fleets.get(key) {
+            Some(fleet) if config.request_log => cached.update_log_cluster(&fleet.infra, config),
+            _ => None,
+        };
+
         update_snapshot(key, ir, &options, resources.hook_responses(), cache);
     }
+
     let snapshots = cache
         .fleets
         .iter()
@@ -182,16 +183,19 @@ fn update_snapshot(
     cache: &mut Cache,
 ) {
     let fleet = cache.fleets.entry(Arc::clone(key)).or_insert_with(FleetCache::new);
+    // The current draft is finished again if something that it depends on has changed.
     let was_envoy_outdated = std::mem::replace(&mut fleet.is_envoy_outdated, options.is_envoy_outdated);
     let has_new_responses =
         !options.extension_servers.is_empty() && !Arc::ptr_eq(&fleet.extensions.responses, responses);
     if has_new_responses || was_envoy_outdated != options.is_envoy_outdated {
         fleet.finish(options, responses);
     }
+
     let is_waiting_for_hooks = fleet.extensions.draft.is_some() && !fleet.extensions.is_settled;
     if is_waiting_for_hooks || Arc::ptr_eq(&fleet.ir, ir) {
         return;
     }
+
     fleet.ir = Arc::clone(ir);
     match xds::translate(ir, options, &mut fleet.xds) {
         Ok(draft) => {
@@ -217,13 +221,11 @@ impl FleetCache {
             questions: Arc::default(),
             open: Arc::from([]),
         };
-        let xds = xds::XdsBuildCache::default();
-        let extensions = ExtensionHookState::default();
         Self {
             ir: Arc::default(),
-            xds,
+            xds: xds::XdsBuildCache::default(),
             snapshot,
-            extensions,
+            extensions: ExtensionHookState::default(),
             is_envoy_outdated: false,
             log_cluster: None,
             infra: None,
@@ -232,14 +234,13 @@ impl FleetCache {
 
     /// Updates the request log's cluster and returns it. If it differs, the IR counts as changed.
     fn update_log_cluster(&mut self, infra: &Arc<ir::infra::Infra>, config: &Config) -> Option<Arc<Resource>> {
-        if self
-            .infra
-            .replace(Arc::clone(infra))
-            .is_none_or(|known| !Arc::ptr_eq(&known, infra))
-        {
+        let previous = self.infra.replace(Arc::clone(infra));
+        let is_unchanged = previous.is_some_and(|previous| Arc::ptr_eq(&previous, infra));
+        if !is_unchanged {
             let cluster = gateway_infra::log_cluster::log_cluster(infra, config).map(Arc::new);
             if cluster != self.log_cluster {
-                (self.log_cluster, self.ir) = (cluster, Arc::default());
+                self.log_cluster = cluster;
+                self.ir = Arc::default();
             }
         }
         self.log_cluster.clone()
@@ -251,6 +252,7 @@ impl FleetCache {
             snapshot, extensions, ..
         } = self;
         let Some(draft) = &extensions.draft else { return };
+
         extensions.responses = Arc::clone(responses);
         let translated = draft.finish(options, responses, &mut extensions.validation_cache);
         let xds::TranslatedXds {
@@ -266,24 +268,26 @@ impl FleetCache {
             problems: _,
         } = heard;
         extensions.is_settled = open.is_empty();
-        if open.is_empty() && !faults.is_empty() {
+
+        if extensions.is_settled && !faults.is_empty() {
             snapshot.held_back = Some(HeldBack { faults });
-        } else if open.is_empty() || extensions.served_requests.is_none() {
+        } else if extensions.is_settled || extensions.served_requests.is_none() {
+            // Before the first settled table, the snapshot gets the one without the servers' changes.
             snapshot.table = Arc::new(table);
             snapshot.problems = problems.into();
             snapshot.patched = patched.into();
-            if open.is_empty() {
+            if extensions.is_settled {
                 snapshot.held_back = None;
                 extensions.served_requests = Some(questions.clone());
             }
         }
-        questions.extend(
-            extensions
-                .served_requests
-                .iter()
-                .flatten()
-                .map(|(id, request)| (*id, Arc::clone(request))),
-        );
+
+        // The requests of the table being served are still needed.
+        if let Some(served_requests) = &extensions.served_requests {
+            for (id, request) in served_requests {
+                questions.insert(*id, Arc::clone(request));
+            }
+        }
         snapshot.questions = Arc::new(questions);
         snapshot.open = open.into();
     }
@@ -353,7 +357,7 @@ mod tests {
             second.snapshots["n/g"]
                 .open
                 .iter()
-                .map(|it| (it.id(), Arc::clone(&unchanged))),
+                .map(|request| (request.id(), Arc::clone(&unchanged))),
         );
         let third = run(
             &resources(&["a.com", "b.com", "c.com"], &responses),
@@ -369,7 +373,7 @@ mod tests {
             third.snapshots["n/g"]
                 .open
                 .iter()
-                .map(|it| (it.id(), Arc::clone(&unchanged))),
+                .map(|request| (request.id(), Arc::clone(&unchanged))),
         );
         let last = run(
             &resources(&["a.com", "b.com", "c.com"], &responses),
