@@ -180,6 +180,26 @@ impl ListenerDecision {
     pub const fn is_attached(&self) -> bool {
         matches!(self.outcome, ListenerOutcome::Attached { .. })
     }
+
+    /// The effective policies of the rule with this index.
+    pub(crate) fn policies_of_rule(&self, rule: usize) -> &[Arc<AppliedPolicy>] {
+        self.policies.get(rule).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// Replaces each IR route with the one at the same index in `old`, if they are equal.
+    fn reuse_unchanged_routes(&mut self, old: &Self) {
+        let ListenerOutcome::Attached { routes, .. } = &mut self.outcome else {
+            return;
+        };
+        let ListenerOutcome::Attached { routes: old_routes, .. } = &old.outcome else {
+            return;
+        };
+        for (route, old_route) in routes.iter_mut().zip(old_routes) {
+            if **route == **old_route {
+                *route = Arc::clone(old_route);
+            }
+        }
+    }
 }
 
 /// A rule that is closed.
@@ -274,6 +294,19 @@ impl ParentDecision {
         })
     }
 
+    /// The key of the fleet that serves the parent; `None` if the parent isn't ours.
+    pub(crate) const fn ir_key(&self) -> Option<&Arc<str>> {
+        match &self.outcome {
+            ParentOutcome::Ours { ir_key, .. } => Some(ir_key),
+            _ => None,
+        }
+    }
+
+    /// Whether the route has rules, and all of them are dropped under this parent.
+    pub(crate) const fn drops_all_rules(&self) -> bool {
+        !self.dropped_rules.is_empty() && self.dropped_rules.len() == self.rules
+    }
+
     /// Its TCP and UDP IR routes, one for each ready listener.
     pub fn layer4_routes(&self) -> impl Iterator<Item = (&ListenerDecision, &Layer4Route)> {
         self.listeners().iter().filter_map(|decision| match &decision.outcome {
@@ -301,48 +334,35 @@ impl RouteFragment {
         faults_of(&self.policies)
     }
 
-    /// The faults of policies that make rules fail closed. Some of them occur only at one listener.
-    pub(crate) fn closing_policy_faults(&self) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
-        let closed = self
-            .parents
+    /// The closed rules at all listeners of all parents.
+    pub(crate) fn closed_rules(&self) -> impl Iterator<Item = &ClosedRule> {
+        self.parents
             .iter()
             .flat_map(ParentDecision::listeners)
-            .flat_map(|listener| &listener.closed);
-        closed.filter_map(|rule| {
+            .flat_map(|listener| &listener.closed)
+    }
+
+    /// The faults of policies that make rules fail closed. Some of them occur only at one listener.
+    pub(crate) fn closing_policy_faults(&self) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
+        self.closed_rules().filter_map(|rule| {
             let FailClosedCause {
                 by,
                 field: _,
                 covered: _,
                 fault,
             } = &rule.because;
-            by.policy().zip(fault.as_deref())
+            Some((by.policy()?, fault.as_deref()?))
         })
     }
 
     /// Reuses the `Arc`s of IR routes that are unchanged from `old`, so that results derived from them stay cached.
     pub(super) fn reuse_unchanged_routes(&mut self, old: &Self) {
         for (parent, old_parent) in self.parents.iter_mut().zip(&old.parents) {
-            let (
-                ParentOutcome::Ours { listeners, .. },
-                ParentOutcome::Ours {
-                    listeners: old_listeners,
-                    ..
-                },
-            ) = (&mut parent.outcome, &old_parent.outcome)
-            else {
+            let ParentOutcome::Ours { listeners, .. } = &mut parent.outcome else {
                 continue;
             };
-            for (listener, old_listener) in listeners.iter_mut().zip(old_listeners) {
-                let (ListenerOutcome::Attached { routes, .. }, ListenerOutcome::Attached { routes: old_routes, .. }) =
-                    (&mut listener.outcome, &old_listener.outcome)
-                else {
-                    continue;
-                };
-                for (route, old_route) in routes.iter_mut().zip(old_routes) {
-                    if **route == **old_route {
-                        *route = Arc::clone(old_route);
-                    }
-                }
+            for (listener, old_listener) in listeners.iter_mut().zip(old_parent.listeners()) {
+                listener.reuse_unchanged_routes(old_listener);
             }
         }
     }

@@ -27,15 +27,17 @@ pub fn ignored_fields(object: &AnyObject) -> Vec<IgnoredField> {
             found.extend(tls_options(&gateway.spec.listeners));
             found
         }
-        AnyObject::ListenerSet(set) => tls_options(&set.spec.listeners).collect(),
-        AnyObject::HttpRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways)
-            .into_iter()
-            .chain(session_timeouts(&route.spec))
-            .collect(),
-        AnyObject::GrpcRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways)
-            .into_iter()
-            .chain(session_timeouts(&route.spec))
-            .collect(),
+        AnyObject::ListenerSet(set) => tls_options(&set.spec.listeners),
+        AnyObject::HttpRoute(route) => {
+            let mut found = default_gateways(USE_DEFAULT, route.spec.use_default_gateways);
+            found.extend(session_timeouts(&route.spec));
+            found
+        }
+        AnyObject::GrpcRoute(route) => {
+            let mut found = default_gateways(USE_DEFAULT, route.spec.use_default_gateways);
+            found.extend(session_timeouts(&route.spec));
+            found
+        }
         AnyObject::TlsRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways),
         AnyObject::TcpRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways),
         AnyObject::UdpRoute(route) => default_gateways(USE_DEFAULT, route.spec.use_default_gateways),
@@ -55,28 +57,37 @@ fn default_gateways(path: &str, scope: Option<GatewayDefaultScope>) -> Vec<Ignor
     }]
 }
 
-fn tls_options(listeners: &[Listener]) -> impl Iterator<Item = IgnoredField> {
-    let has_options = |listener: &Listener| listener.tls.as_ref().is_some_and(|tls| !tls.options.is_empty());
-    listeners
-        .iter()
-        .enumerate()
-        .filter(move |(_, listener)| has_options(listener))
-        .map(|(index, _)| IgnoredField {
-            path: format!("spec.listeners[{index}].tls.options"),
-            reason: "this controller defines no TLS options",
-            fix: "set TLS versions, ciphers and client validation in a ClientTrafficPolicy",
-        })
+/// The `tls.options` of each listener that sets any.
+fn tls_options(listeners: &[Listener]) -> Vec<IgnoredField> {
+    let mut found = Vec::new();
+    for (index, listener) in listeners.iter().enumerate() {
+        if listener.tls.as_ref().is_some_and(|tls| !tls.options.is_empty()) {
+            found.push(IgnoredField {
+                path: format!("spec.listeners[{index}].tls.options"),
+                reason: "this controller defines no TLS options",
+                fix: "set TLS versions, ciphers and client validation in a ClientTrafficPolicy",
+            });
+        }
+    }
+    found
 }
 
-fn session_timeouts<M>(spec: &RequestRouteSpec<M>) -> impl Iterator<Item = IgnoredField> {
-    spec.rules.iter().enumerate().filter_map(|(index, rule)| {
-        let session = rule.session_persistence.as_ref()?;
-        (session.absolute_timeout.is_some() && !has_permanent_cookie(session)).then(|| IgnoredField {
-            path: format!("spec.rules[{index}].sessionPersistence.absoluteTimeout"),
-            reason: "only a Permanent cookie expires",
-            fix: "use a cookie with lifetimeType: Permanent, or remove the field",
-        })
-    })
+/// The `absoluteTimeout` of each rule whose session has no permanent cookie.
+fn session_timeouts<M>(spec: &RequestRouteSpec<M>) -> Vec<IgnoredField> {
+    let mut found = Vec::new();
+    for (index, rule) in spec.rules.iter().enumerate() {
+        if let Some(session) = &rule.session_persistence
+            && session.absolute_timeout.is_some()
+            && !has_permanent_cookie(session)
+        {
+            found.push(IgnoredField {
+                path: format!("spec.rules[{index}].sessionPersistence.absoluteTimeout"),
+                reason: "only a Permanent cookie expires",
+                fix: "use a cookie with lifetimeType: Permanent, or remove the field",
+            });
+        }
+    }
+    found
 }
 
 /// Whether the session is kept in a cookie that outlives the browser session. `cookie` takes precedence over

@@ -14,19 +14,21 @@ pub(super) fn resource_metadata<T: Object>(object: &T, section: Option<String>) 
         annotations,
         ..
     } = object.metadata();
+    let mut envoy_annotations = Vec::new();
+    for (key, value) in annotations.iter() {
+        if let Some(key) = key.strip_prefix(PREFIX) {
+            envoy_annotations.push(MapEntry {
+                key: key.to_owned(),
+                value: value.to_owned(),
+            });
+        }
+    }
+
     ResourceMetadata {
         kind: T::KIND.to_owned(),
         name: name.clone(),
         namespace: namespace.clone().unwrap_or_else(|| "default".to_owned()),
-        annotations: annotations
-            .iter()
-            .filter_map(|(key, value)| {
-                Some(MapEntry {
-                    key: key.strip_prefix(PREFIX)?.to_owned(),
-                    value: value.to_owned(),
-                })
-            })
-            .collect(),
+        annotations: envoy_annotations,
         section_name: section.unwrap_or_default(),
         policies: Vec::new(),
     }

@@ -49,22 +49,25 @@ pub fn permitted(view: &TrackedResources<'_>, from: ReferenceFrom<'_>, to: Refer
 
 /// Whether this ReferenceGrant, which is in the target's namespace, allows the reference.
 fn grants(grant: &ReferenceGrant, from: ReferenceFrom<'_>, to: ReferenceTo<'_>) -> bool {
-    let from_allowed = grant
+    // A field that this version doesn't know may narrow the grant.
+    if grant.metadata.unknown_fields.first().is_some() {
+        return false;
+    }
+
+    let allows_source = grant
         .spec
         .from
         .iter()
         .any(|entry| entry.namespace == from.namespace && entry.group == from.group && entry.kind == from.kind);
-    // A field that this version doesn't know may narrow the grant.
-    from_allowed
-        && grant.metadata.unknown_fields.first().is_none()
-        && grant.spec.to.iter().any(|entry| {
-            entry.group == to.group
-                && entry.kind == to.kind
-                && entry
-                    .name
-                    .as_deref()
-                    .is_none_or(|name| name.is_empty() || name == to.name)
-        })
+    if !allows_source {
+        return false;
+    }
+
+    grant.spec.to.iter().any(|entry| {
+        // An entry without a name covers every object of its kind.
+        let name = entry.name.as_deref().unwrap_or_default();
+        entry.group == to.group && entry.kind == to.kind && (name.is_empty() || name == to.name)
+    })
 }
 
 #[cfg(test)]

@@ -29,29 +29,52 @@ pub(super) fn response_body(
         inline,
         value_ref,
     } = body;
-    let readable = |body: &[u8]| check_body_format(&String::from_utf8_lossy(body));
-    let reference = match (r#type, value_ref) {
-        (Some(ResponseValueType::ValueRef), Some(reference)) => reference,
-        _ => {
-            let Some(text) = inline else { return Ok(None) };
-            let body = text.clone().into_bytes();
-            let unreadable = |fault| Diagnostic::new(FieldPath::field("inline"), reason, format!("the body {fault}"));
-            return readable(&body).map(|()| Some(Bytes::from(body))).map_err(unreadable);
-        }
+    if let (Some(ResponseValueType::ValueRef), Some(reference)) = (r#type, value_ref) {
+        let key = ObjectKey::new(namespace, &reference.name);
+        return config_map_body(view, &key, reason).map(Some);
+    }
+
+    let Some(text) = inline else {
+        return Ok(None);
     };
-    let key = ObjectKey::new(namespace, &reference.name);
-    let fault = |message: String| Diagnostic::new(FieldPath::field("name").within("valueRef"), reason, message);
-    let Some(map) = view.config_map(&key) else {
-        return Err(fault(format!("there is no ConfigMap {key} for the response body")));
+    if let Err(fault) = check_body_format(text) {
+        return Err(Diagnostic::new(
+            FieldPath::field("inline"),
+            reason,
+            format!("the body {fault}"),
+        ));
+    }
+    Ok(Some(Bytes::from(text.clone().into_bytes())))
+}
+
+/// Reads and checks the body in the ConfigMap `key`.
+fn config_map_body(view: &TrackedResources<'_>, key: &ObjectKey, reason: &'static str) -> Result<Bytes, Diagnostic> {
+    let reference_fault =
+        |message: String| Diagnostic::new(FieldPath::field("name").within("valueRef"), reason, message);
+    let content_fault = |message| reference_fault(message).with_origin(ConfigMap::KIND, key, FieldPath::root());
+
+    let Some(config_map) = view.config_map(key) else {
+        return Err(reference_fault(format!(
+            "there is no ConfigMap {key} for the response body"
+        )));
     };
-    let in_map = |message| fault(message).with_origin(ConfigMap::KIND, &key, FieldPath::root());
-    let body = map
-        .data
-        .get(KEY)
-        .or_else(|| map.data.values().next())
-        .map(|text| text.clone().into_bytes())
-        .or_else(|| map.binary_data.values().next().map(|bytes| bytes.0.clone()))
-        .ok_or_else(|| in_map(format!("ConfigMap {key} is empty: put the body under the key {KEY}")))?;
-    readable(&body).map_err(|fault| in_map(format!("the body in ConfigMap {key} {fault}")))?;
-    Ok(Some(Bytes::from(body)))
+    let Some(body) = stored_body(config_map) else {
+        return Err(content_fault(format!(
+            "ConfigMap {key} is empty: put the body under the key {KEY}"
+        )));
+    };
+    if let Err(fault) = check_body_format(&String::from_utf8_lossy(&body)) {
+        return Err(content_fault(format!("the body in ConfigMap {key} {fault}")));
+    }
+    Ok(Bytes::from(body))
+}
+
+/// The value under `response.body`, or else the first text value, or else the first binary value.
+fn stored_body(config_map: &ConfigMap) -> Option<Vec<u8>> {
+    let first_text = config_map.data.values().next();
+    if let Some(text) = config_map.data.get(KEY).or(first_text) {
+        return Some(text.clone().into_bytes());
+    }
+    let first_binary = config_map.binary_data.values().next()?;
+    Some(first_binary.0.clone())
 }

@@ -9,7 +9,7 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_ir as ir;
-use gateway_ir::destination::BackendCluster;
+use gateway_ir::destination::{BackendCluster, RouteDestination};
 use gateway_ir::xds::GlobalResources;
 use gateway_resources::externals::FetchRequests;
 use gateway_resources::{LookupKey, LookupKind, Resources};
@@ -25,6 +25,7 @@ use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
 use super::listeners::grpc;
+use super::policies::attachment::applied::InheritedPolicy;
 use super::policies::client_traffic::default_host;
 use super::policies::security::geo_ip;
 use super::routes::http::request_route;
@@ -80,29 +81,38 @@ impl Translation {
 
     /// The fleets that are in no plan and that [`Translation::keeps_current_config`] would keep.
     pub fn kept_unplanned(&self) -> impl Iterator<Item = String> {
-        let classes = self
-            .classes
-            .values()
-            .filter(|class| class.fault.is_some())
-            .map(|class| class.name.to_string());
-        let contexts = self.fleets.values().flat_map(|fleet| &fleet.gateways);
-        let gateways = contexts
-            .filter(|context| context.failed.is_some())
-            .map(|it| it.gateway.key().to_string());
-        let unclassed = self.unclassed.iter().map(ToString::to_string);
-        classes
-            .chain(gateways)
-            .chain(unclassed)
-            .filter(|key| !self.fleets.contains_key(key.as_str()))
+        let mut kept = Vec::new();
+        for class in self.classes.values() {
+            if class.fault.is_some() {
+                kept.push(class.name.to_string());
+            }
+        }
+        for context in self.gateway_contexts() {
+            if context.failed.is_some() {
+                kept.push(context.gateway.key().to_string());
+            }
+        }
+        kept.extend(self.unclassed.iter().map(ToString::to_string));
+
+        kept.retain(|key| !self.fleets.contains_key(key.as_str()));
+        kept.into_iter()
     }
 
     /// One Gateway of ours.
     pub fn gateway(&self, key: &ObjectKey) -> Option<&Arc<GatewayContext>> {
-        let own = self.fleets.get(key.to_string().as_str());
-        own.into_iter()
-            .chain(self.fleets.values())
-            .flat_map(|fleet| &fleet.gateways)
-            .find(|context| context.gateway.key() == *key)
+        let has_key = |context: &&Arc<GatewayContext>| context.gateway.key() == *key;
+        // Unless Gateways are merged, the fleet is named after its Gateway.
+        if let Some(fleet) = self.fleets.get(key.to_string().as_str())
+            && let Some(context) = fleet.gateways.iter().find(has_key)
+        {
+            return Some(context);
+        }
+        self.gateway_contexts().find(has_key)
+    }
+
+    /// The Gateways of all fleets.
+    pub(crate) fn gateway_contexts(&self) -> impl Iterator<Item = &Arc<GatewayContext>> {
+        self.fleets.values().flat_map(|fleet| &fleet.gateways)
     }
 }
 
@@ -115,6 +125,90 @@ pub struct TranslationCache {
     attachments: Attachments,
     assembly: Assembly,
     last: Translation,
+}
+
+impl TranslationCache {
+    /// Stores the contexts of a new fleet's Gateways. An unchanged context keeps its `Arc`; the others are added to
+    /// `changed`.
+    fn store_gateways(&mut self, fleet: &mut Fleet, changed: &mut FxHashSet<LookupKey>) {
+        for context in &mut fleet.gateways {
+            let key = context.gateway.key();
+            match self.attachments.get(&key) {
+                Some(old) if **old == **context => *context = Arc::clone(old),
+                _ => {
+                    self.attachments.insert(key.clone(), Arc::clone(context));
+                    changed.insert(LookupKey::new(LookupKind::Attachment, key));
+                }
+            }
+        }
+    }
+
+    /// Stores a new fleet and its look-ups, in place of the previous one with the same key.
+    fn store_fleet(&mut self, mut fleet: Fleet, reads: &[LookupKey]) {
+        let ir_key = Arc::clone(&fleet.ir_key);
+        let decider = Decider::Fleet(Arc::clone(&ir_key));
+        if let Some(old) = self.fleets.get(&ir_key) {
+            fleet.reuse_unchanged_ir(old);
+            self.last.policies.remove(&decider, &old.policies);
+        }
+        self.last.policies.add(&decider, &fleet.policies);
+
+        for listener in &fleet.frame.http {
+            self.assembly
+                .set_keep_order(&listener.core.name, listener.preserve_route_order);
+        }
+        self.fleets.put(ir_key, Arc::new(fleet), reads);
+    }
+
+    /// Forgets a fleet and its decisions about policies.
+    fn remove_fleet(&mut self, ir_key: &Arc<str>) {
+        if let Some(fleet) = self.fleets.get(ir_key) {
+            let decider = Decider::Fleet(Arc::clone(ir_key));
+            self.last.policies.remove(&decider, &fleet.policies);
+        }
+        self.fleets.remove(ir_key);
+    }
+
+    /// Stores a route's new fragment and its look-ups. Unless it equals the previous fragment, it replaces that in the
+    /// assembly, and the affected listeners are added to `touched`.
+    fn store_route(
+        &mut self,
+        id: RouteId,
+        mut fragment: RouteFragment,
+        reads: &[LookupKey],
+        touched: &mut FxHashSet<Arc<str>>,
+    ) {
+        // The keys are equal; this shares the allocation with everything else stored under this key.
+        fragment.key = id.key.clone();
+
+        if let Some(old) = self.routes.get(&id).cloned() {
+            if *old == fragment {
+                self.routes.put(id, old, reads);
+                return;
+            }
+            fragment.reuse_unchanged_routes(&old);
+            self.assembly.remove(&old, touched);
+            self.last.policies.remove_route(&id, &old);
+        }
+
+        let fragment = Arc::new(fragment);
+        let listener_keeps_order = |listener: &str| keeps_order(&self.attachments, &fragment, listener);
+        self.assembly.insert(&fragment, listener_keeps_order, touched);
+        self.last.policies.add_route(&id, &fragment);
+        self.last.routes.insert(id.clone(), Arc::clone(&fragment));
+        self.routes.put(id, fragment, reads);
+    }
+
+    /// Forgets a deleted route, and adds the affected listeners to `touched`.
+    fn remove_route(&mut self, id: &RouteId, touched: &mut FxHashSet<Arc<str>>) {
+        let Some(old) = self.routes.get(id) else {
+            return;
+        };
+        self.assembly.remove(old, touched);
+        self.last.policies.remove_route(id, old);
+        self.last.routes.remove(id);
+        self.routes.remove(id);
+    }
 }
 
 /// Translates `resources`, recomputing only what depends on something that changed since the last call with `cache`.
@@ -152,59 +246,39 @@ fn update_fleets(
         if is_unexpired && !stale.contains(&plan.ir_key) {
             continue;
         }
+
         let view = TrackedResources::new(resources, &no_attachments, config);
         let mut fleet = fleets::fleet(&view, plan);
         let mut reads = view.into_reads();
-        reads.extend(plan_reads(plan));
-        for context in &mut fleet.gateways {
-            let key = context.gateway.key();
-            match cache.attachments.get(&key) {
-                Some(old) if **old == **context => *context = Arc::clone(old),
-                _ => {
-                    cache.attachments.insert(key.clone(), Arc::clone(context));
-                    changed.insert(LookupKey::new(LookupKind::Attachment, key));
-                }
-            }
-        }
-        let decider = Decider::Fleet(Arc::clone(&plan.ir_key));
-        if let Some(old) = cache.fleets.get(&plan.ir_key) {
-            fleet.reuse_unchanged_ir(old);
-            cache.last.policies.remove(&decider, &old.policies);
-        }
-        cache.last.policies.add(&decider, &fleet.policies);
-        for listener in &fleet.frame.http {
-            cache
-                .assembly
-                .set_keep_order(&listener.core.name, listener.preserve_route_order);
-        }
-        cache.fleets.put(Arc::clone(&plan.ir_key), Arc::new(fleet), &reads);
+        add_plan_reads(plan, &mut reads);
+
+        cache.store_gateways(&mut fleet, changed);
+        cache.store_fleet(fleet, &reads);
     }
-    forget_gone_fleets(&plans, changed, cache);
+    forget_gone_fleets(&plans, cache);
+    forget_gone_gateways(&plans, changed, cache);
 }
 
-/// The look-ups that the plan itself depends on.
-fn plan_reads(plan: &FleetPlan) -> impl Iterator<Item = LookupKey> {
-    let gateways = plan
-        .gateways
-        .iter()
-        .map(|gateway| LookupKey::new(LookupKind::Object(Gateway::ROW), gateway.key()));
-    let parameters = plan
-        .class
-        .parameters()
-        .map(|key| LookupKey::new(LookupKind::Object(EnvoyProxy::ROW), key));
-    let class = [LookupKind::Object(GatewayClass::ROW), LookupKind::GatewaysOfClass]
-        .map(|kind| LookupKey::named(kind, &plan.class.name));
+/// Adds the look-ups that the plan itself depends on.
+fn add_plan_reads(plan: &FleetPlan, reads: &mut Vec<LookupKey>) {
+    for gateway in &plan.gateways {
+        reads.push(LookupKey::new(LookupKind::Object(Gateway::ROW), gateway.key()));
+    }
+    if let Some(key) = plan.class.parameters() {
+        reads.push(LookupKey::new(LookupKind::Object(EnvoyProxy::ROW), key));
+    }
+    reads.push(LookupKey::named(
+        LookupKind::Object(GatewayClass::ROW),
+        &plan.class.name,
+    ));
     // An unmerged fleet doesn't depend on the other Gateways of its class.
-    let merged = plan.class.merge_gateways;
-    gateways.chain(parameters).chain(
-        class
-            .into_iter()
-            .filter(move |read| merged || read.kind != LookupKind::GatewaysOfClass),
-    )
+    if plan.class.merge_gateways {
+        reads.push(LookupKey::named(LookupKind::GatewaysOfClass, &plan.class.name));
+    }
 }
 
-/// Forgets fleets that are no longer planned, and Gateways that are in no fleet any more.
-fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>, cache: &mut TranslationCache) {
+/// Forgets the fleets that are in no plan.
+fn forget_gone_fleets(plans: &[FleetPlan], cache: &mut TranslationCache) {
     let planned: FxHashSet<&Arc<str>> = plans.iter().map(|plan| &plan.ir_key).collect();
     let gone: Vec<Arc<str>> = cache
         .fleets
@@ -212,26 +286,24 @@ fn forget_gone_fleets(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>, c
         .filter(|key| !planned.contains(key))
         .cloned()
         .collect();
-    for key in &gone {
-        if let Some(fleet) = cache.fleets.get(key) {
-            cache
-                .last
-                .policies
-                .remove(&Decider::Fleet(Arc::clone(key)), &fleet.policies);
-        }
-        cache.fleets.remove(key);
+    for ir_key in &gone {
+        cache.remove_fleet(ir_key);
     }
-    let served: FxHashSet<ObjectKey> = plans
+}
+
+/// Forgets the Gateways that are in no plan, and adds them to `changed`.
+fn forget_gone_gateways(plans: &[FleetPlan], changed: &mut FxHashSet<LookupKey>, cache: &mut TranslationCache) {
+    let planned: FxHashSet<ObjectKey> = plans
         .iter()
         .flat_map(|plan| &plan.gateways)
         .map(|gateway| gateway.key())
         .collect();
     cache.attachments.retain(|key, _| {
-        let stays = served.contains(key);
-        if !stays {
+        let is_planned = planned.contains(key);
+        if !is_planned {
             changed.insert(LookupKey::new(LookupKind::Attachment, key.clone()));
         }
-        stays
+        is_planned
     });
 }
 
@@ -243,71 +315,46 @@ fn update_routes(
     touched: &mut FxHashSet<Arc<str>>,
     cache: &mut TranslationCache,
 ) {
-    let mut stale = cache.routes.readers_of(changed);
-    stale.extend(changed.iter().filter_map(|read| {
-        let LookupKind::Object(kind) = read.kind else {
-            return None;
-        };
-        Some(RouteId {
-            kind: RouteKind::of(kind)?,
-            key: read.key.clone(),
-        })
-    }));
-    stale.sort_unstable();
-    stale.dedup();
-    for id in stale {
-        let old = cache.routes.get(&id).cloned();
+    for id in stale_routes(changed, cache) {
         let view = TrackedResources::new(resources, &cache.attachments, config);
-        let Some(mut fragment) = route_fragment(&view, resources, &id) else {
-            if let Some(old) = old {
-                cache.assembly.remove(&old, touched);
-                cache.last.policies.remove_route(&id, &old);
-                cache.routes.remove(&id);
-                cache.last.routes.remove(&id);
-            }
-            continue;
-        };
+        let fragment = route_fragment(&view, resources, &id);
         let reads = view.into_reads();
-        // The keys are equal; this shares the allocation with everything else stored under this key.
-        fragment.key = id.key.clone();
-        if let Some(old) = old {
-            if *old == fragment {
-                cache.routes.put(id, old, &reads);
-                continue;
-            }
-            fragment.reuse_unchanged_routes(&old);
-            cache.assembly.remove(&old, touched);
-            cache.last.policies.remove_route(&id, &old);
+        match fragment {
+            Some(fragment) => cache.store_route(id, fragment, &reads, touched),
+            None => cache.remove_route(&id, touched),
         }
-        let fragment = Arc::new(fragment);
-        let attachments = &cache.attachments;
-        cache.assembly.insert(
-            &fragment,
-            |listener| keeps_order(attachments, &fragment, listener),
-            touched,
-        );
-        cache.last.policies.add_route(&id, &fragment);
-        cache.last.routes.insert(id.clone(), Arc::clone(&fragment));
-        cache.routes.put(id, fragment, &reads);
     }
 }
 
-/// Translates one route; `None` if it no longer exists.
+/// The routes that made one of the `changed` look-ups or that changed themselves, sorted.
+fn stale_routes(changed: &FxHashSet<LookupKey>, cache: &TranslationCache) -> Vec<RouteId> {
+    let mut stale = cache.routes.readers_of(changed);
+    for lookup in changed {
+        if let LookupKind::Object(object_kind) = lookup.kind
+            && let Some(kind) = RouteKind::of(object_kind)
+        {
+            stale.push(RouteId {
+                kind,
+                key: lookup.key.clone(),
+            });
+        }
+    }
+    stale.sort_unstable();
+    stale.dedup();
+    stale
+}
+
+/// Translates one route; `None` if it doesn't exist.
 fn route_fragment(view: &TrackedResources<'_>, resources: &Resources, id: &RouteId) -> Option<RouteFragment> {
     let RouteId { kind, key } = id;
-    match kind {
-        RouteKind::Http => resources
-            .http_routes()
-            .get(key)
-            .map(|route| request_route(view, *kind, route)),
-        RouteKind::Grpc => resources
-            .grpc_routes()
-            .get(key)
-            .map(|route| request_route(view, *kind, route)),
-        RouteKind::Tls => resources.tls_routes().get(key).map(|route| tls_route(view, route)),
-        RouteKind::Tcp => resources.tcp_routes().get(key).map(|route| tcp_route(view, route)),
-        RouteKind::Udp => resources.udp_routes().get(key).map(|route| udp_route(view, route)),
-    }
+    let fragment = match kind {
+        RouteKind::Http => request_route(view, *kind, resources.http_routes().get(key)?),
+        RouteKind::Grpc => request_route(view, *kind, resources.grpc_routes().get(key)?),
+        RouteKind::Tls => tls_route(view, resources.tls_routes().get(key)?),
+        RouteKind::Tcp => tcp_route(view, resources.tcp_routes().get(key)?),
+        RouteKind::Udp => udp_route(view, resources.udp_routes().get(key)?),
+    };
+    Some(fragment)
 }
 
 /// Whether a listener that `fragment` is attached to keeps its routes in the order of their objects.
@@ -315,13 +362,7 @@ fn keeps_order(attachments: &Attachments, fragment: &RouteFragment, listener: &s
     fragment
         .gateways()
         .filter_map(|gateway| attachments.get(gateway))
-        .filter(|context| {
-            context
-                .listeners
-                .iter()
-                .any(|candidate| &*candidate.ir_name == listener)
-        })
-        .any(|context| context.preserves_route_order())
+        .any(|context| context.listener(listener).is_some() && context.preserves_route_order())
 }
 
 /// Adds the routes to their fleets' XdsIR. An unchanged fleet keeps its previous XdsIR.
@@ -332,74 +373,102 @@ fn assemble(
     cache: &TranslationCache,
 ) -> Translation {
     let last = &cache.last;
+
     let mut listeners = last.listeners.clone();
     for listener in touched {
         listeners.insert(Arc::clone(listener), cache.assembly.summary(listener));
     }
+    listeners.retain(|_, summary| summary.attached > 0);
+
     let mut fleets = BTreeMap::new();
     let mut xds = BTreeMap::new();
-    let mut keys: Vec<&Arc<str>> = cache.fleets.keys().collect();
-    keys.sort_unstable();
-    for key in keys {
-        let Some(fleet) = cache.fleets.get(key) else { continue };
-        let unchanged = last.fleets.get(key).is_some_and(|old| {
-            let traffic = |fleet: &Fleet| fleet.gateways.first().and_then(|gateway| gateway.traffic.clone());
-            Arc::ptr_eq(&old.frame, &fleet.frame) && (Arc::ptr_eq(old, fleet) || traffic(old) == traffic(fleet))
-        });
-        let untouched = || {
-            fleet
-                .frame
-                .listeners()
-                .all(|listener| !touched.contains(listener.name.as_str()))
-                && fleet
-                    .frame
-                    .unready_listeners
-                    .iter()
-                    .all(|listener| !touched.contains(listener.name.as_str()))
+    let mut ir_keys: Vec<&Arc<str>> = cache.fleets.keys().collect();
+    ir_keys.sort_unstable();
+    for ir_key in ir_keys {
+        let Some(fleet) = cache.fleets.get(ir_key) else {
+            continue;
         };
-        let assembled = match last.xds.get(key) {
-            Some(old) if unchanged && untouched() => Arc::clone(old),
-            _ => Arc::new(with_routes(fleet, &cache.assembly)),
+        let fleet_xds = match reusable_xds(fleet, last, touched) {
+            Some(previous) => Arc::clone(previous),
+            None => Arc::new(with_routes(fleet, &cache.assembly)),
         };
-        let fleet = match default_host::with_faults(&fleet.policies, &assembled) {
-            None => Arc::clone(fleet),
-            Some(policies) => {
-                let fleet = Fleet {
-                    policies,
-                    ..Fleet::clone(fleet)
-                };
-                last.fleets
-                    .get(key)
-                    .filter(|old| ***old == fleet)
-                    .map_or_else(|| Arc::new(fleet), Arc::clone)
-            }
-        };
-        xds.insert(Arc::clone(key), assembled);
-        fleets.insert(Arc::clone(key), fleet);
+        fleets.insert(Arc::clone(ir_key), with_default_host_faults(fleet, &fleet_xds, last));
+        xds.insert(Arc::clone(ir_key), fleet_xds);
     }
-    listeners.retain(|_, summary| summary.attached > 0);
-    let wanted = cache
-        .fleets
-        .external_reads()
-        .chain(cache.routes.external_reads())
-        .collect();
-    let routes = last.routes.clone();
-    let policies = last.policies.clone();
+
+    let external_reads = cache.fleets.external_reads().chain(cache.routes.external_reads());
     Translation {
         classes,
         fleets,
-        routes,
-        policies,
+        routes: last.routes.clone(),
+        policies: last.policies.clone(),
         listeners,
         xds,
         unclassed,
-        wanted,
+        wanted: external_reads.collect(),
+    }
+}
+
+/// The fleet's XdsIR from the `last` translation, if nothing that it is made from has changed.
+fn reusable_xds<'t>(
+    fleet: &Arc<Fleet>,
+    last: &'t Translation,
+    touched: &FxHashSet<Arc<str>>,
+) -> Option<&'t Arc<ir::xds::Xds>> {
+    let old = last.fleets.get(&fleet.ir_key)?;
+    if !Arc::ptr_eq(&old.frame, &fleet.frame) {
+        return None;
+    }
+    if !Arc::ptr_eq(old, fleet) && gateway_traffic_policy(old) != gateway_traffic_policy(fleet) {
+        return None;
+    }
+
+    let ready = fleet.frame.listeners().map(|listener| listener.name.as_str());
+    let unready = fleet
+        .frame
+        .unready_listeners
+        .iter()
+        .map(|listener| listener.name.as_str());
+    if ready.chain(unready).any(|name| touched.contains(name)) {
+        return None;
+    }
+    last.xds.get(&fleet.ir_key)
+}
+
+/// The BackendTrafficPolicy that applies to the fleet's shared clusters. `mergeBackends` excludes `mergeGateways`, so a
+/// fleet with shared clusters has only one Gateway.
+fn gateway_traffic_policy(fleet: &Fleet) -> Option<&InheritedPolicy> {
+    fleet.gateways.first()?.traffic.as_ref()
+}
+
+/// The fleet, with a fault for each policy that needs a default host that the routes in `xds` don't provide. A result
+/// that equals the `last` one keeps its `Arc`.
+fn with_default_host_faults(fleet: &Arc<Fleet>, xds: &ir::xds::Xds, last: &Translation) -> Arc<Fleet> {
+    let Some(policies) = default_host::with_faults(&fleet.policies, xds) else {
+        return Arc::clone(fleet);
+    };
+    let fleet = Fleet {
+        policies,
+        ..Fleet::clone(fleet)
+    };
+    match last.fleets.get(&fleet.ir_key) {
+        Some(old) if **old == fleet => Arc::clone(old),
+        _ => Arc::new(fleet),
     }
 }
 
 /// The XdsIR of a fleet with its listeners' routes added.
 fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     let mut xds = (*fleet.frame).clone();
+    add_http_routes(&mut xds, assembly);
+    keep_client_certificate_if_used(&mut xds, assembly);
+    add_layer4_routes(&mut xds, assembly);
+    xds.backend_clusters = shared_clusters(fleet, assembly, &xds);
+    xds
+}
+
+/// Gives the HTTP listeners their routes, and the settings that depend on those.
+fn add_http_routes(xds: &mut ir::xds::Xds, assembly: &Assembly) {
     for listener in &mut xds.http {
         listener.routes = assembly.routes(&listener.core.name);
         geo_ip::remove_unused_provider(listener);
@@ -409,7 +478,10 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     for listener in &mut xds.unready_listeners {
         listener.is_protected |= assembly.has_unserved_protection(&listener.name);
     }
-    keep_client_certificate_if_used(&mut xds, assembly);
+}
+
+/// Gives the TCP and UDP listeners their routes.
+fn add_layer4_routes(xds: &mut ir::xds::Xds, assembly: &Assembly) {
     for listener in &mut xds.tcp {
         listener.routes = assembly.tcp_routes(&listener.core.name);
         if let Some(tls) = &listener.tls {
@@ -421,8 +493,6 @@ fn with_routes(fleet: &Fleet, assembly: &Assembly) -> ir::xds::Xds {
     for listener in &mut xds.udp {
         listener.route = assembly.udp_route(&listener.core.name);
     }
-    xds.backend_clusters = shared_clusters(fleet, assembly, &xds);
-    xds
 }
 
 /// Removes the proxies' client certificate from a fleet that calls no control plane service.
@@ -430,11 +500,11 @@ fn keep_client_certificate_if_used(xds: &mut ir::xds::Xds, assembly: &Assembly) 
     let Some(global) = &mut xds.global_resources else {
         return;
     };
-    if !xds
+    let is_used = xds
         .http
         .iter()
-        .any(|listener| assembly.calls_control_plane(&listener.core.name))
-    {
+        .any(|listener| assembly.calls_control_plane(&listener.core.name));
+    if !is_used {
         global.envoy_client_certificate = None;
     }
     if *global == GlobalResources::default() {
@@ -448,6 +518,32 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
     if clusters.is_empty() {
         return Vec::new();
     }
+
+    let used: FxHashSet<&Arc<str>> = destinations(xds)
+        .flat_map(|destination| &destination.backend_cluster_refs)
+        .map(|reference| &reference.name)
+        .collect();
+    let gateway_policy = gateway_traffic_policy(fleet);
+
+    let mut served = Vec::new();
+    for cluster in clusters {
+        if !used.contains(&cluster.name) {
+            continue;
+        }
+        let mut cluster = Arc::unwrap_or_clone(cluster);
+        // A policy on the backend is already merged with the Gateway's.
+        if cluster.traffic.is_none()
+            && let Some(policy) = gateway_policy
+        {
+            policy.applied.apply_to_cluster(&mut cluster);
+        }
+        served.push(cluster);
+    }
+    served
+}
+
+/// The destinations of all HTTP, TCP and UDP routes.
+fn destinations(xds: &ir::xds::Xds) -> impl Iterator<Item = &Arc<RouteDestination>> {
     let http = xds
         .http
         .iter()
@@ -462,21 +558,5 @@ fn shared_clusters(fleet: &Fleet, assembly: &Assembly, xds: &ir::xds::Xds) -> Ve
         .udp
         .iter()
         .filter_map(|listener| listener.route.as_ref()?.destination.as_ref());
-    let destinations = http.chain(tcp).chain(udp);
-    let used: FxHashSet<&Arc<str>> = destinations
-        .flat_map(|destination| &destination.backend_cluster_refs)
-        .map(|shared| &shared.name)
-        .collect();
-    // `mergeBackends` excludes `mergeGateways`, so the fleet has only one Gateway.
-    let traffic = fleet.gateways.first().and_then(|gateway| gateway.traffic.as_ref());
-    let served = clusters.into_iter().filter(|cluster| used.contains(&cluster.name));
-    let with_traffic = served.map(|cluster| {
-        let mut cluster = Arc::unwrap_or_clone(cluster);
-        // A policy on the backend is already merged with it.
-        if let Some(above) = traffic.filter(|_| cluster.traffic.is_none()) {
-            above.applied.apply_to_cluster(&mut cluster);
-        }
-        cluster
-    });
-    with_traffic.collect()
+    http.chain(tcp).chain(udp)
 }

@@ -17,7 +17,7 @@ use rustc_hash::FxHashSet;
 use super::overlaps::{OverlapKey, overlap_key};
 use super::precedence::Precedence;
 use crate::attachment::hostnames::{Closeness, closeness};
-use crate::decision::{Layer4Route, ListenerOutcome, RouteFragment, RouteKind};
+use crate::decision::{Layer4Route, ListenerDecision, ListenerOutcome, RouteFragment, RouteKind};
 
 /// Identifies a route of any kind.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -102,7 +102,7 @@ impl ListenerSummary {
     /// The routes in overlap groups that changed since `earlier` and that have or had more than one member. Takes time
     /// proportional to the diff.
     pub fn overlaps_changed_since<'a>(&'a self, earlier: &'a Self) -> impl Iterator<Item = &'a RouteId> {
-        earlier.overlaps.diff(&self.overlaps).flat_map(|item| {
+        let changed_groups = earlier.overlaps.diff(&self.overlaps).map(|item| {
             let (old, new): (&[RouteId], &[RouteId]) = match item {
                 DiffItem::Add(_, new) => (&[], new),
                 DiffItem::Update {
@@ -111,8 +111,11 @@ impl ListenerSummary {
                 } => (old, new),
                 DiffItem::Remove(_, old) => (old, &[]),
             };
-            old.iter().chain(new).filter(move |_| old.len() > 1 || new.len() > 1)
-        })
+            (old, new)
+        });
+        changed_groups
+            .filter(|(old, new)| old.len() > 1 || new.len() > 1)
+            .flat_map(|(old, new)| old.iter().chain(new))
     }
 }
 
@@ -123,27 +126,8 @@ impl Assembly {
             let Some(listener) = self.listeners.get_mut(contribution.listener) else {
                 continue;
             };
-            listener.attached -= 1;
-            listener.unserved_protections -= i32::from(contribution.has_unserved_protection);
-            listener.grpc_routes -= i32::from(fragment.kind == RouteKind::Grpc);
-            for (index, route) in contribution.routes.iter().enumerate() {
-                if listener
-                    .entries
-                    .remove(&contribution.position(index, route, listener.keep_order))
-                    .is_some()
-                {
-                    listener.control_plane_callers -= i32::from(calls_control_plane(route));
-                    listener.forget_overlap(&contribution.owner(), route);
-                }
-            }
-            if contribution.layer4.is_some() {
-                listener.layer4.remove(&contribution.position_at(0, None));
-                listener.layer4_hostnames.remove(&contribution.position_at(0, None));
-            }
-            for index in 0..contribution.clusters.len() {
-                listener.clusters.remove(&contribution.position_at(index, None));
-            }
-            if listener.attached <= 0 && listener.entries.is_empty() && listener.layer4.is_empty() {
+            listener.remove(&contribution);
+            if listener.is_empty() {
                 self.listeners.remove(contribution.listener);
             }
             touched.insert(Arc::clone(contribution.listener));
@@ -165,37 +149,7 @@ impl Assembly {
                     keep_order: keeps_order(contribution.listener),
                     ..ListenerRoutes::default()
                 });
-            listener.attached += 1;
-            listener.unserved_protections += i32::from(contribution.has_unserved_protection);
-            listener.grpc_routes += i32::from(fragment.kind == RouteKind::Grpc);
-            for (index, route) in contribution.routes.iter().enumerate() {
-                listener.entries.insert(
-                    contribution.position(index, route, listener.keep_order),
-                    Arc::clone(route),
-                );
-                listener.control_plane_callers += i32::from(calls_control_plane(route));
-                // There is nearly always just one owner.
-                let owners = listener
-                    .overlaps
-                    .entry(overlap_key(route))
-                    .or_insert_with(|| Vec::with_capacity(1));
-                // Keep the owners sorted regardless of insertion order, so that full and incremental runs agree.
-                let owner = contribution.owner();
-                owners.insert(owners.partition_point(|other| *other <= owner), owner);
-            }
-            if let Some(route) = contribution.layer4 {
-                listener.layer4.insert(contribution.position_at(0, None), route.clone());
-                if !fragment.ranked_hostnames.is_empty() {
-                    listener
-                        .layer4_hostnames
-                        .insert(contribution.position_at(0, None), fragment.ranked_hostnames.clone());
-                }
-            }
-            for (index, cluster) in contribution.clusters.iter().enumerate() {
-                listener
-                    .clusters
-                    .insert(contribution.position_at(index, None), Arc::clone(cluster));
-            }
+            listener.insert(&contribution);
             touched.insert(Arc::clone(contribution.listener));
         }
     }
@@ -205,15 +159,14 @@ impl Assembly {
         let Some(listener) = self.listeners.get_mut(listener) else {
             return;
         };
-        if listener.keep_order != keep_order {
-            listener.keep_order = keep_order;
-            listener.entries = std::mem::take(&mut listener.entries)
-                .into_iter()
-                .map(|(position, route)| {
-                    let precedence = (!keep_order).then(|| Precedence::of(&route));
-                    (Position { precedence, ..position }, route)
-                })
-                .collect();
+        if listener.keep_order == keep_order {
+            return;
+        }
+
+        listener.keep_order = keep_order;
+        for (mut position, route) in std::mem::take(&mut listener.entries) {
+            position.precedence = precedence(&route, keep_order);
+            listener.entries.insert(position, route);
         }
     }
 
@@ -227,17 +180,20 @@ impl Assembly {
 
     /// The clusters that routes of these listeners share, each once, in the order of the routes.
     pub(crate) fn clusters<'l>(&self, listeners: impl Iterator<Item = &'l str>) -> Vec<Arc<BackendCluster>> {
-        let found = listeners
+        let mut references: Vec<(&Position, &Arc<BackendCluster>)> = listeners
             .filter_map(|name| self.listeners.get(name))
-            .flat_map(|listener| &listener.clusters);
-        let mut found: Vec<_> = found.collect();
-        found.sort_by_key(|(position, _)| *position);
+            .flat_map(|listener| &listener.clusters)
+            .collect();
+        references.sort_by_key(|(position, _)| *position);
+
         let mut seen = FxHashSet::default();
-        found
-            .into_iter()
-            .filter(|(_, it)| seen.insert(&it.name))
-            .map(|(_, cluster)| Arc::clone(cluster))
-            .collect()
+        let mut clusters = Vec::new();
+        for (_, cluster) in references {
+            if seen.insert(&cluster.name) {
+                clusters.push(Arc::clone(cluster));
+            }
+        }
+        clusters
     }
 
     /// Whether GRPCRoutes are attached to the listener.
@@ -268,24 +224,34 @@ impl Assembly {
         let Some(listener) = self.listeners.get(listener) else {
             return Vec::new();
         };
-        let tcp = |(position, route): (&Position, &Layer4Route)| match route {
-            Layer4Route::Tcp(route) => Some((
-                position.kind,
-                listener.without_more_specific_snis(position, (**route).clone()),
-            )),
-            Layer4Route::Udp(_) => None,
-        };
-        let mut routes = listener.layer4.iter().filter_map(tcp).peekable();
-        match routes.peek() {
-            Some((RouteKind::Tls, _)) => {
-                let mut taken = FxHashSet::default();
-                let routes = routes.take_while(|(kind, _)| *kind == RouteKind::Tls);
-                routes
-                    .filter_map(|(_, route)| without_duplicate_snis(route, &mut taken))
-                    .collect()
+
+        let tls_routes = listener
+            .layer4
+            .iter()
+            .take_while(|(position, _)| position.kind == RouteKind::Tls);
+        let mut has_tls_route = false;
+        let mut taken_snis = FxHashSet::default();
+        let mut served = Vec::new();
+        for (position, route) in tls_routes {
+            let Layer4Route::Tcp(route) = route else {
+                continue;
+            };
+            has_tls_route = true;
+            let route = listener.without_more_specific_snis(position, TcpRoute::clone(route));
+            if let Some(route) = without_duplicate_snis(route, &mut taken_snis) {
+                served.push(route);
             }
-            _ => routes.take(1).map(|(_, route)| route).collect(),
         }
+        if has_tls_route {
+            return served;
+        }
+
+        for (position, route) in &listener.layer4 {
+            if let Layer4Route::Tcp(route) = route {
+                return vec![listener.without_more_specific_snis(position, TcpRoute::clone(route))];
+            }
+        }
+        Vec::new()
     }
 
     /// The route one UDP listener serves: the first UDPRoute. All count as attached.
@@ -302,33 +268,113 @@ impl Assembly {
 
     /// The summary of one listener.
     pub(crate) fn summary(&self, listener: &str) -> ListenerSummary {
-        self.listeners
-            .get(listener)
-            .map_or_else(ListenerSummary::default, |listener| ListenerSummary {
-                attached: listener.attached,
-                overlaps: listener.overlaps.clone(),
-            })
+        let Some(listener) = self.listeners.get(listener) else {
+            return ListenerSummary::default();
+        };
+        ListenerSummary {
+            attached: listener.attached,
+            overlaps: listener.overlaps.clone(),
+        }
     }
 }
 
 impl ListenerRoutes {
+    fn is_empty(&self) -> bool {
+        self.attached <= 0 && self.entries.is_empty() && self.layer4.is_empty()
+    }
+
+    /// Counts the attachment, and inserts its IR routes and shared clusters.
+    fn insert(&mut self, contribution: &ListenerContribution<'_>) {
+        let fragment = contribution.fragment;
+        self.attached += 1;
+        self.unserved_protections += i32::from(contribution.has_unserved_protection);
+        self.grpc_routes += i32::from(fragment.kind == RouteKind::Grpc);
+
+        for (index, route) in contribution.routes.iter().enumerate() {
+            let position = contribution.http_position(index, route, self.keep_order);
+            self.entries.insert(position, Arc::clone(route));
+            self.control_plane_callers += i32::from(calls_control_plane(route));
+            self.record_overlap(contribution.owner(), route);
+        }
+
+        if let Some(route) = contribution.layer4 {
+            self.layer4.insert(contribution.position_by_age(0), route.clone());
+            if !fragment.ranked_hostnames.is_empty() {
+                let hostnames = fragment.ranked_hostnames.clone();
+                self.layer4_hostnames.insert(contribution.position_by_age(0), hostnames);
+            }
+        }
+
+        for (index, cluster) in contribution.clusters.iter().enumerate() {
+            self.clusters
+                .insert(contribution.position_by_age(index), Arc::clone(cluster));
+        }
+    }
+
+    /// Undoes [`ListenerRoutes::insert`].
+    fn remove(&mut self, contribution: &ListenerContribution<'_>) {
+        self.attached -= 1;
+        self.unserved_protections -= i32::from(contribution.has_unserved_protection);
+        self.grpc_routes -= i32::from(contribution.fragment.kind == RouteKind::Grpc);
+
+        for (index, route) in contribution.routes.iter().enumerate() {
+            let position = contribution.http_position(index, route, self.keep_order);
+            if self.entries.remove(&position).is_some() {
+                self.control_plane_callers -= i32::from(calls_control_plane(route));
+                self.forget_overlap(&contribution.owner(), route);
+            }
+        }
+
+        if contribution.layer4.is_some() {
+            let position = contribution.position_by_age(0);
+            self.layer4.remove(&position);
+            self.layer4_hostnames.remove(&position);
+        }
+
+        for index in 0..contribution.clusters.len() {
+            self.clusters.remove(&contribution.position_by_age(index));
+        }
+    }
+
     /// The route at `position`, without the server names that another route's hostnames match more closely.
     fn without_more_specific_snis(&self, position: &Position, mut route: TcpRoute) -> TcpRoute {
-        let own = self
+        let hostnames = self
             .layer4_hostnames
             .get(position)
             .map(Vec::as_slice)
             .unwrap_or_default();
-        if let Some(inspector) = route.tls.as_mut().and_then(|tls| tls.inspector.as_mut()) {
-            // No route can match more closely than one that lists the name itself.
-            inspector.snis.retain(|name| {
-                let is_closer = |other: &Vec<String>| closeness(other, name) < closeness(own, name);
-                own.contains(name) || !self.layer4_hostnames.values().any(is_closer)
-            });
+        if let Some(tls) = &mut route.tls
+            && let Some(inspector) = &mut tls.inspector
+        {
+            inspector.snis.retain(|sni| !self.has_closer_route(hostnames, sni));
         }
         route
     }
 
+    /// Whether the hostnames of some layer 4 route match `sni` more closely than `hostnames` do.
+    fn has_closer_route(&self, hostnames: &[String], sni: &str) -> bool {
+        // No route can match more closely than one that lists the name itself.
+        if hostnames.iter().any(|hostname| hostname == sni) {
+            return false;
+        }
+        self.layer4_hostnames
+            .values()
+            .any(|other| closeness(other, sni) < closeness(hostnames, sni))
+    }
+
+    /// Adds `owner` to the group of routes with the matches of `route`.
+    fn record_overlap(&mut self, owner: RouteId, route: &ir::route::http::HttpRoute) {
+        // There is nearly always just one owner.
+        let owners = self
+            .overlaps
+            .entry(overlap_key(route))
+            .or_insert_with(|| Vec::with_capacity(1));
+        // Keep the owners sorted regardless of insertion order, so that full and incremental runs agree.
+        let index = owners.partition_point(|other| *other <= owner);
+        owners.insert(index, owner);
+    }
+
+    /// Undoes [`ListenerRoutes::record_overlap`].
     fn forget_overlap(&mut self, owner: &RouteId, route: &ir::route::http::HttpRoute) {
         let key = overlap_key(route);
         let Some(owners) = self.overlaps.get_mut(&key) else {
@@ -345,12 +391,21 @@ impl ListenerRoutes {
 
 /// Whether the route makes proxies call the rate limit service or fetch a Wasm module from the agent.
 fn calls_control_plane(route: &ir::route::http::HttpRoute) -> bool {
-    let limit = route.traffic.as_ref().and_then(|traffic| traffic.rate_limit.as_ref());
-    limit.is_some_and(|limit| limit.global.is_some())
-        || route
-            .envoy_extensions
-            .as_ref()
-            .is_some_and(|it| it.wasms.iter().any(|wasm| wasm.http_wasm_code.is_some()))
+    if let Some(traffic) = &route.traffic
+        && let Some(limit) = &traffic.rate_limit
+        && limit.global.is_some()
+    {
+        return true;
+    }
+    let Some(extensions) = &route.envoy_extensions else {
+        return false;
+    };
+    extensions.wasms.iter().any(|wasm| wasm.http_wasm_code.is_some())
+}
+
+/// The precedence of the route's match; `None` on a listener that preserves route order.
+fn precedence(route: &ir::route::http::HttpRoute, keep_order: bool) -> Option<Precedence> {
+    if keep_order { None } else { Some(Precedence::of(route)) }
 }
 
 /// The route without the server names that are already `taken`; `None` if none is left. Envoy rejects a listener with
@@ -372,7 +427,30 @@ struct ListenerContribution<'a> {
     has_unserved_protection: bool,
 }
 
-impl ListenerContribution<'_> {
+impl<'a> ListenerContribution<'a> {
+    /// The contribution of the parentRef with index `parent`; `None` if the route isn't attached to the listener.
+    fn new(fragment: &'a RouteFragment, parent: usize, decision: &'a ListenerDecision) -> Option<Self> {
+        let ListenerOutcome::Attached {
+            routes,
+            layer4,
+            hostnames: _,
+            listener_ready: _,
+        } = &decision.outcome
+        else {
+            return None;
+        };
+        Some(Self {
+            fragment,
+            parent,
+            listener: &decision.ir_name,
+            routes,
+            layer4: layer4.as_ref(),
+            clusters: &decision.clusters,
+            has_unserved_protection: decision.has_unserved_protection,
+        })
+    }
+
+    /// The route that it comes from.
     fn owner(&self) -> RouteId {
         RouteId {
             kind: self.fragment.kind,
@@ -380,18 +458,20 @@ impl ListenerContribution<'_> {
         }
     }
 
-    fn position(&self, index: usize, route: &ir::route::http::HttpRoute, keep_order: bool) -> Position {
-        let hostname = closeness(&self.fragment.ranked_hostnames, &route.hostname);
+    /// The position of an HTTP route: by hostname, then by match, then by age.
+    fn http_position(&self, index: usize, route: &ir::route::http::HttpRoute, keep_order: bool) -> Position {
         Position {
-            hostname,
-            ..self.position_at(index, (!keep_order).then(|| Precedence::of(route)))
+            hostname: closeness(&self.fragment.ranked_hostnames, &route.hostname),
+            precedence: precedence(route, keep_order),
+            ..self.position_by_age(index)
         }
     }
 
-    fn position_at(&self, index: usize, precedence: Option<Precedence>) -> Position {
+    /// The position of a layer 4 route or a cluster, which have no matches to rank.
+    fn position_by_age(&self, index: usize) -> Position {
         Position {
             hostname: Closeness::default(),
-            precedence,
+            precedence: None,
             kind: self.fragment.kind,
             created: self.fragment.created,
             key: self.fragment.key.clone(),
@@ -401,27 +481,10 @@ impl ListenerContribution<'_> {
     }
 }
 
+/// One contribution for each listener that each parentRef attaches the route to.
 fn contributions(fragment: &RouteFragment) -> impl Iterator<Item = ListenerContribution<'_>> {
     fragment.parents.iter().flat_map(move |parent| {
-        parent
-            .listeners()
-            .iter()
-            .filter_map(move |decision| match &decision.outcome {
-                ListenerOutcome::Attached {
-                    routes,
-                    layer4,
-                    hostnames: _,
-                    listener_ready: _,
-                } => Some(ListenerContribution {
-                    fragment,
-                    parent: parent.index,
-                    listener: &decision.ir_name,
-                    routes,
-                    layer4: layer4.as_ref(),
-                    clusters: &decision.clusters,
-                    has_unserved_protection: decision.has_unserved_protection,
-                }),
-                _ => None,
-            })
+        let decisions = parent.listeners().iter();
+        decisions.filter_map(move |decision| ListenerContribution::new(fragment, parent.index, decision))
     })
 }

@@ -24,7 +24,7 @@ pub struct Memo<K, V> {
 struct Fingerprint(u64);
 
 impl Fingerprint {
-    fn of(read: &LookupKey) -> Self {
+    fn new(read: &LookupKey) -> Self {
         Self(FxBuildHasher.hash_one(read))
     }
 }
@@ -78,15 +78,18 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
     /// The sorted keys of the results that made any of the `changed` look-ups.
     pub fn readers_of(&self, changed: &FxHashSet<LookupKey>) -> Vec<K> {
-        let of = |read| {
-            self.readers
-                .range((read, None)..)
-                .take_while(move |(other, _)| *other == read)
-        };
-        let readers = changed.iter().map(Fingerprint::of).flat_map(of);
-        let mut keys: Vec<K> = readers
-            .filter_map(|(_, reader)| Some(K::clone(&reader.as_ref()?.0)))
-            .collect();
+        let mut keys = Vec::new();
+        for lookup in changed {
+            let fingerprint = Fingerprint::new(lookup);
+            for (read, reader) in self.readers.range((fingerprint, None)..) {
+                if *read != fingerprint {
+                    break;
+                }
+                if let Some(Reader(key)) = reader {
+                    keys.push(K::clone(key));
+                }
+            }
+        }
         keys.sort_unstable();
         keys.dedup();
         keys
@@ -95,17 +98,22 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
     /// Caches `value` and its look-ups (`reads`), replacing any entry for `key`.
     pub fn put(&mut self, key: K, value: Arc<V>, reads: &[LookupKey]) {
         let external_reads: Box<[LookupKey]> = reads.iter().filter(|read| read.kind.is_external()).cloned().collect();
-        let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::of).collect();
+        let reads: Box<[Fingerprint]> = reads.iter().map(Fingerprint::new).collect();
+
+        // With the same look-ups, the indexes are still correct.
         if let Some(entry) = self.entries.get_mut(&key)
-            && (&entry.reads, &entry.external_reads) == (&reads, &external_reads)
+            && entry.reads == reads
+            && entry.external_reads == external_reads
         {
             entry.value = value;
             return;
         }
+
         self.remove(&key);
         let key = Arc::new(key);
-        self.readers
-            .extend(reads.iter().map(|read| (*read, Some(Reader(Arc::clone(&key))))));
+        for read in &reads {
+            self.readers.insert((*read, Some(Reader(Arc::clone(&key)))));
+        }
         for read in &external_reads {
             *self.external_reads.entry(read.clone()).or_default() += 1;
         }
@@ -121,24 +129,18 @@ impl<K: Clone + Eq + Hash + Ord, V> Memo<K, V> {
 
     /// Removes the entry for `key`.
     pub fn remove(&mut self, key: &K) {
-        let Some((
-            key,
-            Entry {
-                value: _,
-                reads,
-                external_reads,
-            },
-        )) = self.entries.remove_entry(key)
-        else {
+        let Some((key, entry)) = self.entries.remove_entry(key) else {
             return;
         };
-        for read in reads {
+        for read in entry.reads {
             self.readers.remove(&(read, Some(Reader(Arc::clone(&key)))));
         }
-        for read in &external_reads {
+        for read in &entry.external_reads {
             match self.external_reads.get_mut(read) {
                 Some(readers) if *readers > 1 => *readers -= 1,
-                _ => drop(self.external_reads.remove(read)),
+                _ => {
+                    self.external_reads.remove(read);
+                }
             }
         }
     }

@@ -13,77 +13,83 @@ pub struct OverlapKey(u128);
 /// The overlap key of one IR route. Its traffic policy matters too: a CONNECT upgrade replaces the path match.
 pub fn overlap_key(route: &HttpRoute) -> OverlapKey {
     let mut hash = Xxh3::new();
-    text(&mut hash, &route.hostname);
-    if route
+    hash_string(&mut hash, &route.hostname);
+
+    let has_connect_upgrade = route
         .traffic
         .as_ref()
-        .is_some_and(|traffic| traffic.has_connect_upgrade())
-    {
+        .is_some_and(|traffic| traffic.has_connect_upgrade());
+    if has_connect_upgrade {
         hash.update(b"C");
     } else {
-        path(&mut hash, route.path_match.as_ref());
+        hash_path(&mut hash, route.path_match.as_ref());
     }
-    conditions(&mut hash, &route.header_matches, true);
-    conditions(&mut hash, &route.query_param_matches, false);
-    conditions(&mut hash, &route.cookie_matches, false);
+
+    hash_conditions(&mut hash, &route.header_matches, NameCase::Ignored);
+    hash_conditions(&mut hash, &route.query_param_matches, NameCase::Significant);
+    hash_conditions(&mut hash, &route.cookie_matches, NameCase::Significant);
     OverlapKey(hash.digest128())
 }
 
+/// Whether upper and lower case differ in the name of a condition.
+#[derive(Clone, Copy)]
+enum NameCase {
+    Ignored,
+    Significant,
+}
+
 /// Hashes a string with a length prefix, so that its end is unambiguous.
-fn text(hash: &mut Xxh3, text: &str) {
+fn hash_string(hash: &mut Xxh3, text: &str) {
     hash.update(&text.len().to_le_bytes());
     hash.update(text.as_bytes());
 }
 
-/// A missing path counts as the prefix `/`, and a prefix's trailing slash is ignored.
-fn path(hash: &mut Xxh3, path: Option<&StringMatch>) {
-    let root = || StringMatch {
-        prefix: Some("/".to_owned()),
-        ..StringMatch::default()
+/// Hashes a path match. A missing path equals the prefix `/`, and a prefix's trailing slash is ignored.
+fn hash_path(hash: &mut Xxh3, path: Option<&StringMatch>) {
+    let Some(path) = path else {
+        let root = StringMatch {
+            prefix: Some("/".to_owned()),
+            ..StringMatch::default()
+        };
+        hash_condition(hash, &root, NameCase::Significant);
+        return;
     };
-    match path {
-        None => condition(hash, &root(), false),
-        Some(path) => match path.prefix.as_deref() {
-            Some(prefix) if prefix != "/" && prefix.ends_with('/') => {
-                let trimmed = prefix.strip_suffix('/').unwrap_or(prefix).to_owned();
-                condition(
-                    hash,
-                    &StringMatch {
-                        prefix: Some(trimmed),
-                        ..path.clone()
-                    },
-                    false,
-                );
-            }
-            _ => condition(hash, path, false),
-        },
+
+    if let Some(prefix) = &path.prefix
+        && prefix != "/"
+        && let Some(trimmed) = prefix.strip_suffix('/')
+    {
+        let without_slash = StringMatch {
+            prefix: Some(trimmed.to_owned()),
+            ..path.clone()
+        };
+        hash_condition(hash, &without_slash, NameCase::Significant);
+    } else {
+        hash_condition(hash, path, NameCase::Significant);
     }
 }
 
-/// The order of conditions is irrelevant, so their hashes are sorted.
-fn conditions(hash: &mut Xxh3, conditions: &[StringMatch], ignore_case: bool) {
+/// Hashes conditions of one type. Their order is irrelevant, so their hashes are sorted.
+fn hash_conditions(hash: &mut Xxh3, conditions: &[StringMatch], case: NameCase) {
     hash.update(&conditions.len().to_le_bytes());
-    match conditions {
-        [] => {}
-        [one] => condition(hash, one, ignore_case),
-        several => {
-            let mut hashes: Vec<u128> = several
-                .iter()
-                .map(|one| {
-                    let mut hash = Xxh3::new();
-                    condition(&mut hash, one, ignore_case);
-                    hash.digest128()
-                })
-                .collect();
-            hashes.sort_unstable();
-            for one in hashes {
-                hash.update(&one.to_le_bytes());
-            }
-        }
+    if let [only] = conditions {
+        hash_condition(hash, only, case);
+        return;
+    }
+
+    let mut digests = Vec::with_capacity(conditions.len());
+    for condition in conditions {
+        let mut condition_hash = Xxh3::new();
+        hash_condition(&mut condition_hash, condition, case);
+        digests.push(condition_hash.digest128());
+    }
+    digests.sort_unstable();
+    for digest in digests {
+        hash.update(&digest.to_le_bytes());
     }
 }
 
-fn condition(hash: &mut Xxh3, condition: &StringMatch, ignore_case: bool) {
+fn hash_condition(hash: &mut Xxh3, condition: &StringMatch, case: NameCase) {
     let StringMatch {
         name,
         exact,
@@ -93,18 +99,18 @@ fn condition(hash: &mut Xxh3, condition: &StringMatch, ignore_case: bool) {
         distinct,
         invert,
     } = condition;
-    if ignore_case {
-        text(hash, &name.to_ascii_lowercase())
-    } else {
-        text(hash, name)
+    match case {
+        NameCase::Ignored => hash_string(hash, &name.to_ascii_lowercase()),
+        NameCase::Significant => hash_string(hash, name),
     }
+
     let expression = safe_regex.as_ref().map(RegularExpression::as_str);
     for value in [exact.as_deref(), prefix.as_deref(), suffix.as_deref(), expression] {
         match value {
             None => hash.update(&[0]),
             Some(value) => {
                 hash.update(&[1]);
-                text(hash, value);
+                hash_string(hash, value);
             }
         }
     }

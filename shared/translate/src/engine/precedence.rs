@@ -35,28 +35,31 @@ struct Conditions {
 impl Precedence {
     /// The precedence of one IR route.
     pub fn of(route: &HttpRoute) -> Self {
-        let (path, length) = route.path_match.as_ref().map_or((PathPrecedence::Prefix, 0), path);
+        let (path, length) = match &route.path_match {
+            Some(path) => rank_path(path),
+            None => (PathPrecedence::Prefix, 0),
+        };
         Self {
             path,
             path_length: descending(length),
-            headers: Conditions::of(&route.header_matches),
-            cookies: Conditions::of(&route.cookie_matches),
-            query_params: Conditions::of(&route.query_param_matches),
+            headers: Conditions::count(&route.header_matches),
+            cookies: Conditions::count(&route.cookie_matches),
+            query_params: Conditions::count(&route.query_param_matches),
         }
     }
 }
 
-fn path(path: &StringMatch) -> (PathPrecedence, usize) {
+/// The type of a path match, and the length that ranks it among matches of that type.
+fn rank_path(path: &StringMatch) -> (PathPrecedence, usize) {
     if let Some(exact) = &path.exact {
         (PathPrecedence::Exact, exact.len())
     } else if let Some(expression) = &path.safe_regex {
         (PathPrecedence::RegularExpression, expression.as_str().len())
     } else {
-        let length = path
-            .prefix
-            .as_deref()
-            .filter(|prefix| *prefix != "/")
-            .map_or(0, str::len);
+        let length = match path.prefix.as_deref() {
+            None | Some("/") => 0,
+            Some(prefix) => prefix.len(),
+        };
         (PathPrecedence::Prefix, length)
     }
 }
@@ -67,7 +70,7 @@ fn descending(count: usize) -> Reverse<u32> {
 }
 
 impl Conditions {
-    fn of(conditions: &[StringMatch]) -> Self {
+    fn count(conditions: &[StringMatch]) -> Self {
         let exact = conditions.iter().filter(|condition| condition.exact.is_some()).count();
         Self {
             all: descending(conditions.len()),
@@ -87,7 +90,7 @@ mod tests {
         let one = |condition: char| StringMatch {
             name: "n".to_owned(),
             exact: (condition == '=').then(|| "v".to_owned()),
-            safe_regex: RegularExpression::new("v").ok().filter(|_| condition == '~'),
+            safe_regex: (condition == '~').then(|| RegularExpression::new("v").unwrap()),
             ..StringMatch::default()
         };
         let [headers, cookies, query_params] = conditions.map(|conditions| conditions.chars().map(one).collect());

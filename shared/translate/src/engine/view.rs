@@ -89,8 +89,9 @@ impl<'a> TrackedResources<'a> {
 
     /// Records that the result may change at `moment` (Unix seconds), because something expires or becomes valid then.
     pub(crate) fn record_expiry(&self, moment: i64) {
-        self.expires_at
-            .set(Some(self.expires_at.get().map_or(moment, |until| until.min(moment))));
+        if self.expires_at.get().is_none_or(|earliest| moment < earliest) {
+            self.expires_at.set(Some(moment));
+        }
     }
 
     /// The earliest expiry time recorded.
@@ -102,9 +103,9 @@ impl<'a> TrackedResources<'a> {
     /// resolved, and are reported with the route or fleet being translated.
     pub(crate) fn record_decision(&self, decision: PolicyDecision) {
         let mut decisions = self.decisions.borrow_mut();
-        let about_it = decisions.entry(decision.policy.clone()).or_default();
-        if !about_it.contains(&decision) {
-            about_it.push(decision);
+        let recorded = decisions.entry(decision.policy.clone()).or_default();
+        if !recorded.contains(&decision) {
+            recorded.push(decision);
         }
     }
 
@@ -168,12 +169,12 @@ impl<'a> TrackedResources<'a> {
     /// The first Service (by name) of `namespace` whose labels include all of `labels`.
     pub fn service_by_labels(&self, namespace: &str, labels: &BTreeMap<String, String>) -> Option<&'a Arc<Service>> {
         // Fleets share a namespace, so a fleet that depended on all its Services would be stale after each new fleet.
-        self.reads
-            .borrow_mut()
-            .push(match OWNER_LABELS.into_iter().find_map(|label| labels.get(label)) {
-                Some(owner) => LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner)),
-                None => LookupKey::named(LookupKind::ServicesOfNamespace, namespace),
-            });
+        let lookup = match OWNER_LABELS.into_iter().find_map(|label| labels.get(label)) {
+            Some(owner) => LookupKey::new(LookupKind::ServicesOfOwner, ObjectKey::new(namespace, owner)),
+            None => LookupKey::named(LookupKind::ServicesOfNamespace, namespace),
+        };
+        self.reads.borrow_mut().push(lookup);
+
         self.resources.services().in_namespace(namespace).find(|service| {
             labels
                 .iter()
