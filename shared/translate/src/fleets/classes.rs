@@ -41,14 +41,14 @@ pub struct ClassDecision {
 impl ClassDecision {
     /// Why the class isn't accepted, if so (path into the class).
     pub fn refusal(&self) -> Option<Diagnostic> {
-        let part = || {
-            let proxy = self.envoy_proxy.as_ref()?.key();
-            let fault = self.part_fault.as_ref()?;
-            Some(invalid(format!(
-                "EnvoyProxy {proxy}: {fault}; until it is fixed, Gateways are served without this setting"
-            )))
-        };
-        self.fault.clone().or_else(part)
+        if let Some(fault) = &self.fault {
+            return Some(fault.clone());
+        }
+        let proxy = self.envoy_proxy.as_ref()?.key();
+        let fault = self.part_fault.as_ref()?;
+        Some(invalid(format!(
+            "EnvoyProxy {proxy}: {fault}; until it is fixed, Gateways are served without this setting"
+        )))
     }
 
     /// The key of the EnvoyProxy its `parametersRef` names, if it names one at all.
@@ -59,13 +59,14 @@ impl ClassDecision {
 
 /// Decides about every GatewayClass that names our controller, by name.
 pub fn decide(resources: &Resources, config: &Config) -> BTreeMap<Arc<str>, ClassDecision> {
-    resources
-        .gateway_classes()
-        .iter()
-        .filter(|class| class.spec.controller_name == config.controller_name && !is_finalized(class))
-        .map(|class| decide_one(resources, config, class))
-        .map(|decision| (Arc::clone(&decision.name), decision))
-        .collect()
+    let mut decisions = BTreeMap::new();
+    for class in resources.gateway_classes().iter() {
+        if class.spec.controller_name == config.controller_name && !is_finalized(class) {
+            let decision = decide_one(resources, config, class);
+            decisions.insert(Arc::clone(&decision.name), decision);
+        }
+    }
+    decisions
 }
 
 /// Whether the class is being deleted and no longer has our finalizer.
@@ -85,25 +86,30 @@ fn decide_one(resources: &Resources, config: &Config, class: &Arc<GatewayClass>)
         fault: None,
         merge_gateways: default_merges.unwrap_or(false),
     };
-    match parameters(resources, config, class) {
-        Ok(None) => {}
-        Ok(Some(proxy)) => {
-            decision.merge_gateways = proxy.spec.merge_gateways.or(default_merges).unwrap_or(false);
-            decision.envoy_proxy_faults = envoy_proxy::validate(&proxy.spec, config);
-            decision.envoy_proxy_warnings = envoy_proxy::warnings(&proxy.spec, config);
-            decision.part_fault =
-                client_certificate::fault_of_proxy(&proxy, config, |key| resources.secrets().get(key));
-            decision.fault = decision.envoy_proxy_faults.first().map(|fault| {
-                invalid(format!(
-                    "EnvoyProxy {} can't be used: {fault}; until it is fixed, Gateways without their own EnvoyProxy \
-                     keep their current configuration",
-                    proxy.key()
-                ))
-            });
-            decision.envoy_proxy = Some(proxy);
+
+    let proxy = match parameters(resources, config, class) {
+        Ok(Some(proxy)) => proxy,
+        Ok(None) => return decision,
+        Err(fault) => {
+            decision.fault = Some(fault);
+            return decision;
         }
-        Err(fault) => decision.fault = Some(fault),
+    };
+
+    if let Some(merge_gateways) = proxy.spec.merge_gateways {
+        decision.merge_gateways = merge_gateways;
     }
+    decision.envoy_proxy_faults = envoy_proxy::validate(&proxy.spec, config);
+    decision.envoy_proxy_warnings = envoy_proxy::warnings(&proxy.spec, config);
+    decision.part_fault = client_certificate::fault_of_proxy(&proxy, config, |key| resources.secrets().get(key));
+    if let Some(fault) = decision.envoy_proxy_faults.first() {
+        decision.fault = Some(invalid(format!(
+            "EnvoyProxy {} can't be used: {fault}; until it is fixed, Gateways without their own EnvoyProxy \
+             keep their current configuration",
+            proxy.key()
+        )));
+    }
+    decision.envoy_proxy = Some(proxy);
     decision
 }
 
@@ -147,8 +153,10 @@ fn parameters_key(reference: &ParametersReference) -> Option<ObjectKey> {
         name,
         namespace,
     } = reference;
-    (group == EnvoyProxy::GROUP && kind == EnvoyProxy::KIND && !name.is_empty())
-        .then(|| ObjectKey::new(namespace.as_deref().unwrap_or("default"), name))
+    if group != EnvoyProxy::GROUP || kind != EnvoyProxy::KIND || name.is_empty() {
+        return None;
+    }
+    Some(ObjectKey::new(namespace.as_deref().unwrap_or("default"), name))
 }
 
 fn invalid(message: String) -> Diagnostic {

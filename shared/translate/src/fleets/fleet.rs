@@ -123,7 +123,7 @@ impl GatewayContext {
 
     /// The listeners of `parent`, which are stored contiguously.
     pub fn listeners_of(&self, parent: &Parent) -> &[ListenerContext] {
-        let mut runs = self.listeners.chunk_by(|one, next| one.parent == next.parent);
+        let mut runs = self.listeners.chunk_by(|listener, next| listener.parent == next.parent);
         runs.find(|run| run.first().is_some_and(|first| first.parent == *parent))
             .unwrap_or_default()
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
-use gateway_api::envoy_proxy::{EnvoyProxy, MergeBackendsConfig};
+use gateway_api::envoy_proxy::{EnvoyProxy, EnvoyProxySpec, MergeBackendsConfig};
 use gateway_api::gateway_api::gateway::{AddressType, Gateway, LocalParametersReference};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 
@@ -63,58 +63,42 @@ impl FleetGateway {
 
 /// Resolves one Gateway's EnvoyProxy and decides whether the Gateway can be used.
 pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gateway: &Arc<Gateway>) -> FleetGateway {
-    let of_class = class
-        .parameters()
-        .and_then(|key| view.envoy_proxy(&key))
-        .filter(|_| class.envoy_proxy.is_some());
-    let (own, rejected) = match own_envoy_proxy(view, class, gateway) {
-        Ok(own) => {
-            let deleted = own.as_deref().and_then(deleted_envoy_proxy_fault);
-            (own, deleted)
-        }
+    let config = view.config();
+    let class_proxy = class_envoy_proxy(view, class);
+    let (own_proxy, reference_fault) = match own_envoy_proxy(view, class, gateway) {
+        Ok(proxy) => (proxy, None),
         Err(fault) => (None, Some(fault)),
     };
     // Merged Gateways use their class's settings, regardless of their own `parametersRef`.
-    let misses_its_envoy_proxy =
-        own.is_none() && rejected.is_some() && has_parameters_ref(gateway) && !class.merge_gateways;
-    let rejected = rejected.or_else(|| {
-        let own = own.as_ref()?;
-        let fault = client_certificate::fault_of_proxy(own, view.config(), |key| view.secret(key))?;
-        Some(cannot_be_used(&own.key(), &fault))
-    });
-    let rejected =
-        rejected.or_else(|| super::labels::fault(class, gateway).filter(|_| !view.config().gateway_namespace_mode));
-    let own_faults = own
-        .as_ref()
-        .map(|proxy| envoy_proxy::validate(&proxy.spec, view.config()))
-        .unwrap_or_default();
-    let default = view.config().default_envoy_proxy.as_deref();
-    let (effective, unmergeable) = match envoy_proxy::effective(default, of_class, own.as_ref()) {
-        Ok(effective) => (effective, None),
-        Err(fault) => (own.clone(), own.as_ref().map(|own| cannot_be_used(&own.key(), &fault))),
+    let misses_its_envoy_proxy = reference_fault.is_some() && !class.merge_gateways;
+    let rejected = reference_fault.or_else(|| non_fatal_fault(view, class, gateway, own_proxy.as_deref()));
+
+    let own_faults = match &own_proxy {
+        Some(proxy) => envoy_proxy::validate(&proxy.spec, config),
+        None => Vec::new(),
     };
-    // If the Gateway's EnvoyProxy doesn't set `mergeBackends`, the class's or the default still applies, even if
-    // replaced.
-    let specs = [
-        effective.as_deref().map(|proxy| &proxy.spec),
-        of_class.map(|proxy| &proxy.spec),
-        default,
-    ];
-    let merge_backends = specs.into_iter().flatten().find_map(|spec| spec.merge_backends.clone());
-    let failed = merge_settings_conflict(view, class, effective.as_deref())
-        .or(unmergeable)
-        .or_else(|| {
-            own.as_ref()
-                .zip(own_faults.first())
-                .map(|(own, fault)| cannot_be_used(&own.key(), fault))
-        })
-        .or_else(|| class_fault(class, own.as_deref()))
-        .or_else(|| unsupported_address(gateway));
-    let gateway = Arc::clone(gateway);
+
+    let default_spec = config.default_envoy_proxy.as_deref();
+    let (effective, merge_fault) = match envoy_proxy::effective(default_spec, class_proxy, own_proxy.as_ref()) {
+        Ok(effective) => (effective, None),
+        Err(fault) => (own_proxy.clone(), Some(fault)),
+    };
+    let merge_backends = merge_backends_setting(effective.as_deref(), class_proxy.map(Arc::as_ref), default_spec);
+
+    let failed = if class.merge_gateways && merge_backends.is_some() {
+        Some(merge_settings_conflict())
+    } else if let Some(proxy) = &own_proxy
+        && let Some(fault) = merge_fault.as_ref().or(own_faults.first())
+    {
+        Some(cannot_be_used(&proxy.key(), fault))
+    } else {
+        class_fault(class, own_proxy.as_deref()).or_else(|| unsupported_address(gateway))
+    };
+
     FleetGateway {
-        gateway,
-        envoy_proxy: ip_family::with_default(effective, view.config()),
-        own_envoy_proxy: own,
+        gateway: Arc::clone(gateway),
+        envoy_proxy: ip_family::with_default(effective, config),
+        own_envoy_proxy: own_proxy,
         own_faults,
         warnings: Vec::new(),
         failed,
@@ -124,12 +108,47 @@ pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gatew
     }
 }
 
-fn has_parameters_ref(gateway: &Gateway) -> bool {
-    gateway
-        .spec
-        .infrastructure
-        .as_ref()
-        .is_some_and(|infrastructure| infrastructure.parameters_ref.is_some())
+/// The class's EnvoyProxy, if it exists and is allowed. The look-up is recorded even if it isn't allowed.
+fn class_envoy_proxy<'a>(view: &TrackedResources<'a>, class: &ClassDecision) -> Option<&'a Arc<EnvoyProxy>> {
+    let proxy = view.envoy_proxy(&class.parameters()?);
+    if class.envoy_proxy.is_some() { proxy } else { None }
+}
+
+/// The first fault that keeps the Gateway from being accepted, but not from being served.
+fn non_fatal_fault(
+    view: &TrackedResources<'_>,
+    class: &ClassDecision,
+    gateway: &Gateway,
+    own_proxy: Option<&EnvoyProxy>,
+) -> Option<Diagnostic> {
+    if let Some(proxy) = own_proxy {
+        if let Some(fault) = deleted_envoy_proxy_fault(proxy) {
+            return Some(fault);
+        }
+        if let Some(fault) = client_certificate::fault_of_proxy(proxy, view.config(), |key| view.secret(key)) {
+            return Some(cannot_be_used(&proxy.key(), &fault));
+        }
+    }
+    // Labels can select another fleet's pods only where fleets share a namespace.
+    if view.config().gateway_namespace_mode {
+        return None;
+    }
+    super::labels::fault(class, gateway)
+}
+
+/// The most specific `mergeBackends`. If the Gateway's EnvoyProxy doesn't set it, the class's or the default applies,
+/// even if the Gateway's replaces them.
+fn merge_backends_setting(
+    effective: Option<&EnvoyProxy>,
+    class_proxy: Option<&EnvoyProxy>,
+    default_spec: Option<&EnvoyProxySpec>,
+) -> Option<MergeBackendsConfig> {
+    let specs = [
+        effective.map(|proxy| &proxy.spec),
+        class_proxy.map(|proxy| &proxy.spec),
+        default_spec,
+    ];
+    specs.into_iter().find_map(|spec| spec?.merge_backends.clone())
 }
 
 /// The fault for an EnvoyProxy that was deleted but is still referenced.
@@ -195,10 +214,15 @@ fn own_envoy_proxy(
 /// EnvoyProxy, unless that one is to be merged with the class's and the class's is missing.
 fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagnostic> {
     let fault = class.fault.as_ref()?;
-    let message = match (&class.envoy_proxy, own) {
-        (None, Some(own)) if matches!(own.spec.merge_type, None | Some(MergeType::Replace)) => return None,
-        (Some(_), Some(_)) => return None,
-        (Some(proxy), None) => {
+    if let Some(own) = own {
+        let replaces_class_proxy = matches!(own.spec.merge_type, None | Some(MergeType::Replace));
+        if replaces_class_proxy || class.envoy_proxy.is_some() {
+            return None;
+        }
+    }
+
+    let message = match &class.envoy_proxy {
+        Some(proxy) => {
             let fault = class.envoy_proxy_faults.first().unwrap_or(fault);
             format!(
                 "EnvoyProxy {} of class {} can't be used: {fault}",
@@ -206,7 +230,7 @@ fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagno
                 class.name
             )
         }
-        (None, _) => format!(
+        None => format!(
             "GatewayClass {} is not accepted, so the Gateway keeps its current configuration and is not updated: {}",
             class.name, fault.message
         ),
@@ -219,40 +243,25 @@ fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagno
 }
 
 /// The fault for setting both `mergeGateways` and `mergeBackends`.
-fn merge_settings_conflict(
-    view: &TrackedResources<'_>,
-    class: &ClassDecision,
-    effective: Option<&EnvoyProxy>,
-) -> Option<Diagnostic> {
-    let of_class = class.envoy_proxy.as_ref().map(|proxy| &proxy.spec);
-    let specs = effective
-        .map(|proxy| &proxy.spec)
-        .into_iter()
-        .chain(of_class)
-        .chain(view.config().default_envoy_proxy.as_deref());
-    let merges_backends = specs.into_iter().any(|spec| spec.merge_backends.is_some());
-    (class.merge_gateways && merges_backends).then(|| {
-        let message = "the class's EnvoyProxy sets both mergeGateways and mergeBackends; only one of them can be used";
-        Diagnostic::new(
-            FieldPath::field("gatewayClassName").within("spec"),
-            INVALID_PARAMETERS,
-            message,
-        )
-    })
+fn merge_settings_conflict() -> Diagnostic {
+    let message = "the class's EnvoyProxy sets both mergeGateways and mergeBackends; only one of them can be used";
+    Diagnostic::new(
+        FieldPath::field("gatewayClassName").within("spec"),
+        INVALID_PARAMETERS,
+        message,
+    )
 }
 
 /// The fault for the first address with an unsupported type.
 fn unsupported_address(gateway: &Gateway) -> Option<Diagnostic> {
-    gateway.spec.addresses.iter().enumerate().find_map(|(index, address)| {
+    for (index, address) in gateway.spec.addresses.iter().enumerate() {
         let kind = match &address.r#type {
-            None | Some(AddressType::IpAddress | AddressType::Hostname) => return None,
+            None | Some(AddressType::IpAddress | AddressType::Hostname) => continue,
             Some(kind) => kind,
         };
         let message = format!("address type {kind} is not supported; use IPAddress or Hostname");
-        Some(
-            Diagnostic::new(FieldPath::field("type"), "UnsupportedAddress", message)
-                .within_item("addresses", index)
-                .within("spec"),
-        )
-    })
+        let fault = Diagnostic::new(FieldPath::field("type"), "UnsupportedAddress", message);
+        return Some(fault.within_item("addresses", index).within("spec"));
+    }
+    None
 }

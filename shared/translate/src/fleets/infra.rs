@@ -36,41 +36,50 @@ pub(crate) fn infra(
     listeners: &[ProxyListener],
     observability: Option<&FleetTelemetry>,
 ) -> Infra {
-    let (failed, accepted): (Vec<&FleetGateway>, Vec<&FleetGateway>) =
-        members.iter().partition(|member| member.failed.is_some());
-    let Some(label_source) = failed.last().or(accepted.last()) else {
+    let last_failed = members.iter().rfind(|member| member.failed.is_some());
+    let last_accepted = members.iter().rfind(|member| member.failed.is_none());
+    let Some(label_source) = last_failed.or(last_accepted) else {
         return Infra::default();
     };
     let gateway = &label_source.gateway;
-    let own_namespace = view.config().gateway_namespace_mode;
+
+    let in_gateway_namespace = view.config().gateway_namespace_mode;
+    let name = if in_gateway_namespace {
+        gateway.key().name.to_string()
+    } else {
+        plan.ir_key.to_string()
+    };
     let proxy = ProxyInfra {
-        metadata: Some(metadata(plan, gateway, own_namespace)),
-        name: if own_namespace {
-            gateway.key().name.to_string()
-        } else {
-            plan.ir_key.to_string()
-        },
+        metadata: Some(metadata(plan, gateway, in_gateway_namespace)),
+        name,
         namespace: namespace(view, gateway),
-        config: accepted.last().and_then(|member| config(member)).map(Box::new),
+        config: last_accepted.and_then(config).map(Box::new),
         listeners: listeners.to_vec(),
-        addresses: accepted
-            .last()
+        addresses: last_accepted
             .map(|member| addresses(&member.gateway))
             .unwrap_or_default(),
-        resolved_metric_sinks: observability.map(|it| it.metric_sinks.clone()).unwrap_or_default(),
+        resolved_metric_sinks: observability
+            .map(|telemetry| telemetry.metric_sinks.clone())
+            .unwrap_or_default(),
     };
     Infra { proxy: Some(proxy) }
 }
 
-fn metadata(plan: &FleetPlan, gateway: &Gateway, own_namespace: bool) -> InfraMetadata {
+/// The labels, annotations and owner of the fleet's objects.
+fn metadata(plan: &FleetPlan, gateway: &Gateway, in_gateway_namespace: bool) -> InfraMetadata {
     let infrastructure = gateway.spec.infrastructure.as_ref();
-    let mut labels = infrastructure.map(|it| it.labels.clone()).unwrap_or_default();
-    let own = owner_labels(&plan.class, gateway);
-    labels.retain(|key, value| own_namespace || !is_foreign_label(&own, key, value));
-    labels.extend(own);
-    let mut annotations = infrastructure.map(|it| it.annotations.clone()).unwrap_or_default();
+
+    let mut labels = infrastructure.map(|spec| spec.labels.clone()).unwrap_or_default();
+    let fleet_labels = owner_labels(&plan.class, gateway);
+    if !in_gateway_namespace {
+        labels.retain(|key, value| !is_foreign_label(&fleet_labels, key, value));
+    }
+    labels.extend(fleet_labels);
+
+    let mut annotations = infrastructure.map(|spec| spec.annotations.clone()).unwrap_or_default();
     annotations.extend(owner_annotations(&plan.class, gateway));
-    let (kind, name) = if own_namespace {
+
+    let (kind, name) = if in_gateway_namespace {
         (Gateway::KIND, gateway.key().name.to_string())
     } else {
         (GatewayClass::KIND, plan.class.name.to_string())
@@ -102,10 +111,11 @@ fn config(member: &FleetGateway) -> Option<EnvoyProxy> {
 
 /// The IP addresses the Gateway asks for.
 fn addresses(gateway: &Gateway) -> Vec<String> {
-    let of_ip = gateway
+    gateway
         .spec
         .addresses
         .iter()
-        .filter(|it| matches!(it.r#type, None | Some(AddressType::IpAddress)));
-    of_ip.filter_map(|address| address.value.clone()).collect()
+        .filter(|address| matches!(address.r#type, None | Some(AddressType::IpAddress)))
+        .filter_map(|address| address.value.clone())
+        .collect()
 }

@@ -16,43 +16,44 @@ pub(super) fn without_invalid(view: &TrackedResources<'_>, mut member: FleetGate
         return member;
     };
     let has_warnings = envoy_proxy::has_warnings(view.config());
-    let mut faults = envoy_proxy::ignorable_faults(&proxy.spec, view.config()).into_iter();
-    let translation_fault = |member: &FleetGateway| {
-        if has_warnings {
-            telemetry::fault(view, member, merged)
-        } else {
-            None
-        }
-    };
-    // Translation stops at its first fault, so it runs again after each.
-    while let Some(fault) = faults.next().or_else(|| translation_fault(&member)) {
-        let Some(proxy) = &mut member.envoy_proxy else { break };
-        let spec = &mut Arc::make_mut(proxy).spec;
-        let warning = envoy_proxy::as_ignored_warning(fault);
-        // If removing the setting didn't help, only this ends the loop.
-        if member.warnings.contains(&warning) {
-            spec.telemetry = None;
-        } else {
-            remove(spec, &warning);
-            member.warnings.push(warning);
-        }
+    for fault in envoy_proxy::ignorable_faults(&proxy.spec, view.config()) {
+        ignore_setting(&mut member, fault);
     }
-    if has_warnings {
-        member.warnings.extend(
-            member
-                .own_envoy_proxy
-                .iter()
-                .flat_map(|own| envoy_proxy::deprecated(&own.spec)),
-        );
+    if !has_warnings {
+        return member;
+    }
+
+    // The translation of telemetry stops at its first fault, so it runs again after each.
+    while let Some(fault) = telemetry::fault(view, &member, merged) {
+        ignore_setting(&mut member, fault);
+    }
+    if let Some(own_proxy) = &member.own_envoy_proxy {
+        member.warnings.extend(envoy_proxy::deprecated(&own_proxy.spec));
     }
     member
+}
+
+/// Removes the setting with this fault from the effective EnvoyProxy, and adds a warning.
+fn ignore_setting(member: &mut FleetGateway, fault: Diagnostic) {
+    let Some(proxy) = &mut member.envoy_proxy else {
+        return;
+    };
+    let spec = &mut Arc::make_mut(proxy).spec;
+    let warning = envoy_proxy::as_ignored_warning(fault);
+    if member.warnings.contains(&warning) {
+        // Removing the setting didn't help. Without any telemetry, the fault can't occur a third time.
+        spec.telemetry = None;
+    } else {
+        remove(spec, &warning);
+        member.warnings.push(warning);
+    }
 }
 
 /// Removes the setting that `fault` is in.
 fn remove(spec: &mut EnvoyProxySpec, fault: &Diagnostic) {
     let path = fault.path.to_string();
-    let Some(path) = path.strip_prefix("spec.telemetry.") else {
-        return spec.filter_order.clear();
-    };
-    telemetry::invalid::remove(spec, path);
+    match path.strip_prefix("spec.telemetry.") {
+        Some(path) => telemetry::invalid::remove(spec, path),
+        None => spec.filter_order.clear(),
+    }
 }

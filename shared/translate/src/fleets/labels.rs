@@ -43,20 +43,14 @@ fn owner_names(class: &ClassDecision, gateway: &Gateway) -> BTreeMap<String, Str
 /// The first label of `spec.infrastructure` that would put the Gateway's pods behind another Service. The fleet is
 /// rendered without such labels.
 pub(super) fn fault(class: &ClassDecision, gateway: &Gateway) -> Option<Diagnostic> {
-    let own = owner_labels(class, gateway);
-    // The fleet's own values replace those with the same key.
-    let mut labels = gateway
-        .spec
-        .infrastructure
-        .as_ref()?
-        .labels
-        .iter()
-        .filter(|(key, _)| !own.contains_key(*key));
-    let (key, value) = labels.find(|(key, value)| is_foreign_label(&own, key, value))?;
-    Some(
-        foreign_label(key, value)
-            .within("labels")
-            .within("infrastructure")
-            .within("spec"),
-    )
+    let infrastructure = gateway.spec.infrastructure.as_ref()?;
+    let fleet_labels = owner_labels(class, gateway);
+    for (key, value) in &infrastructure.labels {
+        // The fleet's own values replace those with the same key.
+        if !fleet_labels.contains_key(key) && is_foreign_label(&fleet_labels, key, value) {
+            let fault = foreign_label(key, value);
+            return Some(fault.within("labels").within("infrastructure").within("spec"));
+        }
+    }
+    None
 }

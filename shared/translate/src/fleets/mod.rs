@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use classes::ClassDecision;
-use fleet::{Fleet, GatewayContext, ListenerContext, MergedGatewayListener};
+use fleet::{Fleet, GatewayContext, MergedGatewayListener};
 use fleet_gateway::FleetGateway;
 use gateway_api::config::Config;
 use gateway_api::envoy_proxy::{EnvoyProxy, IpFamily};
@@ -59,22 +59,26 @@ pub fn plan(resources: &Resources, classes: &BTreeMap<Arc<str>, ClassDecision>) 
             .or_default()
             .push(Arc::clone(gateway));
     }
+
     let mut plans = Vec::new();
     for class in classes.values() {
-        let gateways = by_class.remove(&*class.name).unwrap_or_default();
-        let plan = |ir_key, gateways| FleetPlan {
-            ir_key,
-            class: class.clone(),
-            gateways,
+        let Some(gateways) = by_class.remove(&*class.name) else {
+            continue;
         };
-        if !class.merge_gateways {
-            plans.extend(
-                gateways
-                    .into_iter()
-                    .map(|it| plan(Arc::from(it.key().to_string()), vec![it])),
-            );
-        } else if !gateways.is_empty() {
-            plans.push(plan(Arc::clone(&class.name), gateways));
+        if class.merge_gateways {
+            plans.push(FleetPlan {
+                ir_key: Arc::clone(&class.name),
+                class: class.clone(),
+                gateways,
+            });
+            continue;
+        }
+        for gateway in gateways {
+            plans.push(FleetPlan {
+                ir_key: Arc::from(gateway.key().to_string()),
+                class: class.clone(),
+                gateways: vec![gateway],
+            });
         }
     }
     plans
@@ -88,21 +92,22 @@ pub fn orphaned_ir_keys(
     config: &Config,
     classes: &BTreeMap<Arc<str>, ClassDecision>,
 ) -> BTreeSet<Arc<str>> {
-    let is_lost = |class: &str| {
-        !classes.contains_key(class)
-            && (config.running_on_host || resources.gateway_classes().get(&ObjectKey::new("", class)).is_none())
-    };
-    let lost = resources
-        .gateways()
-        .iter()
-        .filter(|gateway| is_lost(&gateway.spec.gateway_class_name));
-    lost.flat_map(|gateway| {
-        [
-            gateway.key().to_string().into(),
-            gateway.spec.gateway_class_name.as_str().into(),
-        ]
-    })
-    .collect()
+    let mut ir_keys = BTreeSet::new();
+    for gateway in resources.gateways().iter() {
+        let class = gateway.spec.gateway_class_name.as_str();
+        if classes.contains_key(class) {
+            continue;
+        }
+        let belongs_to_other_controller =
+            !config.running_on_host && resources.gateway_classes().get(&ObjectKey::new("", class)).is_some();
+        if belongs_to_other_controller {
+            continue;
+        }
+        // It is unknown whether the class merged its Gateways, so both keys are possible.
+        ir_keys.insert(Arc::from(gateway.key().to_string()));
+        ir_keys.insert(Arc::from(class));
+    }
+    ir_keys
 }
 
 /// Makes a fleet, without routes.
@@ -129,42 +134,36 @@ pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
 
     let infra = infra::infra(view, plan, &members, &listeners.infra, observability.last());
     let Listeners {
-        gateways,
-        xds,
+        gateways: gateway_listeners,
+        mut xds,
         infra: _,
         mut policies,
         holds_until,
     } = listeners;
     policies.extend(class_decisions);
     policies.extend(view.take_decisions());
+
     let Patches {
         policies: patches,
-        decisions,
+        decisions: patch_decisions,
     } = patch::of_fleet(view, &plan.class.name, merged, &plan.gateways);
-    let frame = xds_without_routes(
-        view,
-        plan,
-        &accepted,
-        Xds {
-            envoy_patch_policies: patches,
-            ..xds
-        },
-        observability.last(),
-    );
-    policies.extend(decisions);
+    xds.envoy_patch_policies = patches;
+    policies.extend(patch_decisions);
     decision::sort(&mut policies);
-    let gateways = contexts_of(plan, &members, tls, observability, gateways);
+
+    let frame = xds_without_routes(view, plan, &accepted, xds, observability.last());
     Fleet {
         ir_key: Arc::clone(&plan.ir_key),
         class: Arc::clone(&plan.class.name),
-        gateways,
+        gateways: gateway_contexts(plan, &members, tls, observability, gateway_listeners),
         frame: Arc::new(frame),
         infra: Arc::new(infra),
         policies,
-        holds_until: holds_until.into_iter().chain(view.expires_at()).min(),
+        holds_until: listeners::earliest(holds_until, view.expires_at()),
     }
 }
 
+/// What listener translation needs of each accepted Gateway.
 fn inputs<'a>(
     accepted: &[&'a FleetGateway],
     tls: &'a [GatewayTls],
@@ -227,7 +226,7 @@ fn xds_without_routes(
 }
 
 fn ready_listener(envoy_proxy: Option<&EnvoyProxy>) -> ReadyListener {
-    let family = ip_family::of(envoy_proxy);
+    let family = ip_family::requested_by(envoy_proxy);
     ReadyListener {
         ip_family: family.unwrap_or(IpFamily::Ipv4),
         address: ip_family::any_address(family).to_owned(),
@@ -236,67 +235,67 @@ fn ready_listener(envoy_proxy: Option<&EnvoyProxy>) -> ReadyListener {
     }
 }
 
-/// The Gateways as their routes and statuses see them; those that failed have no listeners.
-fn contexts_of(
+/// The Gateways as their routes and statuses see them; those that failed have no listeners. `tls`, `observability` and
+/// `listeners` have one entry for each member that didn't fail.
+fn gateway_contexts(
     plan: &FleetPlan,
     members: &[FleetGateway],
     tls: Vec<GatewayTls>,
     observability: Vec<FleetTelemetry>,
     listeners: Vec<GatewayListeners>,
 ) -> Vec<Arc<GatewayContext>> {
-    let neighbours = neighbours(&listeners);
-    let mut served = tls.into_iter().zip(observability).zip(listeners).zip(neighbours);
-    members
-        .iter()
-        .map(|member| {
-            let served = if member.failed.is_none() { served.next() } else { None };
-            let (
-                (
-                    (tls, observability),
-                    GatewayListeners {
-                        listeners,
-                        listener_sets,
-                        traffic,
-                    },
-                ),
-                neighbours,
-            ) = served.unwrap_or_default();
-            Arc::new(GatewayContext {
-                ir_key: Arc::clone(&plan.ir_key),
-                rejected: member.rejected.clone().or(observability.fault),
-                conditions: tls.conditions,
+    let neighbours: Vec<_> = (0..listeners.len())
+        .map(|index| neighbours_of(index, &listeners))
+        .collect();
+    let mut neighbours = neighbours.into_iter();
+    let mut tls = tls.into_iter();
+    let mut observability = observability.into_iter();
+    let mut listeners = listeners.into_iter();
+
+    let mut contexts = Vec::with_capacity(members.len());
+    for member in members {
+        let mut context = member.without_listeners();
+        context.ir_key = Arc::clone(&plan.ir_key);
+        if member.failed.is_none() {
+            let GatewayListeners {
                 listeners,
                 listener_sets,
-                neighbours,
                 traffic,
-                ..member.without_listeners()
-            })
-        })
-        .collect()
+            } = listeners.next().unwrap_or_default();
+            context.listeners = listeners;
+            context.listener_sets = listener_sets;
+            context.traffic = traffic;
+            context.neighbours = neighbours.next().unwrap_or_default();
+            context.conditions = tls.next().unwrap_or_default().conditions;
+            let telemetry_fault = observability.next().unwrap_or_default().fault;
+            context.rejected = context.rejected.or(telemetry_fault);
+        }
+        contexts.push(Arc::new(context));
+    }
+    contexts
 }
 
-/// For each Gateway, the ready listeners with a hostname on the other Gateways that share its ports.
-fn neighbours(gateways: &[GatewayListeners]) -> Vec<Vec<MergedGatewayListener>> {
-    let neighbour = |it: &ListenerContext| {
-        let hostname = it
-            .listener
-            .hostname
-            .clone()
-            .filter(|name| it.ready && !name.is_empty())?;
-        Some(MergedGatewayListener {
-            port: it.listener.port,
-            hostname,
-            ir_name: Arc::clone(&it.ir_name),
-        })
-    };
-    let others = |index: usize| gateways.iter().enumerate().filter(move |(other, _)| *other != index);
-    (0..gateways.len())
-        .map(|index| {
-            others(index)
-                .flat_map(|(_, of_gateway)| of_gateway.listeners.iter().filter_map(neighbour))
-                .collect()
-        })
-        .collect()
+/// The ready listeners with a hostname on the Gateways that share their ports with Gateway `gateway_index`.
+fn neighbours_of(gateway_index: usize, gateways: &[GatewayListeners]) -> Vec<MergedGatewayListener> {
+    let mut neighbours = Vec::new();
+    for (index, gateway) in gateways.iter().enumerate() {
+        if index == gateway_index {
+            continue;
+        }
+        for context in &gateway.listeners {
+            if context.ready
+                && let Some(hostname) = &context.listener.hostname
+                && !hostname.is_empty()
+            {
+                neighbours.push(MergedGatewayListener {
+                    port: context.listener.port,
+                    hostname: hostname.clone(),
+                    ir_name: Arc::clone(&context.ir_name),
+                });
+            }
+        }
+    }
+    neighbours
 }
 
 #[cfg(test)]

@@ -21,31 +21,34 @@ const RATE_LIMIT_PORT: i32 = 8081;
 /// The pods of the rate limit service. Through its cluster IP, each proxy would keep one connection to one pod.
 pub(crate) fn rate_limit_endpoints(view: &TrackedResources<'_>) -> Vec<DestinationEndpoint> {
     let config = view.config();
-    let namespace = config.controller_namespace.as_str();
-    let endpoints = || {
-        config.rate_limit_service.filter(|_| !config.running_on_host)?;
-        let found = view.service(&ObjectKey::new(namespace, RATE_LIMIT))?;
-        let referrer = Referrer {
-            from: ReferenceFrom {
-                group: EnvoyProxy::GROUP,
-                kind: EnvoyProxy::KIND,
-                namespace,
-            },
-            name: RATE_LIMIT,
-            speaks: AppProtocol::Tcp,
-            gateway: None,
-            envoy_proxy: None,
-            routing_type: None,
-        };
-        let port = found
-            .spec
-            .ports
-            .iter()
-            .flatten()
-            .find(|port| port.port == RATE_LIMIT_PORT)?;
-        Some(service::setting(view, &referrer, found, port).ok()?.endpoints)
+    if config.rate_limit_service.is_none() || config.running_on_host {
+        return Vec::new();
+    }
+    match rate_limit_setting(view) {
+        Some(setting) => unless_replacing(setting.endpoints),
+        None => Vec::new(),
+    }
+}
+
+/// The rate limit service as a backend; `None` while its Service is missing or has no endpoints.
+fn rate_limit_setting(view: &TrackedResources<'_>) -> Option<DestinationSetting> {
+    let namespace = view.config().controller_namespace.as_str();
+    let found = view.service(&ObjectKey::new(namespace, RATE_LIMIT))?;
+    let ports = found.spec.ports.as_deref()?;
+    let port = ports.iter().find(|port| port.port == RATE_LIMIT_PORT)?;
+    let referrer = Referrer {
+        from: ReferenceFrom {
+            group: EnvoyProxy::GROUP,
+            kind: EnvoyProxy::KIND,
+            namespace,
+        },
+        name: RATE_LIMIT,
+        speaks: AppProtocol::Tcp,
+        gateway: None,
+        envoy_proxy: None,
+        routing_type: None,
     };
-    unless_replacing(endpoints().unwrap_or_default())
+    service::setting(view, &referrer, found, port).ok()
 }
 
 /// No endpoints while a pod starts or stops, so that proxies use the cluster IP. A pod closes its port as soon as it is
@@ -74,7 +77,7 @@ pub(crate) fn destination(
     let labels = super::labels::owner_labels(&plan.class, gateway);
     let namespace = infra::namespace(view, gateway);
     let found = view.service_by_labels(&namespace, &labels)?;
-    let port = found.spec.ports.as_deref().and_then(<[_]>::first)?;
+    let port = found.spec.ports.as_deref()?.first()?;
     let referrer = Referrer {
         from: ReferenceFrom {
             group: EnvoyProxy::GROUP,

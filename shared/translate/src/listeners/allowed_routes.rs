@@ -11,7 +11,7 @@ use crate::fleets::fleet::{AllowedNamespaces, RouteGroupKind};
 
 /// The route kinds the listener allows: all that its protocol supports, or the supported ones that it lists.
 pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec<RouteGroupKind> {
-    let Some(served) = supported_route_kinds(listener) else {
+    let Some(supported) = supported_route_kinds(listener) else {
         faults.push(ListenerFault::new(
             ListenerCondition::Accepted,
             FieldPath::field("protocol"),
@@ -23,13 +23,14 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
         ));
         return Vec::new();
     };
+
     let listed = listener
         .allowed_routes
         .as_ref()
         .map(|routes| routes.kinds.as_slice())
         .unwrap_or_default();
     if listed.is_empty() {
-        return served
+        return supported
             .iter()
             .map(|kind| RouteGroupKind {
                 group: GROUP.to_owned(),
@@ -37,47 +38,38 @@ pub(super) fn kinds(listener: &Listener, faults: &mut Vec<ListenerFault>) -> Vec
             })
             .collect();
     }
+
     let mut allowed_kinds = Vec::new();
-    for (index, listed) in listed.iter().enumerate() {
-        let path = |field: &str| {
-            FieldPath::field(field)
-                .within_item("kinds", index)
-                .within("allowedRoutes")
-        };
-        let group = listed.group.as_deref();
-        let fault = if group.is_some_and(|group| group != GROUP) {
-            Some((
-                path("group"),
-                format!(
-                    "route group {:?} is not supported; use {GROUP}",
-                    group.unwrap_or_default()
-                ),
-            ))
-        } else if served.contains(&listed.kind.as_str()) {
+    for (index, entry) in listed.iter().enumerate() {
+        if let Some(group) = &entry.group
+            && group != GROUP
+        {
+            let message = format!("route group {group:?} is not supported; use {GROUP}");
+            faults.push(invalid_route_kind(index, "group", message));
+        } else if supported.contains(&entry.kind.as_str()) {
             allowed_kinds.push(RouteGroupKind {
-                group: group.unwrap_or_default().to_owned(),
-                kind: listed.kind.clone(),
+                group: entry.group.clone().unwrap_or_default(),
+                kind: entry.kind.clone(),
             });
-            None
         } else {
             let message = format!(
                 "{} is not supported on a listener of protocol {}; use {}",
-                listed.kind,
+                entry.kind,
                 listener.protocol,
-                served.join(" or ")
+                supported.join(" or ")
             );
-            Some((path("kind"), message))
-        };
-        if let Some((path, message)) = fault {
-            faults.push(ListenerFault::new(
-                ListenerCondition::ResolvedRefs,
-                path,
-                "InvalidRouteKinds",
-                message,
-            ));
+            faults.push(invalid_route_kind(index, "kind", message));
         }
     }
     allowed_kinds
+}
+
+/// The fault at `field` of entry `index` of `allowedRoutes.kinds`.
+fn invalid_route_kind(index: usize, field: &str, message: String) -> ListenerFault {
+    let path = FieldPath::field(field)
+        .within_item("kinds", index)
+        .within("allowedRoutes");
+    ListenerFault::new(ListenerCondition::ResolvedRefs, path, "InvalidRouteKinds", message)
 }
 
 /// The namespaces the listener allows routes from.

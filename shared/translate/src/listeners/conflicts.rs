@@ -8,277 +8,266 @@ use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 
 use super::candidate::ListenerCandidate;
-use super::faults::{ListenerCondition, ListenerFault};
+use super::faults::{ListenerCondition, ListenerFault, is_conflict_candidate};
 use crate::parent::ParentKind;
 
 const PROTOCOL_CONFLICT: &str = "ProtocolConflict";
 const HOSTNAME_CONFLICT: &str = "HostnameConflict";
 
+/// A listener, and the conflicts found for it so far.
+struct Contender<'c> {
+    candidate: &'c ListenerCandidate<'c>,
+    conflicts: Vec<ListenerFault>,
+}
+
+/// Listeners that compete for one port, or for one hostname on a port, in order of precedence.
+type Group<'g, 'c> = Vec<&'g mut Contender<'c>>;
+
 /// The conflicts of each candidate, in the order of `candidates` (all listeners of one fleet).
 pub(super) fn find(candidates: &[ListenerCandidate<'_>], merged: bool) -> Vec<Vec<ListenerFault>> {
-    let mut faults = vec![Vec::new(); candidates.len()];
-    let valid: Vec<usize> = (0..candidates.len())
-        .filter(|index| is_conflict_candidate(candidates, *index))
-        .collect();
-    find_protocol_conflicts(
-        candidates,
-        &group(&valid, |index| gateway_and_port(candidates, index)),
-        &mut faults,
-    );
-    if merged {
-        let ports = group(&without_conflicts(&valid, &faults), |index| {
-            at(candidates, index).map(|it| it.listener.port)
-        });
-        find_protocol_conflicts(candidates, &ports, &mut faults);
-    }
-    find_hostname_conflicts(candidates, &valid, &mut faults);
-    for protocol in [ProtocolType::Tcp, ProtocolType::Udp] {
-        find_layer4_conflicts(candidates, &valid, &protocol, &mut faults);
+    let mut contenders: Vec<Contender<'_>> = candidates.iter().map(Contender::new).collect();
+
+    for group in group_by(&mut contenders, gateway_and_port) {
+        reject_incompatible_protocols(group);
     }
     if merged {
-        find_merged_duplicates(candidates, &without_conflicts(&valid, &faults), &mut faults);
-    }
-    faults
-}
-
-/// A listener that has a conflict isn't served, so it must not displace a listener of another Gateway.
-fn without_conflicts(indexes: &[usize], faults: &[Vec<ListenerFault>]) -> Vec<usize> {
-    indexes
-        .iter()
-        .copied()
-        .filter(|index| faults.get(*index).is_some_and(Vec::is_empty))
-        .collect()
-}
-
-fn at<'c, 'a>(candidates: &'c [ListenerCandidate<'a>], index: usize) -> Option<&'c ListenerCandidate<'a>> {
-    candidates.get(index)
-}
-
-fn is_conflict_candidate(candidates: &[ListenerCandidate<'_>], index: usize) -> bool {
-    at(candidates, index).is_some_and(|it| super::faults::is_conflict_candidate(&it.spec.faults))
-}
-
-fn gateway_and_port(candidates: &[ListenerCandidate<'_>], index: usize) -> Option<(usize, i32)> {
-    at(candidates, index).map(|it| (it.gateway_index, it.listener.port))
-}
-
-/// Groups indexes by key, preserving their order.
-fn group<K: Ord>(indexes: &[usize], key: impl Fn(usize) -> Option<K>) -> BTreeMap<K, Vec<usize>> {
-    let mut groups: BTreeMap<K, Vec<usize>> = BTreeMap::new();
-    for index in indexes {
-        if let Some(key) = key(*index) {
-            groups.entry(key).or_default().push(*index);
+        for group in group_by(&mut contenders, port_in_fleet) {
+            reject_incompatible_protocols(group);
         }
     }
-    groups
-}
 
-/// Records a conflict on one candidate.
-fn record_conflict(faults: &mut [Vec<ListenerFault>], index: usize, field: &str, reason: &'static str, message: &str) {
-    if let Some(faults) = faults.get_mut(index) {
-        faults.push(ListenerFault::new(
-            ListenerCondition::Conflicted,
-            FieldPath::field(field),
-            reason,
-            message,
-        ));
+    for group in group_by(&mut contenders, gateway_port_and_hostname) {
+        reject_duplicate_hostnames(group);
     }
-}
-
-/// Records a protocol or hostname conflict. For a ListenerSet, the Gateway API also requires it in `Accepted` and
-/// `Programmed`.
-fn reject_conflicting(
-    candidates: &[ListenerCandidate<'_>],
-    faults: &mut [Vec<ListenerFault>],
-    index: usize,
-    (field, reason): (&str, &'static str),
-    message: &str,
-) {
-    record_conflict(faults, index, field, reason, message);
-    if let Some(faults) = faults
-        .get_mut(index)
-        .filter(|_| has_parent_kind(candidates, index, ParentKind::ListenerSet))
-    {
-        let others = [ListenerCondition::Accepted, ListenerCondition::Programmed];
-        faults.extend(others.map(|it| ListenerFault::new(it, FieldPath::field(field), reason, message)));
+    for group in group_by(&mut contenders, gateway_port_and_layer4_protocol) {
+        reject_later_layer4_listeners(group);
     }
-}
-
-/// The IR names of the conflicting listeners, for messages.
-fn names(candidates: &[ListenerCandidate<'_>], indexes: &[usize]) -> String {
-    let names: BTreeSet<String> = indexes
-        .iter()
-        .filter_map(|index| at(candidates, *index))
-        .map(ListenerCandidate::ir_name)
-        .collect();
-    names.into_iter().collect::<Vec<_>>().join(", ")
-}
-
-/// A name that is equal for protocols that can share a port. `None` for UDP, which conflicts with no other protocol.
-fn protocol_family(protocol: &ProtocolType) -> Option<&str> {
-    match protocol {
-        ProtocolType::Udp => None,
-        ProtocolType::Https | ProtocolType::Tls => Some("TLS"),
-        other => Some(other.as_str()),
-    }
-}
-
-/// The `key` that wins among conflicting listeners: the Gateway's own, or else the first ListenerSet's. An object whose
-/// own listeners differ in `key` can't win, and if that object is the Gateway there is no winner.
-fn winner<K: PartialEq>(candidates: &[ListenerCandidate<'_>], group: &[usize], key: impl Fn(usize) -> K) -> Option<K> {
-    let own = group
-        .iter()
-        .copied()
-        .filter(|index| has_parent_kind(candidates, *index, ParentKind::Gateway));
-    let own: Vec<usize> = own.collect();
-    if let Some((first, rest)) = own.split_first() {
-        return rest.iter().all(|other| key(*other) == key(*first)).then(|| key(*first));
-    }
-    group
-        .iter()
-        .copied()
-        .find(|index| !conflicts_within_parent(candidates, group, *index, &key))
-        .map(key)
-}
-
-fn has_parent_kind(candidates: &[ListenerCandidate<'_>], index: usize, kind: ParentKind) -> bool {
-    at(candidates, index).is_some_and(|it| it.parent.kind == kind)
-}
-
-/// Whether the listener's parent has another listener in the group with a different `key`.
-fn conflicts_within_parent<K: PartialEq>(
-    candidates: &[ListenerCandidate<'_>],
-    group: &[usize],
-    index: usize,
-    key: impl Fn(usize) -> K,
-) -> bool {
-    let parent = |index: usize| at(candidates, index).map(|it| it.parent);
-    group
-        .iter()
-        .any(|other| parent(*other) == parent(index) && key(*other) != key(index))
-}
-
-/// Finds listeners on the same port with incompatible protocols.
-fn find_protocol_conflicts<K>(
-    candidates: &[ListenerCandidate<'_>],
-    groups: &BTreeMap<K, Vec<usize>>,
-    faults: &mut [Vec<ListenerFault>],
-) {
-    for group in groups.values() {
-        let stack = |index: &usize| at(candidates, *index).and_then(|it| protocol_family(&it.listener.protocol));
-        let stacked: Vec<usize> = group.iter().filter(|index| stack(index).is_some()).copied().collect();
-        if stacked.iter().filter_map(stack).collect::<BTreeSet<_>>().len() < 2 {
-            continue;
+    if merged {
+        for group in group_by(&mut contenders, port_protocol_and_hostname) {
+            reject_later_merged_duplicates(group);
         }
-        let message = format!(
-            "listeners on the same port must use compatible protocols (HTTP; HTTPS and TLS; TCP), but these \
-             conflict: {}",
-            names(candidates, &stacked)
-        );
-        let protocol = |index: usize| stack(&index);
-        let winner = winner(candidates, &stacked, protocol).flatten();
-        // A ListenerSet whose own listeners conflict keeps the matching ones only if the Gateway has a listener on the
-        // port.
-        let beside_gateway = stacked
-            .iter()
-            .any(|index| has_parent_kind(candidates, *index, ParentKind::Gateway));
-        for index in &stacked {
-            let conflicts_within_parent =
-                !beside_gateway && conflicts_within_parent(candidates, &stacked, *index, protocol);
-            if winner.is_none() || stack(index) != winner || conflicts_within_parent {
-                reject_conflicting(candidates, faults, *index, ("protocol", PROTOCOL_CONFLICT), &message);
+    }
+
+    contenders.into_iter().map(|contender| contender.conflicts).collect()
+}
+
+impl<'c> Contender<'c> {
+    const fn new(candidate: &'c ListenerCandidate<'c>) -> Self {
+        Self {
+            candidate,
+            conflicts: Vec::new(),
+        }
+    }
+
+    /// Whether the listener can still be served. One that can't must not displace another listener.
+    fn can_be_served(&self) -> bool {
+        self.conflicts.is_empty() && is_conflict_candidate(&self.candidate.spec.faults)
+    }
+
+    /// Records a conflict in the `Conflicted` condition.
+    fn record_conflict(&mut self, field: &str, reason: &'static str, message: &str) {
+        let fault = ListenerFault::new(ListenerCondition::Conflicted, FieldPath::field(field), reason, message);
+        self.conflicts.push(fault);
+    }
+
+    /// Records a protocol or hostname conflict. For a ListenerSet, the Gateway API also requires it in `Accepted` and
+    /// `Programmed`.
+    fn reject(&mut self, field: &str, reason: &'static str, message: &str) {
+        self.record_conflict(field, reason, message);
+        if self.candidate.parent.kind == ParentKind::ListenerSet {
+            for condition in [ListenerCondition::Accepted, ListenerCondition::Programmed] {
+                let fault = ListenerFault::new(condition, FieldPath::field(field), reason, message);
+                self.conflicts.push(fault);
             }
         }
     }
 }
 
-/// Finds listeners of one Gateway with the same port and hostname, ignoring those with a protocol conflict.
-fn find_hostname_conflicts(candidates: &[ListenerCandidate<'_>], valid: &[usize], faults: &mut [Vec<ListenerFault>]) {
-    let named: Vec<usize> = valid
-        .iter()
-        .filter(|index| faults.get(**index).is_some_and(Vec::is_empty))
-        .filter(|index| {
-            at(candidates, **index)
-                .is_some_and(|it| !matches!(it.listener.protocol, ProtocolType::Tcp | ProtocolType::Udp))
-        })
-        .copied()
-        .collect();
-    let groups = group(&named, |index| {
-        let hostname = at(candidates, index)?.listener.hostname.as_deref().unwrap_or_default();
-        Some((gateway_and_port(candidates, index)?, hostname))
-    });
-    for group in groups.values().filter(|group| group.len() > 1) {
-        let message = format!(
-            "listeners on the same port must have unique hostnames, but these conflict: {}",
-            names(candidates, group)
-        );
-        let winner = hostname_winner(candidates, group);
-        for index in group.iter().filter(|index| Some(**index) != winner) {
-            reject_conflicting(candidates, faults, *index, ("hostname", HOSTNAME_CONFLICT), &message);
+/// The groups of two or more listeners that can still be served and have the same `key`. A listener without a key is
+/// in no group.
+fn group_by<'g, 'c, K: Ord>(
+    contenders: &'g mut [Contender<'c>],
+    key: impl Fn(&'c ListenerCandidate<'c>) -> Option<K>,
+) -> Vec<Group<'g, 'c>> {
+    let mut groups: BTreeMap<K, Group<'g, 'c>> = BTreeMap::new();
+    for contender in contenders {
+        if contender.can_be_served()
+            && let Some(key) = key(contender.candidate)
+        {
+            groups.entry(key).or_default().push(contender);
         }
+    }
+    groups.into_values().filter(|group| group.len() > 1).collect()
+}
+
+/// The key for protocol conflicts within a Gateway.
+fn gateway_and_port(candidate: &ListenerCandidate<'_>) -> Option<(usize, i32)> {
+    Some((candidate.gateway_index, port_in_fleet(candidate)?))
+}
+
+/// The key for protocol conflicts between merged Gateways. UDP conflicts with no other protocol.
+fn port_in_fleet(candidate: &ListenerCandidate<'_>) -> Option<i32> {
+    match candidate.listener.protocol {
+        ProtocolType::Udp => None,
+        _ => Some(candidate.listener.port),
     }
 }
 
-/// The listener that gets a hostname: the Gateway's own, or else the first ListenerSet's. If that object lists the
-/// hostname twice, there is no winner, so that its mistake doesn't hand its requests to a later ListenerSet.
-fn hostname_winner(candidates: &[ListenerCandidate<'_>], group: &[usize]) -> Option<usize> {
-    let own = group
-        .iter()
-        .find(|index| has_parent_kind(candidates, **index, ParentKind::Gateway));
-    let first = *own.or(group.first())?;
-    // The index is the key, so that every listener differs from the others.
-    if conflicts_within_parent(candidates, group, first, |index| index) {
+/// The key for hostname conflicts within a Gateway.
+fn gateway_port_and_hostname<'c>(candidate: &ListenerCandidate<'c>) -> Option<(usize, i32, &'c str)> {
+    if is_layer4(candidate) {
         return None;
     }
-    Some(first)
+    Some((candidate.gateway_index, candidate.listener.port, hostname(candidate)))
 }
 
-/// Finds TCP or UDP listeners of one Gateway on the same port. Their traffic can't be distinguished, so the first wins.
-/// Ignores those with a protocol conflict.
-fn find_layer4_conflicts(
-    candidates: &[ListenerCandidate<'_>],
-    valid: &[usize],
-    protocol: &ProtocolType,
-    faults: &mut [Vec<ListenerFault>],
-) {
-    let same: Vec<usize> = valid
-        .iter()
-        .filter(|index| faults.get(**index).is_some_and(Vec::is_empty))
-        .filter(|index| at(candidates, **index).is_some_and(|it| it.listener.protocol == *protocol))
-        .copied()
-        .collect();
-    for group in group(&same, |index| gateway_and_port(candidates, index)).values() {
-        let Some((first, later)) = group.split_first() else {
-            continue;
-        };
-        let message = format!(
-            "only one {protocol} listener can use a port, and {} takes precedence",
-            names(candidates, std::slice::from_ref(first))
-        );
-        for index in later {
-            record_conflict(faults, *index, "port", PROTOCOL_CONFLICT, &message);
+/// The key for conflicts between the TCP listeners of a Gateway, or between its UDP listeners.
+fn gateway_port_and_layer4_protocol<'c>(candidate: &ListenerCandidate<'c>) -> Option<(usize, i32, &'c str)> {
+    if !is_layer4(candidate) {
+        return None;
+    }
+    Some((
+        candidate.gateway_index,
+        candidate.listener.port,
+        protocol_family(candidate),
+    ))
+}
+
+/// The key for duplicates among the listeners of merged Gateways.
+fn port_protocol_and_hostname<'c>(candidate: &ListenerCandidate<'c>) -> Option<(i32, &'c str, &'c str)> {
+    Some((candidate.listener.port, protocol_family(candidate), hostname(candidate)))
+}
+
+const fn is_layer4(candidate: &ListenerCandidate<'_>) -> bool {
+    matches!(candidate.listener.protocol, ProtocolType::Tcp | ProtocolType::Udp)
+}
+
+/// The listener's hostname; empty if it has none.
+fn hostname<'c>(candidate: &ListenerCandidate<'c>) -> &'c str {
+    candidate.listener.hostname.as_deref().unwrap_or_default()
+}
+
+/// A name that is equal for protocols that can share a port.
+fn protocol_family<'c>(candidate: &ListenerCandidate<'c>) -> &'c str {
+    match &candidate.listener.protocol {
+        ProtocolType::Https | ProtocolType::Tls => "TLS",
+        other => other.as_str(),
+    }
+}
+
+fn is_on_gateway(candidate: &ListenerCandidate<'_>) -> bool {
+    candidate.parent.kind == ParentKind::Gateway
+}
+
+/// The sorted IR names of the conflicting listeners, for messages.
+fn ir_names(listeners: &[&ListenerCandidate<'_>]) -> String {
+    let names: BTreeSet<String> = listeners.iter().map(|listener| listener.ir_name()).collect();
+    Vec::from_iter(names).join(", ")
+}
+
+/// If the protocols on a port are incompatible, rejects the listeners that don't have the winning one.
+fn reject_incompatible_protocols(group: Group<'_, '_>) {
+    let listeners: Vec<&ListenerCandidate<'_>> = group.iter().map(|contender| contender.candidate).collect();
+    let families: BTreeSet<&str> = listeners.iter().map(|listener| protocol_family(listener)).collect();
+    if families.len() < 2 {
+        return;
+    }
+
+    let message = format!(
+        "listeners on the same port must use compatible protocols (HTTP; HTTPS and TLS; TCP), but these conflict: {}",
+        ir_names(&listeners)
+    );
+    let winner = winning_protocol(&listeners);
+    let gateway_uses_port = listeners.iter().any(|listener| is_on_gateway(listener));
+    for contender in group {
+        let has_winning_protocol = winner == Some(protocol_family(contender.candidate));
+        // A ListenerSet whose own listeners conflict keeps the matching ones only if the Gateway has a listener on the
+        // port.
+        let parent_keeps_port = gateway_uses_port || !parent_mixes_protocols(contender.candidate, &listeners);
+        if !(has_winning_protocol && parent_keeps_port) {
+            contender.reject("protocol", PROTOCOL_CONFLICT, &message);
         }
     }
 }
 
-/// Finds listeners of merged Gateways with the same port and hostname and compatible protocols. The first wins.
-fn find_merged_duplicates(candidates: &[ListenerCandidate<'_>], valid: &[usize], faults: &mut [Vec<ListenerFault>]) {
-    let groups = group(valid, |index| {
-        let listener = at(candidates, index)?.listener;
-        let stack = protocol_family(&listener.protocol).unwrap_or(listener.protocol.as_str());
-        Some((listener.port, stack, listener.hostname.as_deref().unwrap_or_default()))
-    });
-    for group in groups.values() {
-        let Some((first, later)) = group.split_first() else {
-            continue;
-        };
-        let message = format!(
-            "the Gateways of this class are merged, and {} has the same port and hostname",
-            names(candidates, std::slice::from_ref(first))
-        );
-        for index in later {
-            record_conflict(faults, *index, "hostname", HOSTNAME_CONFLICT, &message);
+/// The protocol family that gets a port: the Gateway's own, or else the first ListenerSet's. An object whose own
+/// listeners differ in protocol can't win, and if that object is the Gateway there is no winner.
+fn winning_protocol<'c>(listeners: &[&ListenerCandidate<'c>]) -> Option<&'c str> {
+    let mut gateway_families = listeners
+        .iter()
+        .filter(|listener| is_on_gateway(listener))
+        .map(|listener| protocol_family(listener));
+    if let Some(first) = gateway_families.next() {
+        let all_agree = gateway_families.all(|family| family == first);
+        return all_agree.then_some(first);
+    }
+
+    let winner = listeners
+        .iter()
+        .find(|listener| !parent_mixes_protocols(listener, listeners))?;
+    Some(protocol_family(winner))
+}
+
+/// Whether the parent of `listener` has a listener with an incompatible protocol among `listeners`.
+fn parent_mixes_protocols(listener: &ListenerCandidate<'_>, listeners: &[&ListenerCandidate<'_>]) -> bool {
+    listeners
+        .iter()
+        .any(|other| other.parent == listener.parent && protocol_family(other) != protocol_family(listener))
+}
+
+/// Rejects the listeners of one Gateway with the same port and hostname, except for the winner.
+fn reject_duplicate_hostnames(group: Group<'_, '_>) {
+    let listeners: Vec<&ListenerCandidate<'_>> = group.iter().map(|contender| contender.candidate).collect();
+    let message = format!(
+        "listeners on the same port must have unique hostnames, but these conflict: {}",
+        ir_names(&listeners)
+    );
+    let winner = hostname_winner(&listeners);
+    for (index, contender) in group.into_iter().enumerate() {
+        if winner != Some(index) {
+            contender.reject("hostname", HOSTNAME_CONFLICT, &message);
         }
+    }
+}
+
+/// The index of the listener that gets a hostname: the Gateway's own, or else the first ListenerSet's. If that object
+/// lists the hostname twice, there is no winner, so that its mistake doesn't hand its requests to a later ListenerSet.
+fn hostname_winner(listeners: &[&ListenerCandidate<'_>]) -> Option<usize> {
+    let index = listeners
+        .iter()
+        .position(|listener| is_on_gateway(listener))
+        .unwrap_or(0);
+    let parent = listeners.get(index)?.parent;
+    let claims_of_parent = listeners.iter().filter(|listener| listener.parent == parent).count();
+    if claims_of_parent > 1 { None } else { Some(index) }
+}
+
+/// The traffic of TCP or UDP listeners on one port can't be distinguished, so the first listener wins.
+fn reject_later_layer4_listeners(mut group: Group<'_, '_>) {
+    let Some((first, later)) = group.split_first_mut() else {
+        return;
+    };
+    let message = format!(
+        "only one {} listener can use a port, and {} takes precedence",
+        first.candidate.listener.protocol,
+        first.candidate.ir_name()
+    );
+    for contender in later {
+        contender.record_conflict("port", PROTOCOL_CONFLICT, &message);
+    }
+}
+
+/// If listeners of merged Gateways have the same port and hostname and compatible protocols, the first one wins.
+fn reject_later_merged_duplicates(mut group: Group<'_, '_>) {
+    let Some((first, later)) = group.split_first_mut() else {
+        return;
+    };
+    let message = format!(
+        "the Gateways of this class are merged, and {} has the same port and hostname",
+        first.candidate.ir_name()
+    );
+    for contender in later {
+        contender.record_conflict("hostname", HOSTNAME_CONFLICT, &message);
     }
 }
 

@@ -2,7 +2,7 @@
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::kubernetes::condition::Condition;
-use gateway_api::status;
+use gateway_api::status::{false_condition, find, set, true_condition};
 
 use crate::parent::ParentKind;
 
@@ -60,77 +60,72 @@ impl ListenerFault {
     pub(super) fn invalid(path: FieldPath, message: impl Into<String>) -> Self {
         Self::new(ListenerCondition::Programmed, path, INVALID, message)
     }
+
+    /// The condition that reports the fault. Only `Conflicted` reports it by being true.
+    fn to_condition(&self, generation: i64) -> Condition {
+        let kind = self.condition.as_str();
+        let reason = self.diagnostic.reason;
+        let message = self.diagnostic.to_string();
+        match self.condition {
+            ListenerCondition::Conflicted => true_condition(kind, reason, message, generation),
+            _ => false_condition(kind, reason, message, generation),
+        }
+    }
 }
 
 /// The fault that each condition reports: the last one found for it.
-fn reported_faults(faults: &[ListenerFault]) -> impl Iterator<Item = &ListenerFault> {
-    faults
-        .iter()
-        .enumerate()
-        .filter(|(index, fault)| {
-            !faults
-                .iter()
-                .skip(index + 1)
-                .any(|later| later.condition == fault.condition)
-        })
-        .map(|(_, fault)| fault)
+fn reported_faults(faults: &[ListenerFault]) -> Vec<&ListenerFault> {
+    let mut reported: Vec<&ListenerFault> = Vec::new();
+    for fault in faults {
+        reported.retain(|earlier| earlier.condition != fault.condition);
+        reported.push(fault);
+    }
+    reported
 }
 
 /// Whether a listener with these faults of its own is considered in conflict detection. An invalid listener must not
 /// block a valid one.
 pub(super) fn is_conflict_candidate(faults: &[ListenerFault]) -> bool {
-    reported_faults(faults).all(|fault| fault.diagnostic.reason == PARTIALLY_INVALID_CERTIFICATE_REF)
+    reported_faults(faults)
+        .iter()
+        .all(|fault| fault.diagnostic.reason == PARTIALLY_INVALID_CERTIFICATE_REF)
 }
 
 /// The conditions of a listener with these faults, and whether it is ready. `parent` is the kind of object that defines
 /// it.
 pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generation: i64) -> (Vec<Condition>, bool) {
-    let reported: Vec<&ListenerFault> = reported_faults(faults).collect();
-    let certificates_only = match reported.as_slice() {
+    let reported = reported_faults(faults);
+    // If only references are at fault, the reason decides whether the listener is still accepted, or even served.
+    let reference_reason = match reported.as_slice() {
         [fault] if fault.condition == ListenerCondition::ResolvedRefs => Some(fault.diagnostic.reason),
         _ => None,
     };
-    let ready = faults.is_empty() || certificates_only == Some(PARTIALLY_INVALID_CERTIFICATE_REF);
-    let accepted = ready || certificates_only == Some(INVALID_CERTIFICATE_REF);
-    let mut conditions = Vec::new();
-    for ListenerFault { condition, diagnostic } in reported {
-        let kind = condition.as_str();
-        let message = diagnostic.to_string();
-        status::set(
-            &mut conditions,
-            match condition {
-                ListenerCondition::Conflicted => status::true_condition(kind, diagnostic.reason, message, generation),
-                _ => status::false_condition(kind, diagnostic.reason, message, generation),
-            },
-        );
-    }
+    let ready = faults.is_empty() || reference_reason == Some(PARTIALLY_INVALID_CERTIFICATE_REF);
+    let accepted = ready || reference_reason == Some(INVALID_CERTIFICATE_REF);
+
+    let mut conditions: Vec<Condition> = reported.iter().map(|fault| fault.to_condition(generation)).collect();
     if accepted {
         let message = "the listener is valid";
-        status::set(
+        set(
             &mut conditions,
-            status::true_condition("Accepted", "Accepted", message, generation),
+            true_condition("Accepted", "Accepted", message, generation),
         );
     }
     if ready {
         let message = "the listener is being sent to the proxies";
-        status::set(
+        set(
             &mut conditions,
-            status::true_condition("Programmed", "Programmed", message, generation),
+            true_condition("Programmed", "Programmed", message, generation),
         );
-    } else if status::find(&conditions, "Programmed").is_none() {
+    } else if find(&conditions, "Programmed").is_none() {
         let message = "the listener is not sent to the proxies; see its other conditions";
-        status::set(
-            &mut conditions,
-            status::false_condition("Programmed", INVALID, message, generation),
-        );
+        conditions.push(false_condition("Programmed", INVALID, message, generation));
     }
-    if status::find(&conditions, "ResolvedRefs").is_none() {
+    if find(&conditions, "ResolvedRefs").is_none() {
         let message = "all references of the listener are resolved";
-        status::set(
-            &mut conditions,
-            status::true_condition("ResolvedRefs", "ResolvedRefs", message, generation),
-        );
+        conditions.push(true_condition("ResolvedRefs", "ResolvedRefs", message, generation));
     }
+
     if parent == ParentKind::ListenerSet {
         adapt_for_listener_set(&mut conditions, faults.is_empty(), generation);
     }
@@ -142,9 +137,9 @@ pub(super) fn conditions(faults: &[ListenerFault], parent: ParentKind, generatio
 fn adapt_for_listener_set(conditions: &mut Vec<Condition>, is_valid: bool, generation: i64) {
     if is_valid {
         let message = "the listener has no conflicts";
-        status::set(
+        set(
             conditions,
-            status::false_condition("Conflicted", "NoConflicts", message, generation),
+            false_condition("Conflicted", "NoConflicts", message, generation),
         );
     }
     for condition in conditions.iter_mut().filter(|condition| condition.reason == INVALID) {

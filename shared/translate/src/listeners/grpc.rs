@@ -9,20 +9,22 @@ pub(crate) fn enable_filters(listeners: &mut [HttpListener], has_grpc_route: imp
     // Plain HTTP listeners on one port share a filter chain.
     let plain_ports_with_grpc: Vec<u32> = listeners
         .iter()
-        .filter(|it| it.tls.is_none() && has_grpc_route(&it.core.name))
-        .map(|it| it.core.port)
+        .filter(|listener| listener.tls.is_none() && has_grpc_route(&listener.core.name))
+        .map(|listener| listener.core.port)
         .collect();
+
     for listener in listeners {
-        let has_own = has_grpc_route(&listener.core.name);
+        let serves_grpc = has_grpc_route(&listener.core.name);
         let shares_chain = listener.tls.is_none() && plain_ports_with_grpc.contains(&listener.core.port);
         let is_set_by_policy = listener
             .grpc
             .as_ref()
             .is_some_and(|grpc| grpc.enable_grpc_web.is_some());
-        if (has_own || shares_chain) && !is_set_by_policy {
+        if (serves_grpc || shares_chain) && !is_set_by_policy {
             listener.grpc_web_for_grpc_routes_only = listener.routes.iter().any(|route| !route.is_http2);
         }
-        if has_own {
+
+        if serves_grpc {
             let GrpcSettings {
                 enable_grpc_web,
                 enable_grpc_stats,

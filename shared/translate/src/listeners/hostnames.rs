@@ -7,14 +7,15 @@ use super::faults::ListenerFault;
 
 /// The fault for a hostname on a TCP or UDP listener.
 pub(super) fn check(listener: &Listener) -> Option<ListenerFault> {
-    let without = matches!(listener.protocol, ProtocolType::Udp | ProtocolType::Tcp);
-    (without && listener.hostname.is_some()).then(|| {
-        let message = format!(
-            "a listener of protocol {} does not support a hostname; remove it",
-            listener.protocol
-        );
-        ListenerFault::invalid(FieldPath::field("hostname"), message)
-    })
+    let supports_hostname = !matches!(listener.protocol, ProtocolType::Udp | ProtocolType::Tcp);
+    if supports_hostname || listener.hostname.is_none() {
+        return None;
+    }
+    let message = format!(
+        "a listener of protocol {} does not support a hostname; remove it",
+        listener.protocol
+    );
+    Some(ListenerFault::invalid(FieldPath::field("hostname"), message))
 }
 
 /// Whether some hostname matches both; `None` matches every hostname.

@@ -85,38 +85,36 @@ pub(super) fn ir_listener(
     overlap: Option<&Overlap>,
     config: &Config,
 ) -> Option<IrListener> {
-    let core = core(candidate, ip_family::of_listeners(input.envoy_proxy, config), port);
-    let validation = validation(candidate.listener, input.frontend);
-    Some(match candidate.listener.protocol {
+    let listener = candidate.listener;
+    let core = core_details(candidate, ip_family::for_listeners(input.envoy_proxy, config), port);
+    let validation = client_validation(listener, input.frontend);
+    match listener.protocol {
         ProtocolType::Http | ProtocolType::Https => {
-            let tls = tls(candidate, validation);
+            let tls = tls_config(candidate, validation);
             let tls_overlaps = overlap.is_some_and(|overlap| overlap.of_certificates);
-            IrListener::Http(Box::new(http(
-                core,
-                candidate.listener,
-                input.envoy_proxy,
-                tls,
-                tls_overlaps,
-            )))
+            let http = http_listener(core, listener, input.envoy_proxy, tls, tls_overlaps);
+            Some(IrListener::Http(Box::new(http)))
         }
         ProtocolType::Tcp | ProtocolType::Tls => {
-            // No ALPN by default: the protocol inside the connection is unknown.
-            let tls = tls(candidate, validation).map(|tls| TlsConfig {
-                alpn_protocols: Some(tls.alpn_protocols.unwrap_or_default()),
-                ..tls
-            });
-            IrListener::Tcp(Box::new(TcpListener {
+            let mut tls = tls_config(candidate, validation);
+            if let Some(tls) = &mut tls {
+                // No ALPN by default: the protocol inside the connection is unknown.
+                tls.alpn_protocols.get_or_insert_default();
+            }
+            let tcp = TcpListener {
                 core,
                 tls,
                 ..TcpListener::default()
-            }))
+            };
+            Some(IrListener::Tcp(Box::new(tcp)))
         }
-        ProtocolType::Udp => IrListener::Udp(Box::new(UdpListener { core, route: None })),
-        ProtocolType::Other(_) => return None,
-    })
+        ProtocolType::Udp => Some(IrListener::Udp(Box::new(UdpListener { core, route: None }))),
+        ProtocolType::Other(_) => None,
+    }
 }
 
-fn core(candidate: &ListenerCandidate<'_>, family: Option<IpFamily>, port: i32) -> CoreListenerDetails {
+/// The settings that listeners of all protocols have. `port` is the container port.
+fn core_details(candidate: &ListenerCandidate<'_>, family: Option<IpFamily>, port: i32) -> CoreListenerDetails {
     let gateway = candidate.gateway;
     CoreListenerDetails {
         name: candidate.ir_name(),
@@ -132,7 +130,7 @@ fn core(candidate: &ListenerCandidate<'_>, family: Option<IpFamily>, port: i32) 
     }
 }
 
-fn http(
+fn http_listener(
     core: CoreListenerDetails,
     listener: &Listener,
     envoy_proxy: Option<&EnvoyProxy>,
@@ -162,7 +160,7 @@ fn http(
 }
 
 /// The listener's TLS termination config; `None` if it has neither certificates nor client validation.
-fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>) -> Option<TlsConfig> {
+fn tls_config(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>) -> Option<TlsConfig> {
     let mut certificates = candidate.spec.tls.certificates.clone();
     for certificate in &mut certificates {
         // An extension server may resolve one object differently for each listener.
@@ -179,6 +177,7 @@ fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>)
     if certificates.is_empty() && validation.is_none() {
         return None;
     }
+
     let mut tls = TlsConfig {
         certificates,
         ..TlsConfig::default()
@@ -193,12 +192,12 @@ fn tls(candidate: &ListenerCandidate<'_>, validation: Option<&ClientValidation>)
 }
 
 /// A listener's client certificate validation; only HTTPS listeners have it.
-fn validation<'f>(listener: &Listener, frontend: &'f FrontendValidation) -> Option<&'f ClientValidation> {
-    let https = listener.protocol == ProtocolType::Https;
-    frontend
-        .on_port(listener.port)
-        .filter(|_| https)
-        .and_then(|validation| validation.as_ref().ok())
+fn client_validation<'f>(listener: &Listener, frontend: &'f FrontendValidation) -> Option<&'f ClientValidation> {
+    if listener.protocol != ProtocolType::Https {
+        return None;
+    }
+    // With an error, `frontend_fault` keeps the listener from being served.
+    frontend.on_port(listener.port)?.as_ref().ok()
 }
 
 /// The faults of a listener whose client validation can't be set up: it must not serve without it.
@@ -229,7 +228,7 @@ mod tests {
     #[test]
     fn http_listener_without_hostname_gets_wildcard_hostname() {
         let listener: Listener = serde_json::from_str(r#"{"name":"l","port":80,"protocol":"HTTP"}"#).unwrap();
-        let listener = http(CoreListenerDetails::default(), &listener, None, None, false);
+        let listener = http_listener(CoreListenerDetails::default(), &listener, None, None, false);
         assert_eq!(listener.hostnames, ["*"]);
         assert!(listener.path.merge_slashes && listener.tls.is_none());
     }

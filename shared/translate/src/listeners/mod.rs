@@ -22,13 +22,17 @@ use gateway_api::kubernetes::condition::Condition;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::status;
 use gateway_ir::infra::ProxyListener;
+use gateway_ir::listener::client_settings::Http1Settings;
 use gateway_ir::xds::Xds;
 
 pub(super) use self::candidate::GatewayInput;
 use self::candidate::{ListenerCandidate, ValidatedListener};
 use self::faults::ListenerFault;
+use self::ir_listener::IrListener;
 use self::overlaps::Overlap;
 use self::parents::ListenerParent;
+use self::ports::Ports;
+pub(super) use self::tls::earliest;
 use super::engine::view::TrackedResources;
 use super::fleets::fleet::ListenerContext;
 use super::parent::{Parent, ParentKind};
@@ -73,7 +77,8 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
         .iter()
         .filter_map(|parent| Some(ListenerPolicies::new(view, parent, gateways.get(parent.gateway_index)?)))
         .collect();
-    let mut client_traffic = ClientTraffic::new(&parents);
+    let mut builder = IrBuilder::new(&parents);
+
     let candidates = candidates(view, gateways, &parents, &policies);
     let conflicts = conflicts::find(&candidates, merged);
     let validity: Vec<ListenerValidity> = candidates
@@ -84,119 +89,195 @@ pub(super) fn translate(view: &TrackedResources<'_>, gateways: &[GatewayInput<'_
     let ready: Vec<bool> = validity.iter().map(|validity| validity.ready).collect();
     let overlaps = overlaps::find(&candidates, &ready, merged);
 
-    let mut listeners = Listeners {
-        gateways: attached_listener_sets(gateways, &parents),
-        ..Listeners::default()
-    };
-    let mut ports = ports::Ports::default();
+    let mut by_gateway = attached_listener_sets(gateways, &parents);
     for ((candidate, validity), overlap) in candidates.iter().zip(validity).zip(overlaps) {
-        listeners.holds_until = tls::earliest(listeners.holds_until, candidate.spec.tls.expires_at);
         let Some(input) = gateways.get(candidate.gateway_index) else {
             continue;
         };
-        let mut fail_closed_cause = None;
-        let mut http1 = None;
-        let mut geo_ip = Err("the listener isn't ready");
-        let port = validity
-            .ready
-            .then(|| ports.container(candidate.listener.port, input.envoy_proxy, view.config()));
-        if let Some(port) = port
-            && let Some(mut frame) = ir_listener::ir_listener(candidate, input, port, overlap.as_ref(), view.config())
-        {
-            let neighbours = if client_traffic.is_empty() {
-                Vec::new()
-            } else {
-                listeners_on_same_port(candidate, &candidates, &ready)
-            };
-            fail_closed_cause = client_traffic.apply_to(
-                view,
-                input,
-                candidate.parent,
-                candidate.listener,
-                &neighbours,
-                &mut frame,
-            );
-            geo_ip = frame.resolve_geo_ip_databases(input.envoy_proxy);
-            let opened = ports.open(candidate.listener, candidate.ir_name(), port);
-            listeners.infra.extend(opened);
-            if let Some(http3) = frame.http3() {
-                ports::add_http3(&mut listeners.infra, candidate.listener.port, http3);
-            }
-            if let ir_listener::IrListener::Http(http_listener) = &mut frame {
-                http_listener.protecting_policies = candidate.protecting_policies();
-                http_listener.http1_for_clients_only = view.config().http1_for_clients_only;
-                http1 = http_listener
-                    .http1
-                    .clone()
-                    .filter(|_| !http_listener.http1_for_clients_only);
-            }
-            frame.add_to(&mut listeners.xds);
-        }
-        if !validity.ready {
-            listeners
+        let route_settings = if validity.ready {
+            let neighbours = builder.port_neighbours(candidate, &candidates, &ready);
+            builder.add_ready(view, input, candidate, overlap.as_ref(), &neighbours)
+        } else {
+            builder
                 .xds
                 .unready_listeners
                 .extend(unready::ir_listener(candidate, input, &parents));
+            RouteSettings::UNREADY
+        };
+        if let Some(gateway) = by_gateway.get_mut(candidate.gateway_index) {
+            gateway
+                .listeners
+                .push(context(candidate, validity, overlap, route_settings));
         }
-        if let Some(of_gateway) = listeners.gateways.get_mut(candidate.gateway_index) {
-            of_gateway.listeners.push(ListenerContext {
-                http1,
-                ..context(candidate, validity, overlap, fail_closed_cause, geo_ip)
+    }
+
+    let mut listeners = Listeners {
+        gateways: by_gateway,
+        xds: builder.xds,
+        infra: builder.infra,
+        policies: builder.client_traffic.decisions().collect(),
+        holds_until: candidates
+            .iter()
+            .filter_map(|candidate| candidate.spec.tls.expires_at)
+            .min(),
+    };
+    listeners.add_extension_server_policies(view, gateways, &parents);
+    listeners.add_route_level_policies(&policies);
+    listeners
+}
+
+impl Listeners {
+    /// Adds the extension server policies on the Gateways, their ListenerSets and their class, and the decisions.
+    fn add_extension_server_policies(
+        &mut self,
+        view: &TrackedResources<'_>,
+        gateways: &[GatewayInput<'_>],
+        parents: &[ListenerParent<'_>],
+    ) {
+        let (mut policies, decisions) = extension_server::on_gateways(view, parents);
+        for gateway in gateways {
+            extension_server::extend(&mut policies, gateway.class_policies.iter().cloned());
+        }
+        self.xds.extension_server_policies = policies;
+        self.policies.extend(decisions);
+    }
+
+    /// Adds the decisions about the policies that routes inherit, and each Gateway's BackendTrafficPolicy.
+    fn add_route_level_policies(&mut self, by_parent: &[ListenerPolicies<'_, '_>]) {
+        for policies in by_parent {
+            let Some(gateway) = self.gateways.get_mut(policies.parent.gateway_index) else {
+                continue;
+            };
+            self.policies.extend(policies.decisions(&gateway.listeners));
+            if policies.parent.name.kind == ParentKind::Gateway {
+                gateway.traffic = policies.traffic();
+            }
+        }
+    }
+}
+
+/// Builds the XdsIR and the ports of a fleet, one listener at a time.
+struct IrBuilder<'p, 'a> {
+    client_traffic: ClientTraffic<'p, 'a>,
+    ports: Ports,
+    xds: Xds,
+    infra: Vec<ProxyListener>,
+}
+
+/// What routes need to know about a listener's IR.
+struct RouteSettings {
+    /// Set if the listener's ClientTrafficPolicy can't be enforced.
+    fail_closed_cause: Option<FailClosedCause>,
+    geo_ip: Databases,
+    /// The HTTP/1 settings, if they also apply to backends.
+    http1: Option<Http1Settings>,
+}
+
+impl RouteSettings {
+    /// The settings of a listener that has no IR.
+    const UNREADY: Self = Self {
+        fail_closed_cause: None,
+        geo_ip: Err("the listener isn't ready"),
+        http1: None,
+    };
+}
+
+impl<'p, 'a> IrBuilder<'p, 'a> {
+    fn new(parents: &'p [ListenerParent<'a>]) -> Self {
+        Self {
+            client_traffic: ClientTraffic::new(parents),
+            ports: Ports::default(),
+            xds: Xds::default(),
+            infra: Vec::new(),
+        }
+    }
+
+    /// The other ready listeners with the port number of `candidate`. Only ClientTrafficPolicies need them, so there
+    /// are none in a fleet without such a policy.
+    fn port_neighbours<'c>(
+        &self,
+        candidate: &ListenerCandidate<'_>,
+        candidates: &'c [ListenerCandidate<'_>],
+        ready: &[bool],
+    ) -> Vec<PortNeighbour<'c>> {
+        let mut neighbours = Vec::new();
+        if self.client_traffic.is_empty() {
+            return neighbours;
+        }
+        for (other, is_ready) in candidates.iter().zip(ready) {
+            if !is_ready || other.listener.port != candidate.listener.port || std::ptr::eq(other, candidate) {
+                continue;
+            }
+            let is_in_other_namespace = other.parent.key.namespace != other.gateway.key().namespace;
+            neighbours.push(PortNeighbour {
+                name: other.ir_name(),
+                parent: other.parent,
+                listener: other.listener,
+                same_gateway: other.gateway_index == candidate.gateway_index,
+                is_tenant: other.parent.kind == ParentKind::ListenerSet && is_in_other_namespace,
             });
         }
+        neighbours
     }
-    listeners.policies = client_traffic.decisions().collect();
-    let (mut extension_policies, decisions) = extension_server::on_gateways(view, &parents);
-    extension_server::extend(
-        &mut extension_policies,
-        gateways.iter().flat_map(|it| it.class_policies).cloned(),
-    );
-    listeners.xds.extension_server_policies = extension_policies;
-    listeners.policies.extend(decisions);
-    for policies in &policies {
-        let Some(of_gateway) = listeners.gateways.get_mut(policies.parent.gateway_index) else {
-            continue;
+
+    /// Adds a ready listener with its ClientTrafficPolicy applied, and exposes its port.
+    fn add_ready(
+        &mut self,
+        view: &TrackedResources<'_>,
+        input: &GatewayInput<'_>,
+        candidate: &ListenerCandidate<'_>,
+        overlap: Option<&Overlap>,
+        neighbours: &[PortNeighbour<'_>],
+    ) -> RouteSettings {
+        let config = view.config();
+        let spec = candidate.listener;
+        let container_port = self.ports.container(spec.port, input.envoy_proxy, config);
+        let Some(mut listener) = ir_listener::ir_listener(candidate, input, container_port, overlap, config) else {
+            return RouteSettings::UNREADY;
         };
-        listeners.policies.extend(policies.decisions(&of_gateway.listeners));
-        if policies.parent.name.kind == ParentKind::Gateway {
-            of_gateway.traffic = policies.traffic();
+
+        let fail_closed_cause =
+            self.client_traffic
+                .apply_to(view, input, candidate.parent, spec, neighbours, &mut listener);
+        let geo_ip = listener.resolve_geo_ip_databases(input.envoy_proxy);
+
+        if let Some(exposed) = self.ports.open(spec, candidate.ir_name(), container_port) {
+            self.infra.push(exposed);
+        }
+        if let Some(http3) = listener.http3() {
+            ports::add_http3(&mut self.infra, spec.port, http3);
+        }
+
+        let mut http1 = None;
+        if let IrListener::Http(http) = &mut listener {
+            http.protecting_policies = candidate.protecting_policies();
+            http.http1_for_clients_only = config.http1_for_clients_only;
+            if !config.http1_for_clients_only {
+                http1.clone_from(&http.http1);
+            }
+        }
+
+        listener.add_to(&mut self.xds);
+        RouteSettings {
+            fail_closed_cause,
+            geo_ip,
+            http1,
         }
     }
-    listeners
 }
 
 /// For each Gateway, an entry with its attached ListenerSets and no listeners yet.
 fn attached_listener_sets(gateways: &[GatewayInput<'_>], parents: &[ListenerParent<'_>]) -> Vec<GatewayListeners> {
-    let mut found = vec![GatewayListeners::default(); gateways.len()];
-    for parent in parents
-        .iter()
-        .filter(|parent| parent.is_allowed && parent.name.kind == ParentKind::ListenerSet)
-    {
-        if let Some(of_gateway) = found.get_mut(parent.gateway_index) {
-            of_gateway.listener_sets.push(parent.name.key.clone());
+    let mut by_gateway = vec![GatewayListeners::default(); gateways.len()];
+    for parent in parents {
+        if parent.is_allowed
+            && parent.name.kind == ParentKind::ListenerSet
+            && let Some(gateway) = by_gateway.get_mut(parent.gateway_index)
+        {
+            gateway.listener_sets.push(parent.name.key.clone());
         }
     }
-    found
-}
-
-/// The other ready listeners with the port number of `own`.
-fn listeners_on_same_port<'c>(
-    own: &ListenerCandidate<'_>,
-    candidates: &'c [ListenerCandidate<'_>],
-    ready: &[bool],
-) -> Vec<PortNeighbour<'c>> {
-    let others = candidates
-        .iter()
-        .zip(ready)
-        .filter(|(it, ready)| **ready && it.listener.port == own.listener.port && !std::ptr::eq(*it, own));
-    let neighbour = |(it, _): (&'c ListenerCandidate<'_>, _)| PortNeighbour {
-        name: it.ir_name(),
-        parent: it.parent,
-        listener: it.listener,
-        same_gateway: it.gateway_index == own.gateway_index,
-        is_tenant: it.parent.kind == ParentKind::ListenerSet && it.parent.key.namespace != it.gateway.key().namespace,
-    };
-    others.map(neighbour).collect()
+    by_gateway
 }
 
 /// Every listener of the Gateways and their attached ListenerSets, validated in isolation.
@@ -207,16 +288,30 @@ fn candidates<'p>(
     policies: &[ListenerPolicies<'_, '_>],
 ) -> Vec<ListenerCandidate<'p>> {
     let mut candidates = Vec::new();
-    // A Gateway comes before its ListenerSets.
-    let mut of_gateway = None;
+    // A Gateway comes before its ListenerSets, so these are the policies of the current parent's Gateway.
+    let mut gateway_policies = None;
     for (parent, policies) in parents.iter().zip(policies) {
         let Some(input) = gateways.get(parent.gateway_index) else {
             continue;
         };
         if parent.name.kind == ParentKind::Gateway {
-            of_gateway = Some(policies);
+            gateway_policies = Some(policies);
         }
-        for (index, listener) in parent.listeners.iter().enumerate().filter(|_| parent.is_allowed) {
+        if !parent.is_allowed {
+            continue;
+        }
+
+        for (index, listener) in parent.listeners.iter().enumerate() {
+            let name = &listener.name;
+            let mut spec = check(view, input, &parent.name, listener);
+            spec.unknown_field = unknown_fields::fail_closed_cause(input.gateway, parent, index);
+            spec.inherited_policies = policies.inherited(name, gateway_policies);
+            spec.shapes_clusters = policies.has_cluster_settings_for(name, view.config());
+            if let Some(gateway) = gateway_policies {
+                spec.extension_policies =
+                    extension_server::on_listener(view, input.class_policies, gateway.parent, parent, name);
+            }
+
             candidates.push(ListenerCandidate {
                 gateway: input.gateway,
                 gateway_index: parent.gateway_index,
@@ -224,23 +319,14 @@ fn candidates<'p>(
                 index,
                 generation: parent.metadata.generation,
                 listener,
-                spec: ValidatedListener {
-                    inherited_policies: policies.inherited(&listener.name, of_gateway),
-                    shapes_clusters: policies.has_cluster_settings_for(&listener.name, view.config()),
-                    extension_policies: of_gateway
-                        .map(|of| {
-                            extension_server::on_listener(view, input.class_policies, of.parent, parent, &listener.name)
-                        })
-                        .unwrap_or_default(),
-                    unknown_field: unknown_fields::fail_closed_cause(input.gateway, parent, index),
-                    ..check(view, input, &parent.name, listener)
-                },
+                spec,
             });
         }
     }
     candidates
 }
 
+/// Validates a listener's own fields, and reads its certificates.
 fn check(
     view: &TrackedResources<'_>,
     input: &GatewayInput<'_>,
@@ -270,19 +356,18 @@ struct ListenerValidity {
     faults: Vec<Diagnostic>,
 }
 
+/// Combines a listener's own faults with its conflicts.
 fn listener_validity(candidate: &ListenerCandidate<'_>, conflicts: Vec<ListenerFault>) -> ListenerValidity {
     let mut faults = candidate.spec.faults.clone();
     faults.extend(conflicts);
     let (conditions, ready) = faults::conditions(&faults, candidate.parent.kind, candidate.generation);
-    let faults = faults
-        .into_iter()
-        .map(|fault| {
-            fault
-                .diagnostic
-                .within_item("listeners", candidate.index)
-                .within("spec")
-        })
-        .collect();
+    let in_parent = |fault: ListenerFault| {
+        fault
+            .diagnostic
+            .within_item("listeners", candidate.index)
+            .within("spec")
+    };
+    let faults = faults.into_iter().map(in_parent).collect();
     ListenerValidity {
         conditions,
         ready,
@@ -290,32 +375,36 @@ fn listener_validity(candidate: &ListenerCandidate<'_>, conflicts: Vec<ListenerF
     }
 }
 
+/// The listener as its routes and its status see it.
 fn context(
     candidate: &ListenerCandidate<'_>,
     validity: ListenerValidity,
     overlap: Option<Overlap>,
-    fail_closed_cause: Option<FailClosedCause>,
-    geo_ip: Databases,
+    route_settings: RouteSettings,
 ) -> ListenerContext {
     let ListenerValidity {
         mut conditions,
         ready,
         faults,
     } = validity;
-    if let Some(Overlap {
-        reason,
-        message,
-        of_certificates: _,
-    }) = overlap
-    {
-        status::set(
-            &mut conditions,
-            status::true_condition("OverlappingTLSConfig", reason, message, candidate.generation),
-        );
+    let RouteSettings {
+        fail_closed_cause,
+        geo_ip,
+        http1,
+    } = route_settings;
+    let generation = candidate.generation;
+
+    if let Some(overlap) = overlap {
+        let condition = status::true_condition("OverlappingTLSConfig", overlap.reason, overlap.message, generation);
+        status::set(&mut conditions, condition);
     }
-    if let Some(fail_closed_cause) = &candidate.spec.unknown_field {
-        unknown_fields::report(fail_closed_cause, &mut conditions, candidate.generation);
+
+    let mut closing_routes = Vec::from_iter(fail_closed_cause);
+    if let Some(cause) = &candidate.spec.unknown_field {
+        unknown_fields::report(cause, &mut conditions, generation);
+        closing_routes.push(cause.clone());
     }
+
     ListenerContext {
         listener: candidate.listener.clone(),
         parent: candidate.parent.clone(),
@@ -325,13 +414,10 @@ fn context(
         ready,
         conditions,
         faults,
-        closing_routes: fail_closed_cause
-            .into_iter()
-            .chain(candidate.spec.unknown_field.clone())
-            .collect(),
+        closing_routes,
         above: candidate.spec.inherited_policies.clone(),
         geo_ip,
         shapes_clusters: candidate.spec.shapes_clusters,
-        http1: None,
+        http1,
     }
 }

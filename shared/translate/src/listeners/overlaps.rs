@@ -3,6 +3,8 @@
 //!
 //! When certificates overlap, clients coalesce HTTP/2 connections. The IR records this in `tls_overlaps`.
 
+use std::collections::BTreeMap;
+
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 
 use super::candidate::ListenerCandidate;
@@ -22,153 +24,190 @@ pub(super) struct Overlap {
 /// The overlap of each candidate, in the order of `candidates` (all listeners of one fleet); `ready` marks the ones
 /// that serve.
 pub(super) fn find(candidates: &[ListenerCandidate<'_>], ready: &[bool], merged: bool) -> Vec<Option<Overlap>> {
-    let https = |index: usize| {
-        ready.get(index).copied().unwrap_or(false)
-            && candidates
-                .get(index)
-                .is_some_and(|it| it.listener.protocol == ProtocolType::Https)
-    };
-    let https_pair_on_same_port = |one: usize, other: usize| {
-        let (Some(one_it), Some(other_it)) = (candidates.get(one), candidates.get(other)) else {
-            return None;
-        };
-        let same_port = one_it.listener.port == other_it.listener.port;
-        let together = merged || one_it.gateway_index == other_it.gateway_index;
-        (https(one) && https(other) && same_port && together).then_some((one_it, other_it))
-    };
-    let mut overlaps: Vec<Option<Overlap>> = vec![None; candidates.len()];
-    let by_hostname = pair(candidates.len(), |one, other| {
-        let (one, other) = https_pair_on_same_port(one, other)?;
-        let mine = one.listener.hostname.as_deref();
-        let theirs = other.listener.hostname.as_deref();
-        hostnames::overlap(mine, theirs).then(|| (hostname_or_wildcard(mine), hostname_or_wildcard(theirs)))
-    });
-    record_overlaps(candidates, &mut overlaps, by_hostname, "OverlappingHostnames", false);
-    record_sds_overlaps(candidates, &mut overlaps, &https_pair_on_same_port);
-    let by_certificate = pair(candidates.len(), |one, other| {
-        let (one, other) = https_pair_on_same_port(one, other)?;
-        let theirs = &other.spec.tls.dns_names;
-        one.spec.tls.dns_names.iter().find_map(|mine| {
-            let theirs = theirs
-                .iter()
-                .find(|theirs| hostnames::overlap(Some(mine), Some(theirs)))?;
-            Some((mine.clone(), theirs.clone()))
-        })
-    });
-    record_overlaps(
-        candidates,
-        &mut overlaps,
-        by_certificate,
-        "OverlappingCertificates",
-        true,
-    );
-    overlaps
-}
-
-fn hostname_or_wildcard(hostname: Option<&str>) -> String {
-    hostname.unwrap_or("*").to_owned()
-}
-
-/// The index of the overlapping listener, this listener's overlapping name, and the other's.
-type Pair = Option<(usize, String, String)>;
-
-/// Pairs up overlapping listeners. Each listener that overlaps with any other gets a pair.
-fn pair(count: usize, overlap: impl Fn(usize, usize) -> Option<(String, String)>) -> Vec<Pair> {
-    let mut pairs: Vec<Pair> = vec![None; count];
-    for one in 0..count {
-        if pairs.get(one).is_some_and(Option::is_some) {
-            continue;
+    let mut listeners = Vec::new();
+    for (index, (candidate, is_ready)) in candidates.iter().zip(ready).enumerate() {
+        if *is_ready && candidate.listener.protocol == ProtocolType::Https {
+            listeners.push(HttpsListener {
+                index,
+                candidate,
+                merged,
+            });
         }
-        for other in one + 1..count {
-            if pairs.get(other).is_some_and(Option::is_some) {
-                continue;
-            }
-            if let Some((mine, theirs)) = overlap(one, other) {
-                for (index, pair) in [
-                    (one, (other, mine.clone(), theirs.clone())),
-                    (other, (one, theirs, mine)),
-                ] {
-                    if let Some(slot) = pairs.get_mut(index) {
-                        *slot = Some(pair);
-                    }
-                }
+    }
+
+    // A listener reports one overlap: each step replaces what the earlier ones found.
+    let mut overlaps = BTreeMap::new();
+    for (index, pair) in pair_up(&listeners, overlapping_hostnames) {
+        overlaps.insert(index, hostname_overlap(&pair));
+    }
+    for listener in &listeners {
+        if listeners.iter().any(|other| may_overlap_through_sds(listener, other)) {
+            overlaps.insert(listener.index, sds_overlap());
+        }
+    }
+    for (index, pair) in pair_up(&listeners, overlapping_certificate_names) {
+        overlaps.insert(index, certificate_overlap(&pair));
+    }
+
+    (0..candidates.len()).map(|index| overlaps.remove(&index)).collect()
+}
+
+/// A ready HTTPS listener.
+struct HttpsListener<'c> {
+    /// Its index among all listeners of the fleet.
+    index: usize,
+    candidate: &'c ListenerCandidate<'c>,
+    /// Whether its Gateway shares its ports with the other Gateways.
+    merged: bool,
+}
+
+impl HttpsListener<'_> {
+    /// Whether `other` is a different listener on the same port of the proxy.
+    const fn shares_port_with(&self, other: &HttpsListener<'_>) -> bool {
+        self.index != other.index
+            && self.candidate.listener.port == other.candidate.listener.port
+            && (self.merged || self.candidate.gateway_index == other.candidate.gateway_index)
+    }
+
+    fn hostname(&self) -> Option<&str> {
+        self.candidate.listener.hostname.as_deref()
+    }
+
+    /// The DNS names of its certificates, as far as they are known.
+    fn certificate_names(&self) -> &[String] {
+        &self.candidate.spec.tls.dns_names
+    }
+}
+
+/// A name of a listener that overlaps with a name of another listener.
+struct Pair {
+    name: String,
+    other_name: String,
+    /// The IR name of the other listener.
+    other_listener: String,
+}
+
+/// The hostnames of the two listeners, if they overlap.
+fn overlapping_hostnames(listener: &HttpsListener<'_>, other: &HttpsListener<'_>) -> Option<Pair> {
+    if !listener.shares_port_with(other) || !hostnames::overlap(listener.hostname(), other.hostname()) {
+        return None;
+    }
+    Some(Pair {
+        name: listener.hostname().unwrap_or("*").to_owned(),
+        other_name: other.hostname().unwrap_or("*").to_owned(),
+        other_listener: other.candidate.ir_name(),
+    })
+}
+
+/// The first overlapping names in the certificates of the two listeners.
+fn overlapping_certificate_names(listener: &HttpsListener<'_>, other: &HttpsListener<'_>) -> Option<Pair> {
+    if !listener.shares_port_with(other) {
+        return None;
+    }
+    for name in listener.certificate_names() {
+        for other_name in other.certificate_names() {
+            if hostnames::overlap(Some(name), Some(other_name)) {
+                return Some(Pair {
+                    name: name.clone(),
+                    other_name: other_name.clone(),
+                    other_listener: other.candidate.ir_name(),
+                });
             }
         }
     }
-    // These overlap only with listeners that already have a pair.
-    for (one, pair) in pairs.iter_mut().enumerate().filter(|(_, pair)| pair.is_none()) {
-        let mut others = (0..count).filter(|other| *other != one);
-        *pair = others.find_map(|other| overlap(one, other).map(|(mine, theirs)| (other, mine, theirs)));
+    None
+}
+
+/// One pair for each listener that overlaps with any other, by the listener's index.
+fn pair_up(
+    listeners: &[HttpsListener<'_>],
+    overlap: fn(&HttpsListener<'_>, &HttpsListener<'_>) -> Option<Pair>,
+) -> BTreeMap<usize, Pair> {
+    let mut pairs = BTreeMap::new();
+
+    // First pair each listener with the later ones, so that both report the same overlap.
+    for listener in listeners {
+        if pairs.contains_key(&listener.index) {
+            continue;
+        }
+        for later in listeners {
+            if later.index <= listener.index || pairs.contains_key(&later.index) {
+                continue;
+            }
+            if let Some(pair) = overlap(listener, later) {
+                let reversed = Pair {
+                    name: pair.other_name.clone(),
+                    other_name: pair.name.clone(),
+                    other_listener: listener.candidate.ir_name(),
+                };
+                pairs.insert(listener.index, pair);
+                pairs.insert(later.index, reversed);
+            }
+        }
+    }
+
+    // The remaining listeners can overlap only with listeners that already have a pair.
+    for listener in listeners {
+        if pairs.contains_key(&listener.index) {
+            continue;
+        }
+        if let Some(pair) = listeners.iter().find_map(|other| overlap(listener, other)) {
+            pairs.insert(listener.index, pair);
+        }
     }
     pairs
 }
 
-fn record_overlaps(
-    candidates: &[ListenerCandidate<'_>],
-    overlaps: &mut [Option<Overlap>],
-    pairs: Vec<Pair>,
-    reason: &'static str,
-    certificates: bool,
-) {
-    for (overlap, pair) in overlaps.iter_mut().zip(pairs) {
-        let Some((other, mine, theirs)) = pair else { continue };
-        let other = candidates
-            .get(other)
-            .map(ListenerCandidate::ir_name)
-            .unwrap_or_default();
-        let message = if certificates {
-            format!(
-                "the certificate name {mine} overlaps with {theirs} of listener {other}; HTTP/2 clients that reuse a \
-                 connection across the two get status 421 and must open a new one"
-            )
-        } else {
-            format!(
-                "the hostname {mine} overlaps with {theirs} of listener {other}; clients may reuse a connection to \
-                 one for requests to the other"
-            )
-        };
-        *overlap = Some(Overlap {
-            reason,
-            message,
-            of_certificates: certificates,
-        });
+/// Certificates from an SDS server can't be inspected, so they may overlap with anything their listener's hostname
+/// matches.
+fn may_overlap_through_sds(listener: &HttpsListener<'_>, other: &HttpsListener<'_>) -> bool {
+    if !listener.shares_port_with(other) {
+        return false;
+    }
+    if listener.candidate.spec.tls.has_sds_certificate {
+        return true;
+    }
+    if !other.candidate.spec.tls.has_sds_certificate {
+        return false;
+    }
+    let Some(hostname) = other.hostname() else {
+        return true;
+    };
+    let names = listener.certificate_names();
+    names.iter().any(|name| hostnames::overlap(Some(hostname), Some(name)))
+}
+
+fn hostname_overlap(pair: &Pair) -> Overlap {
+    Overlap {
+        reason: "OverlappingHostnames",
+        message: format!(
+            "the hostname {} overlaps with {} of listener {}; clients may reuse a connection to one for requests to \
+             the other",
+            pair.name, pair.other_name, pair.other_listener
+        ),
+        of_certificates: false,
     }
 }
 
-/// Certificates from an SDS server can't be inspected, so they may overlap with anything their listener's hostname
-/// matches.
-fn record_sds_overlaps<'c, 'a: 'c>(
-    candidates: &'c [ListenerCandidate<'a>],
-    overlaps: &mut [Option<Overlap>],
-    https_pair_on_same_port: &impl Fn(usize, usize) -> Option<(&'c ListenerCandidate<'a>, &'c ListenerCandidate<'a>)>,
-) {
-    for (index, overlap) in overlaps.iter_mut().enumerate() {
-        let Some(own) = candidates.get(index) else { continue };
-        let mut others = (0..candidates.len())
-            .filter(|other| *other != index)
-            .filter_map(|other| https_pair_on_same_port(index, other));
-        let shares = others.any(|(_, other)| {
-            let hostname = other.listener.hostname.as_deref();
-            own.spec.tls.has_sds_certificate
-                || other.spec.tls.has_sds_certificate
-                    && (hostname.is_none()
-                        || own
-                            .spec
-                            .tls
-                            .dns_names
-                            .iter()
-                            .any(|name| hostnames::overlap(hostname, Some(name))))
-        });
-        if shares {
-            *overlap = Some(Overlap {
-                reason: "SDSCertificateOpaque",
-                message:
-                    "a certificate on this port comes from an SDS server, so its names are unknown; HTTP/2 clients \
-                     that reuse a connection across listeners get status 421 and must open a new one"
-                        .to_owned(),
-                of_certificates: true,
-            });
-        }
+fn certificate_overlap(pair: &Pair) -> Overlap {
+    Overlap {
+        reason: "OverlappingCertificates",
+        message: format!(
+            "the certificate name {} overlaps with {} of listener {}; HTTP/2 clients that reuse a connection across \
+             the two get status 421 and must open a new one",
+            pair.name, pair.other_name, pair.other_listener
+        ),
+        of_certificates: true,
+    }
+}
+
+fn sds_overlap() -> Overlap {
+    let message = "a certificate on this port comes from an SDS server, so its names are unknown; HTTP/2 clients that \
+                   reuse a connection across listeners get status 421 and must open a new one";
+    Overlap {
+        reason: "SDSCertificateOpaque",
+        message: message.to_owned(),
+        of_certificates: true,
     }
 }
 
@@ -186,7 +225,8 @@ mod tests {
     struct Case(usize, &'static str, &'static [&'static str], bool);
 
     fn overlap_reasons(cases: &[Case], merged: bool) -> Vec<Option<(&'static str, bool)>> {
-        let (gateway, parent) = (Gateway::default(), Parent::gateway(ObjectKey::new("infra", "edge")));
+        let gateway = Gateway::default();
+        let parent = Parent::gateway(ObjectKey::new("infra", "edge"));
         let listeners: Vec<Listener> = cases
             .iter()
             .map(|Case(_, hostname, ..)| {
@@ -220,7 +260,7 @@ mod tests {
         let ready = vec![true; candidates.len()];
         find(&candidates, &ready, merged)
             .iter()
-            .map(|it| it.as_ref().map(|it| (it.reason, it.of_certificates)))
+            .map(|found| found.as_ref().map(|overlap| (overlap.reason, overlap.of_certificates)))
             .collect()
     }
 

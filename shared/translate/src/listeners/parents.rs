@@ -27,7 +27,32 @@ pub(crate) struct ListenerParent<'a> {
     pub(crate) attached: Vec<AttachedPolicy<'a>>,
 }
 
-impl ListenerParent<'_> {
+impl<'a> ListenerParent<'a> {
+    /// Looks up the policies on the object `name`.
+    fn new(
+        view: &TrackedResources<'a>,
+        name: Parent,
+        gateway_index: usize,
+        metadata: &'a ObjectMeta,
+        listeners: &'a [Listener],
+        is_allowed: bool,
+    ) -> Self {
+        let target = TargetObject {
+            kind: name.kind.target(),
+            key: &name.key,
+            labels: &metadata.labels,
+        };
+        let attached = attached(view, target);
+        Self {
+            name,
+            gateway_index,
+            metadata,
+            listeners,
+            is_allowed,
+            attached,
+        }
+    }
+
     /// Whether it has a listener of this name.
     pub(crate) fn has_listener(&self, name: &str) -> bool {
         self.listeners.iter().any(|listener| listener.name == name)
@@ -49,35 +74,24 @@ impl ListenerParent<'_> {
 pub(super) fn find<'a>(view: &TrackedResources<'a>, gateways: &[GatewayInput<'a>]) -> Vec<ListenerParent<'a>> {
     let mut parents = Vec::with_capacity(gateways.len());
     for (gateway_index, GatewayInput { gateway, .. }) in gateways.iter().enumerate() {
-        let parent = |name: Parent, metadata: &'a ObjectMeta, listeners: &'a [Listener], is_allowed| {
-            let holder = TargetObject {
-                kind: name.kind.target(),
-                key: &name.key,
-                labels: &metadata.labels,
-            };
-            let attached = attached(view, holder);
-            ListenerParent {
-                name,
-                gateway_index,
-                metadata,
-                listeners,
-                is_allowed,
-                attached,
-            }
-        };
-        let own = gateway.key();
-        let allowed = allowed_routes::listener_set_namespaces(gateway);
-        parents.push(parent(
-            Parent::gateway(own.clone()),
+        let gateway_key = gateway.key();
+        parents.push(ListenerParent::new(
+            view,
+            Parent::gateway(gateway_key.clone()),
+            gateway_index,
             &gateway.metadata,
             &gateway.spec.listeners,
             true,
         ));
-        for set in view.listener_sets_of(&own) {
-            let key = set.key();
-            let is_allowed = namespaces::allows_namespace(view, &allowed, &own.namespace, &key.namespace);
-            parents.push(parent(
-                Parent::listener_set(key),
+
+        let allowed = allowed_routes::listener_set_namespaces(gateway);
+        for set in view.listener_sets_of(&gateway_key) {
+            let set_key = set.key();
+            let is_allowed = namespaces::allows_namespace(view, &allowed, &gateway_key.namespace, &set_key.namespace);
+            parents.push(ListenerParent::new(
+                view,
+                Parent::listener_set(set_key),
+                gateway_index,
                 &set.metadata,
                 &set.spec.listeners,
                 is_allowed,

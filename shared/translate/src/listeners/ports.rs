@@ -45,15 +45,18 @@ impl Ports {
         if let Some(known) = self.containers.get(&port) {
             return *known;
         }
-        let first = if port < FIRST_UNPRIVILEGED { port + SHIFT } else { port };
-        let is_free =
-            |port: &i32| !PORTS_OF_THE_PROXY.contains(port) && !self.containers.values().any(|taken| taken == port);
-        let shifted = [first, first + SHIFT, first + 2 * SHIFT]
-            .into_iter()
-            .filter(|port| *port <= LAST);
-        let chosen = shifted.chain(FIRST_UNPRIVILEGED..=LAST).find(is_free).unwrap_or(first);
+
+        let preferred = if port < FIRST_UNPRIVILEGED { port + SHIFT } else { port };
+        let shifted = [preferred, preferred + SHIFT, preferred + 2 * SHIFT];
+        let mut choices = shifted.into_iter().chain(FIRST_UNPRIVILEGED..=LAST);
+        let chosen = choices.find(|choice| self.is_free(*choice)).unwrap_or(preferred);
         self.containers.insert(port, chosen);
         chosen
+    }
+
+    /// Whether a container port is valid, and used by neither the proxy itself nor another listener port.
+    fn is_free(&self, port: i32) -> bool {
+        port <= LAST && !PORTS_OF_THE_PROXY.contains(&port) && !self.containers.values().any(|taken| *taken == port)
     }
 
     /// Exposes a listener's port, unless an earlier listener did already.
@@ -67,33 +70,38 @@ impl Ports {
             ProtocolType::Other(_) => return None,
         };
         let service_port = listener.port;
-        self.open.insert((class, service_port)).then(|| {
-            let name_of_port = format!("{prefix}-{service_port}");
-            let port = ListenerPort {
-                name: name_of_port,
-                protocol,
-                service_port,
-                container_port,
-            };
-            ProxyListener {
-                name,
-                ports: vec![port],
-                http3: None,
-            }
+        let is_new = self.open.insert((class, service_port));
+        if !is_new {
+            return None;
+        }
+
+        let port = ListenerPort {
+            name: format!("{prefix}-{service_port}"),
+            protocol,
+            service_port,
+            container_port,
+        };
+        Some(ProxyListener {
+            name,
+            ports: vec![port],
+            http3: None,
         })
     }
 }
 
 /// Marks the TCP port `number` as serving HTTP/3 too, whichever listener exposed it.
 pub(super) fn add_http3(exposed: &mut [ProxyListener], number: i32, http3: Http3Settings) {
-    let is_it = |port: &ListenerPort| port.service_port == number && port.protocol != infra::ProtocolType::Udp;
-    if let Some(listener) = exposed.iter_mut().find(|it| it.ports.iter().any(is_it)) {
-        listener.http3 = Some(http3);
-        // A TLS listener may have exposed the port, and only HTTPS ports have HTTP/3.
-        listener
-            .ports
-            .iter_mut()
-            .for_each(|port| port.protocol = infra::ProtocolType::Https);
+    let is_tcp_port = |port: &ListenerPort| port.service_port == number && port.protocol != infra::ProtocolType::Udp;
+    let Some(listener) = exposed
+        .iter_mut()
+        .find(|listener| listener.ports.iter().any(is_tcp_port))
+    else {
+        return;
+    };
+    listener.http3 = Some(http3);
+    // A TLS listener may have exposed the port, and only HTTPS ports have HTTP/3.
+    for port in &mut listener.ports {
+        port.protocol = infra::ProtocolType::Https;
     }
 }
 
@@ -108,18 +116,20 @@ pub(super) fn fault(listener: &Listener, envoy_proxy: Option<&EnvoyProxy>, confi
     let Listener { port, protocol, .. } = listener;
     let in_our_containers = !config.running_on_host && !config.infra_remotely_managed;
     let is_taken = PORTS_OF_THE_PROXY.contains(port) && *protocol != ProtocolType::Udp;
-    (in_our_containers && is_taken && keeps_ports(envoy_proxy)).then(|| {
-        let message = format!(
-            "port {port} is reserved by the proxy, and useListenerPortAsContainerPort prevents mapping the listener \
-             to another container port"
-        );
-        ListenerFault::new(
-            ListenerCondition::Accepted,
-            FieldPath::field("port"),
-            "PortUnavailable",
-            message,
-        )
-    })
+    if !(in_our_containers && is_taken && keeps_ports(envoy_proxy)) {
+        return None;
+    }
+
+    let message = format!(
+        "port {port} is reserved by the proxy, and useListenerPortAsContainerPort prevents mapping the listener to \
+         another container port"
+    );
+    Some(ListenerFault::new(
+        ListenerCondition::Accepted,
+        FieldPath::field("port"),
+        "PortUnavailable",
+        message,
+    ))
 }
 
 #[cfg(test)]

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use gateway_api::config::Config;
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
 use gateway_api::gateway_api::gateway::tls::{ListenerTlsConfig, TlsModeType};
 use gateway_api::gateway_api::references::SecretObjectReference;
-use gateway_api::kubernetes::metadata::{Object, ObjectKey};
+use gateway_api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
 use gateway_api::kubernetes::secret::{Secret, TLS_SECRET_TYPE};
 use gateway_ir::tls::{ExtensionCertificate, TlsCertificate};
 
@@ -96,195 +97,226 @@ fn terminate(
         ));
         return Termination::default();
     }
-    let mut termination = Termination::default();
+
+    let mut collector = CertificateCollector::default();
     let mut refused: Vec<Diagnostic> = Vec::new();
-    let mut served = BTreeSet::new();
-    let mut sds_names = BTreeSet::new();
     for (index, reference) in config.certificate_refs.iter().enumerate() {
-        let fault = match secret(view, referrer, reference) {
-            Ok(ResolvedCertificate::External(certificate)) => {
-                termination.has_sds_certificate = true;
-                if sds_names.insert(certificate.name.clone()) {
-                    termination.certificates.push(*certificate);
-                }
-                continue;
-            }
-            Ok(ResolvedCertificate::Certificate(key, secret)) => {
-                match certificates::serving(secret, &key.to_string(), view.now()) {
-                    Ok(serving) => {
-                        termination.expires_at = earliest(termination.expires_at, serving.expires_at);
-                        match certificates::duplicate_domain(&serving, &mut served) {
-                            None => {
-                                termination.dns_names.extend(serving.dns_names);
-                                termination.certificates.push(serving.certificate);
-                                continue;
-                            }
-                            Some(domain) => invalid_certificate_ref(format!(
-                                "Secret {key} is for {domain}, and an earlier certificate has the same domain and key \
-                             type ({}); remove one of them",
-                                serving.algorithm
-                            )),
-                        }
-                    }
-                    Err(refusal) => {
-                        termination.expires_at = earliest(termination.expires_at, refusal.valid_from);
-                        let fault = invalid_certificate_ref(format!("Secret {key}: {}", refusal.message));
-                        fault.with_origin(Secret::KIND, &key, FieldPath::root())
-                    }
-                }
-            }
-            Err(fault) => fault,
-        };
-        refused.push(fault.within_item("certificateRefs", index).within("tls"));
+        if let Err(fault) = collector.add(view, referrer, reference) {
+            refused.push(fault.within_item("certificateRefs", index).within("tls"));
+        }
     }
-    faults.extend(refs_fault(refused, termination.certificates.is_empty()));
+
+    let termination = collector.termination;
+    if let Some(fault) = combined_fault(&refused, !termination.certificates.is_empty()) {
+        faults.push(fault);
+    }
     termination
 }
 
+/// Collects the certificates of one listener, without duplicates.
+#[derive(Default)]
+struct CertificateCollector {
+    termination: Termination,
+    /// The key algorithms and domains of the certificates from Secrets.
+    served_domains: BTreeSet<(&'static str, String)>,
+    /// The names of the certificates from SDS servers and extension servers.
+    external_names: BTreeSet<String>,
+}
+
+impl CertificateCollector {
+    /// Adds the certificate that `reference` names, or returns why it can't be served.
+    fn add(
+        &mut self,
+        view: &TrackedResources<'_>,
+        referrer: ReferenceFrom<'_>,
+        reference: &SecretObjectReference,
+    ) -> Result<(), Diagnostic> {
+        match resolve(view, referrer, reference)? {
+            ResolvedCertificate::Certificate(key, secret) => self.add_secret(&key, secret, view.now()),
+            ResolvedCertificate::External(certificate) => {
+                self.termination.has_sds_certificate = true;
+                if self.external_names.insert(certificate.name.clone()) {
+                    self.termination.certificates.push(*certificate);
+                }
+                Ok(())
+            }
+        }
+    }
+
+    fn add_secret(&mut self, key: &ObjectKey, secret: &Secret, now: Option<Timestamp>) -> Result<(), Diagnostic> {
+        let termination = &mut self.termination;
+        let serving = match certificates::serving(secret, &key.to_string(), now) {
+            Ok(serving) => serving,
+            Err(error) => {
+                termination.expires_at = earliest(termination.expires_at, error.valid_from);
+                let message = format!("Secret {key}: {}", error.message);
+                return Err(invalid_secret(key, FieldPath::root(), message));
+            }
+        };
+        termination.expires_at = earliest(termination.expires_at, serving.expires_at);
+
+        if let Some(domain) = certificates::duplicate_domain(&serving, &mut self.served_domains) {
+            return Err(invalid_certificate_ref(format!(
+                "Secret {key} is for {domain}, and an earlier certificate has the same domain and key type ({}); \
+                 remove one of them",
+                serving.algorithm
+            )));
+        }
+
+        termination.dns_names.extend(serving.dns_names);
+        termination.certificates.push(serving.certificate);
+        Ok(())
+    }
+}
+
 /// Combines the rejected certificateRefs into one listener fault, with the path of the first.
-fn refs_fault(refused: Vec<Diagnostic>, none_is_left: bool) -> Option<ListenerFault> {
-    let Diagnostic {
-        path,
-        reason: _,
-        message: _,
-        origin,
-        remedy,
-    } = refused.first()?.clone();
-    let details: Vec<&str> = refused.iter().map(|fault| fault.message.as_str()).collect();
-    let details = details.join("; ");
-    let (reason, message) = if !none_is_left {
-        (
-            PARTIALLY_INVALID_CERTIFICATE_REF,
-            format!("the listener uses its other certificates: {details}"),
-        )
+fn combined_fault(refused: &[Diagnostic], has_valid_certificate: bool) -> Option<ListenerFault> {
+    let first = refused.first()?;
+    let messages: Vec<&str> = refused.iter().map(|fault| fault.message.as_str()).collect();
+    let details = messages.join("; ");
+
+    let (reason, message) = if has_valid_certificate {
+        let message = format!("the listener uses its other certificates: {details}");
+        (PARTIALLY_INVALID_CERTIFICATE_REF, message)
     } else if refused.iter().all(|fault| fault.reason == REF_NOT_PERMITTED) {
         (REF_NOT_PERMITTED, details)
     } else {
         (INVALID_CERTIFICATE_REF, details)
     };
-    let diagnostic = Diagnostic {
-        path,
-        reason,
-        message,
-        origin,
-        remedy,
-    };
     Some(ListenerFault {
         condition: ListenerCondition::ResolvedRefs,
-        diagnostic,
+        diagnostic: Diagnostic {
+            reason,
+            message,
+            ..first.clone()
+        },
     })
 }
 
 /// The earlier of two times.
-pub(super) fn earliest(one: Option<i64>, other: Option<i64>) -> Option<i64> {
-    one.into_iter().chain(other).min()
+pub(crate) fn earliest(first: Option<i64>, second: Option<i64>) -> Option<i64> {
+    match (first, second) {
+        (Some(first), Some(second)) => Some(first.min(second)),
+        _ => first.or(second),
+    }
 }
 
 fn invalid_certificate_ref(message: String) -> Diagnostic {
     Diagnostic::new(FieldPath::root(), INVALID_CERTIFICATE_REF, message)
 }
 
-/// Resolves a certificateRef to its Secret.
-fn secret<'a>(
+/// A fault that has to be fixed at `path` in the Secret `key`.
+fn invalid_secret(key: &ObjectKey, path: FieldPath, message: String) -> Diagnostic {
+    invalid_certificate_ref(message).with_origin(Secret::KIND, key, path)
+}
+
+/// Resolves a certificateRef to its Secret, or to its object of an extension server.
+fn resolve<'a>(
     view: &TrackedResources<'a>,
     referrer: ReferenceFrom<'_>,
     reference: &SecretObjectReference,
 ) -> Result<ResolvedCertificate<'a>, Diagnostic> {
+    let target = reference_target(reference, referrer.namespace);
+    let ReferenceTo {
+        group,
+        kind,
+        namespace,
+        name,
+    } = target;
+
+    let is_secret = group.is_empty() && kind == "Secret";
+    let servers = &view.config().extension_servers;
+    if !is_secret && !servers.iter().any(|server| server.handles_certificate(group, kind)) {
+        return Err(invalid_certificate_ref(format!(
+            "{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group, or to a \
+             kind in secretResources of an extension server with the Secret hook"
+        )));
+    }
+    if !permitted(view, referrer, target) {
+        let message = format!(
+            "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow {}s in {} \
+             to refer to it",
+            referrer.kind, referrer.namespace
+        );
+        return Err(Diagnostic::new(FieldPath::root(), REF_NOT_PERMITTED, message));
+    }
+
+    let key = ObjectKey::new(namespace, name);
+    let missing = || invalid_certificate_ref(format!("there is no {kind} {key}; create it or correct the reference"));
+    if is_secret {
+        let secret = view.secret(&key).ok_or_else(missing)?;
+        return check_secret_type(view.config(), key, secret);
+    }
+
+    let object = view.extension_object(group, kind, &key).ok_or_else(missing)?;
+    let extension = ExtensionCertificate {
+        group: group.to_owned(),
+        kind: kind.to_owned(),
+        key: key.to_string(),
+        object: object.into(),
+        ..ExtensionCertificate::default()
+    };
+    Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
+        name: format!("{group}/{kind}/{key}"),
+        extension: Some(extension),
+        ..TlsCertificate::default()
+    })))
+}
+
+/// The object that a certificateRef names, with the defaults filled in.
+fn reference_target<'r>(reference: &'r SecretObjectReference, referrer_namespace: &'r str) -> ReferenceTo<'r> {
     let SecretObjectReference {
         group,
         kind,
         name,
         namespace,
     } = reference;
-    let group = group.as_deref().unwrap_or_default();
-    let kind = kind.as_deref().unwrap_or("Secret");
-    let is_secret = group.is_empty() && kind == "Secret";
-    if !is_secret
-        && !view
-            .config()
-            .extension_servers
-            .iter()
-            .any(|server| server.handles_certificate(group, kind))
-    {
-        return Err(invalid_certificate_ref(format!(
-            "{group}/{kind} is not supported as a certificate reference; refer to a Secret of the core group, or to a \
-             kind in secretResources of an extension server with the Secret hook"
-        )));
+    let namespace = match namespace.as_deref() {
+        None | Some("") => referrer_namespace,
+        Some(namespace) => namespace,
+    };
+    ReferenceTo {
+        group: group.as_deref().unwrap_or_default(),
+        kind: kind.as_deref().unwrap_or("Secret"),
+        namespace,
+        name,
     }
-    let ReferenceFrom {
-        group: _,
-        kind: holders,
-        namespace: own,
-    } = referrer;
-    let namespace = namespace
-        .as_deref()
-        .filter(|namespace| !namespace.is_empty())
-        .unwrap_or(own);
-    if !permitted(
-        view,
-        referrer,
-        ReferenceTo {
-            group,
-            kind,
-            namespace,
-            name,
-        },
-    ) {
-        return Err(Diagnostic::new(
-            FieldPath::root(),
-            REF_NOT_PERMITTED,
-            format!(
-                "{kind} {namespace}/{name} is in another namespace; a ReferenceGrant in {namespace} must allow \
-                 {holders}s in {own} to refer to it"
-            ),
-        ));
-    }
-    let key = ObjectKey::new(namespace, name);
-    let missing = || invalid_certificate_ref(format!("there is no {kind} {key}; create it or correct the reference"));
-    if !is_secret {
-        let extension = ExtensionCertificate {
-            group: group.to_owned(),
-            kind: kind.to_owned(),
-            key: key.to_string(),
-            object: view.extension_object(group, kind, &key).ok_or_else(missing)?.into(),
-            ..ExtensionCertificate::default()
-        };
-        let name = format!("{group}/{kind}/{key}");
-        let extension = Some(extension);
-        return Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
-            name,
-            extension,
-            ..TlsCertificate::default()
-        })));
-    }
-    let secret = view.secret(&key).ok_or_else(missing)?;
-    let wrong = |message, path| invalid_certificate_ref(message).with_origin(Secret::KIND, &key, path);
-    match secret.r#type.as_deref() {
-        Some(SDS_SECRET_TYPE) if !view.config().sds_secret_ref_enabled => Err(invalid_certificate_ref(format!(
+}
+
+/// Checks that a Secret is a TLS Secret or an SDS reference, and has the data that its type requires.
+fn check_secret_type<'a>(
+    config: &Config,
+    key: ObjectKey,
+    secret: &'a Secret,
+) -> Result<ResolvedCertificate<'a>, Diagnostic> {
+    match secret.r#type.as_deref().unwrap_or("Opaque") {
+        TLS_SECRET_TYPE => {
+            for entry in [CERTIFICATE, PRIVATE_KEY] {
+                if secret.value(entry).is_none_or(<[u8]>::is_empty) {
+                    return Err(invalid_secret(
+                        &key,
+                        FieldPath::root(),
+                        format!("Secret {key} has no {entry}"),
+                    ));
+                }
+            }
+            Ok(ResolvedCertificate::Certificate(key, secret))
+        }
+        SDS_SECRET_TYPE if !config.sds_secret_ref_enabled => Err(invalid_certificate_ref(format!(
             "Secret {key} is an SDS reference, and SDS references are disabled; set extensionApis.enableSDSSecretRef \
              in the EnvoyGateway configuration"
         ))),
-        Some(SDS_SECRET_TYPE) => match sds::config(secret) {
-            Ok(config) => Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
+        SDS_SECRET_TYPE => match sds::config(secret) {
+            Ok(sds) => Ok(ResolvedCertificate::External(Box::new(TlsCertificate {
                 name: key.to_string(),
-                sds: Some(config),
+                sds: Some(sds),
                 ..TlsCertificate::default()
             }))),
-            Err(fault) => Err(wrong(format!("Secret {key} {fault}"), FieldPath::root())),
+            Err(fault) => Err(invalid_secret(&key, FieldPath::root(), format!("Secret {key} {fault}"))),
         },
-        Some(TLS_SECRET_TYPE) => {
-            let missing = [CERTIFICATE, PRIVATE_KEY]
-                .into_iter()
-                .find(|name| secret.value(name).is_none_or(<[u8]>::is_empty));
-            match missing {
-                Some(missing) => Err(wrong(format!("Secret {key} has no {missing}"), FieldPath::root())),
-                None => Ok(ResolvedCertificate::Certificate(key, secret)),
-            }
-        }
         other => {
-            let other = other.unwrap_or("Opaque");
             let message = format!("Secret {key} is of type {other}; it must be of type {TLS_SECRET_TYPE}");
-            Err(wrong(message, FieldPath::field("type")))
+            Err(invalid_secret(&key, FieldPath::field("type"), message))
         }
     }
 }
@@ -292,7 +324,6 @@ fn secret<'a>(
 #[cfg(test)]
 mod tests {
     use gateway_api::any_object::AnyObject;
-    use gateway_api::config::Config;
     use gateway_api::gateway_api::gateway::Gateway;
     use gateway_api::gateway_api::reference_grant::ReferenceGrant;
     use gateway_resources::Resources;

@@ -33,12 +33,12 @@ pub(super) fn ir_listener(
 /// Whether a ClientTrafficPolicy on the listener, its ListenerSet or its Gateway validates client certificates.
 fn has_client_validation_policy(candidate: &ListenerCandidate<'_>, parents: &[ListenerParent<'_>]) -> bool {
     for parent in parents {
-        let is_own = parent.name == *candidate.parent;
+        let defines_listener = parent.name == *candidate.parent;
         let is_gateway = parent.name.kind == ParentKind::Gateway && parent.gateway_index == candidate.gateway_index;
         for attached in &parent.attached {
             let applies = match attached.section {
-                Some(section) => is_own && section == candidate.listener.name,
-                None => is_own || is_gateway,
+                Some(section) => defines_listener && section == candidate.listener.name,
+                None => defines_listener || is_gateway,
             };
             let policy = attached.policy;
             if applies

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
+use gateway_api::envoy_proxy::kubernetes_infra::KubernetesPodSpec;
 use gateway_api::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use gateway_api::names::MAX_LABEL_LENGTH;
 
@@ -13,34 +14,35 @@ const MAX_PREFIX_LENGTH: usize = 253;
 const NAME_SYNTAX: &str = "at most 63 letters, digits, `-`, `_` and `.`, with a letter or digit at both ends";
 
 pub(super) fn label_faults(kubernetes: &EnvoyProxyKubernetesProvider) -> Vec<Diagnostic> {
-    let pods = [
-        (
-            "envoyDeployment",
-            kubernetes
-                .envoy_deployment
-                .as_ref()
-                .and_then(|workload| workload.pod.as_ref()),
-        ),
-        (
-            "envoyDaemonSet",
-            kubernetes
-                .envoy_daemon_set
-                .as_ref()
-                .and_then(|workload| workload.pod.as_ref()),
-        ),
-    ];
     let mut faults = Vec::new();
-    for (workload, pod) in pods {
-        let Some(pod) = pod else { continue };
-        for (field, labels) in [("labels", &pod.labels), ("nodeSelector", &pod.node_selector)] {
-            for fault in faults_in(labels) {
-                faults.push(fault.within(field).within("pod").within(workload));
-            }
+    if let Some(deployment) = &kubernetes.envoy_deployment
+        && let Some(pod) = &deployment.pod
+    {
+        for fault in faults_in_pod(pod) {
+            faults.push(fault.within("envoyDeployment"));
+        }
+    }
+    if let Some(daemon_set) = &kubernetes.envoy_daemon_set
+        && let Some(pod) = &daemon_set.pod
+    {
+        for fault in faults_in_pod(pod) {
+            faults.push(fault.within("envoyDaemonSet"));
         }
     }
     if let Some(service) = &kubernetes.envoy_service {
         for fault in faults_in(&service.labels) {
             faults.push(fault.within("labels").within("envoyService"));
+        }
+    }
+    faults
+}
+
+/// The faults in a pod's labels and node selector, with paths relative to its workload.
+fn faults_in_pod(pod: &KubernetesPodSpec) -> Vec<Diagnostic> {
+    let mut faults = Vec::new();
+    for (field, labels) in [("labels", &pod.labels), ("nodeSelector", &pod.node_selector)] {
+        for fault in faults_in(labels) {
+            faults.push(fault.within(field).within("pod"));
         }
     }
     faults

@@ -20,6 +20,7 @@ use gateway_api::envoy_proxy::bootstrap::{BootstrapType, ProxyBootstrap};
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::envoy_proxy::filter_order::FilterPosition;
 use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
+use gateway_api::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use gateway_api::envoy_proxy::{EnvoyProxy, EnvoyProxySpec};
 use gateway_api::isolation;
 use gateway_documents::reading::read;
@@ -28,11 +29,12 @@ use gateway_ir::merge::{self, strategic};
 use serde_json::Value;
 
 pub use self::fault::INVALID_PARAMETERS;
-use self::fault::invalid;
+use self::fault::{deprecated_field, invalid};
 use self::labels::label_faults;
 use self::provider::provider_faults;
-use self::telemetry::{access_log_faults, ignored_collector_fields, metrics_faults};
-use crate::policies::attachment::decision::reason::DEPRECATED_FIELD;
+use self::telemetry::{
+    access_log_faults, deprecated_collector_hosts, ignored_collector_fields, ignored_metrics_fields, metrics_faults,
+};
 use crate::tls_parameters;
 
 /// The reason of the warning about a setting that is ignored.
@@ -63,38 +65,28 @@ pub fn without_effect(spec: &EnvoyProxySpec) -> Vec<&'static str> {
         geo_ip: _,
         merge_type: _,
     } = spec;
-    let host = provider.as_ref().and_then(|provider| provider.host.as_ref());
-    let metrics = telemetry.as_ref().and_then(|telemetry| telemetry.metrics.as_ref());
-    let compression = metrics.and_then(|metrics| metrics.prometheus.as_ref()?.compression.as_ref());
-    let mut collectors = metrics
-        .iter()
-        .flat_map(|metrics| &metrics.sinks)
-        .filter_map(|it| it.open_telemetry.as_ref());
-    let fields = [
-        // TLS fingerprints apply only to downstream clients.
-        (
-            "backendTLS.fingerprints",
-            backend_tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty()),
-        ),
-        // Envoy streams its metrics, and compresses every response of unknown length.
-        (
-            "telemetry.metrics.prometheus.compression.minContentLength",
-            compression.is_some_and(|compression| compression.min_content_length.is_some()),
-        ),
-        (
-            "telemetry.metrics.sinks.openTelemetry.backendSettings",
-            collectors.any(|collector| collector.backend_settings.is_some()),
-        ),
-        // On a host, proxies run the Envoy binary that the agent was given.
-        (
-            "provider.host.envoyVersion",
-            host.is_some_and(|host| host.envoy_version.is_some()),
-        ),
-    ];
-    let fields = fields.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| field);
+
+    let mut fields = Vec::new();
+    // TLS fingerprints apply only to downstream clients.
+    if backend_tls.as_ref().is_some_and(|tls| !tls.fingerprints.is_empty()) {
+        fields.push("backendTLS.fingerprints");
+    }
+    if let Some(telemetry) = telemetry
+        && let Some(metrics) = &telemetry.metrics
+    {
+        fields.extend(ignored_metrics_fields(metrics));
+    }
+    // On a host, proxies run the Envoy binary that the agent was given.
+    if let Some(provider) = provider
+        && let Some(host) = &provider.host
+        && host.envoy_version.is_some()
+    {
+        fields.push("provider.host.envoyVersion");
+    }
+    if let Some(telemetry) = telemetry {
+        fields.extend(ignored_collector_fields(telemetry));
+    }
     fields
-        .chain(telemetry.iter().flat_map(ignored_collector_fields))
-        .collect()
 }
 
 /// Merges the three levels. The `mergeType` of the Gateway's EnvoyProxy controls how it is merged with the class's. The
@@ -108,97 +100,109 @@ pub(crate) fn effective(
     class: Option<&Arc<EnvoyProxy>>,
     gateway: Option<&Arc<EnvoyProxy>>,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
-    let merge_type = |proxy: Option<&Arc<EnvoyProxy>>| proxy.and_then(|proxy| proxy.spec.merge_type);
+    let class_merge_type = class.and_then(|proxy| proxy.spec.merge_type);
+    let gateway_merge_type = gateway.and_then(|proxy| proxy.spec.merge_type);
     let default = default.map(|spec| {
         Arc::new(EnvoyProxy {
             spec: spec.clone(),
             ..EnvoyProxy::default()
         })
     });
-    let specific = merge(class, gateway, merge_type(gateway))?;
+
+    let specific = merge(class, gateway, gateway_merge_type)?;
     merge(
         default.as_ref(),
         specific.as_ref(),
-        merge_type(class).or(merge_type(gateway)),
+        class_merge_type.or(gateway_merge_type),
     )
 }
 
+/// Merges the more specific EnvoyProxy `over` into `base`.
 fn merge(
     base: Option<&Arc<EnvoyProxy>>,
     over: Option<&Arc<EnvoyProxy>>,
-    how: Option<MergeType>,
+    merge_type: Option<MergeType>,
 ) -> Result<Option<Arc<EnvoyProxy>>, Diagnostic> {
     let (Some(base), Some(over)) = (base, over) else {
         return Ok(over.or(base).cloned());
     };
-    let Some(how) = how.filter(|how| *how != MergeType::Replace) else {
-        return Ok(Some(Arc::clone(over)));
+    let merge_type = match merge_type {
+        None | Some(MergeType::Replace) => return Ok(Some(Arc::clone(over))),
+        Some(merge_type) => merge_type,
     };
-    let unusable = |error: &dyn std::fmt::Display| {
-        invalid(
-            FieldPath::field("mergeType"),
-            format!("the merged EnvoyProxy can't be used: {error}"),
-        )
-        .within("spec")
-    };
-    let to_json = |proxy: &EnvoyProxy| serde_json::to_value(proxy).map_err(|error| unusable(&error));
+
+    // Adjust the settings that a plain merge would get wrong.
     let mut base = EnvoyProxy::clone(base);
-    workload::adopt_kind(&mut base.spec, &over.spec);
     let mut over = EnvoyProxy::clone(over);
+    workload::adopt_kind(&mut base.spec, &over.spec);
     tracing::inherit_collector(&base, &mut over.spec);
-    let mut merged = to_json(&base)?;
-    let over = to_json(&over)?;
-    merge::merge(&mut merged, &over, how, &strategic::ENVOY_PROXY).map_err(|fault| unusable(&fault))?;
-    read(&merged)
-        .map(|proxy| Some(Arc::new(proxy)))
-        .map_err(|misfit| unusable(&misfit))
+
+    let mut merged = serde_json::to_value(&base).map_err(unusable_merge)?;
+    let over = serde_json::to_value(&over).map_err(unusable_merge)?;
+    merge::merge(&mut merged, &over, merge_type, &strategic::ENVOY_PROXY).map_err(unusable_merge)?;
+    let proxy: EnvoyProxy = read(&merged).map_err(unusable_merge)?;
+    Ok(Some(Arc::new(proxy)))
+}
+
+fn unusable_merge(error: impl std::fmt::Display) -> Diagnostic {
+    let message = format!("the merged EnvoyProxy can't be used: {error}");
+    invalid(FieldPath::field("mergeType"), message).within("spec")
 }
 
 /// Validates an EnvoyProxy beyond what its types enforce. The faults have paths into the object.
 pub fn validate(spec: &EnvoyProxySpec, config: &Config) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
+
     if let Some(provider) = &spec.provider {
-        faults.extend(
-            provider_faults(provider)
-                .into_iter()
-                .map(|fault| fault.within("provider")),
-        );
-        let rules = isolation::IsolationRules {
-            shares_namespace: !config.gateway_namespace_mode,
-            allows_patches: config.envoy_proxy_patch,
-        };
-        let kubernetes = provider.kubernetes.iter().filter(|_| !config.running_on_host);
-        let forbidden = kubernetes.flat_map(|kubernetes| isolation::provider_faults(kubernetes, rules));
-        faults.extend(forbidden.map(|fault| fault.within("kubernetes").within("provider")));
-        let creates_objects = !config.running_on_host && !config.infra_remotely_managed;
-        if creates_objects && let Some(kubernetes) = &provider.kubernetes {
-            faults.extend(
-                label_faults(kubernetes)
-                    .into_iter()
-                    .map(|fault| fault.within("kubernetes").within("provider")),
-            );
+        for fault in provider_faults(provider) {
+            faults.push(fault.within("provider"));
+        }
+        if let Some(kubernetes) = &provider.kubernetes
+            && !config.running_on_host
+        {
+            for fault in faults_in_cluster(kubernetes, config) {
+                faults.push(fault.within("kubernetes").within("provider"));
+            }
         }
     }
+
     if !has_warnings(config) {
         faults.extend(access_log_faults(spec));
         faults.extend(filter_order_fault(&spec.filter_order));
     }
-    let unknown = spec.backend_tls.as_ref().and_then(|tls| {
-        tls_parameters::fault(
+
+    if let Some(tls) = &spec.backend_tls
+        && let Some(fault) = tls_parameters::fault(
             &tls.ciphers,
             &tls.ecdh_curves,
             &tls.signature_algorithms,
             INVALID_PARAMETERS,
         )
-    });
-    faults.extend(unknown.map(|fault| fault.within("backendTLS")));
-    faults.extend(
-        spec.bootstrap
-            .as_ref()
-            .and_then(bootstrap_fault)
-            .map(|fault| fault.within("bootstrap")),
-    );
+    {
+        faults.push(fault.within("backendTLS"));
+    }
+
+    if let Some(bootstrap) = &spec.bootstrap
+        && let Some(fault) = bootstrap_fault(bootstrap)
+    {
+        faults.push(fault.within("bootstrap"));
+    }
+
     faults.into_iter().map(|fault| fault.within("spec")).collect()
+}
+
+/// The faults of `provider.kubernetes` that matter only in a cluster: broken isolation rules and invalid labels.
+fn faults_in_cluster(kubernetes: &EnvoyProxyKubernetesProvider, config: &Config) -> Vec<Diagnostic> {
+    let rules = isolation::IsolationRules {
+        shares_namespace: !config.gateway_namespace_mode,
+        allows_patches: config.envoy_proxy_patch,
+    };
+    let mut faults = isolation::provider_faults(kubernetes, rules);
+    // With a remote provider, the agent creates no objects with these labels.
+    if !config.infra_remotely_managed {
+        faults.extend(label_faults(kubernetes));
+    }
+    faults
 }
 
 /// Whether all invalid telemetry, an invalid filter order and deprecated fields are warnings.
@@ -239,70 +243,30 @@ pub(super) fn as_ignored_warning(fault: Diagnostic) -> Diagnostic {
 
 /// A warning for each deprecated field that is set.
 pub fn deprecated(spec: &EnvoyProxySpec) -> Vec<Diagnostic> {
-    let warning = |field: &str, instead: &str| {
-        Diagnostic::new(
-            FieldPath::field(field),
-            DEPRECATED_FIELD,
-            format!("is deprecated: use {instead}"),
-        )
-    };
-    let host = || warning("host", "backendRefs");
-    let mut hosts = Vec::new();
+    let mut warnings = Vec::new();
     if let Some(telemetry) = &spec.telemetry {
-        for (index, setting) in telemetry.access_log.iter().flat_map(|log| &log.settings).enumerate() {
-            for (position, sink) in setting.sinks.iter().enumerate() {
-                if sink
-                    .open_telemetry
-                    .as_ref()
-                    .is_some_and(|collector| collector.host.is_some())
-                {
-                    let in_setting = host().within("openTelemetry").within_item("sinks", position);
-                    hosts.push(in_setting.within_item("settings", index).within("accessLog"));
-                }
-            }
-        }
-        if telemetry
-            .tracing
-            .as_ref()
-            .is_some_and(|tracing| tracing.provider.host.is_some())
-        {
-            hosts.push(host().within("provider").within("tracing"));
-        }
-        for (index, sink) in telemetry.metrics.iter().flat_map(|metrics| &metrics.sinks).enumerate() {
-            if sink
-                .open_telemetry
-                .as_ref()
-                .is_some_and(|collector| collector.host.is_some())
-            {
-                hosts.push(
-                    host()
-                        .within("openTelemetry")
-                        .within_item("sinks", index)
-                        .within("metrics"),
-                );
-            }
+        for warning in deprecated_collector_hosts(telemetry) {
+            warnings.push(warning.within("telemetry").within("spec"));
         }
     }
-    let lua = spec
-        .lua_validation
-        .map(|_| warning("luaValidation", "lua.validationType"));
-    hosts
-        .into_iter()
-        .map(|host| host.within("telemetry"))
-        .chain(lua)
-        .map(|warning| warning.within("spec"))
-        .collect()
+    if spec.lua_validation.is_some() {
+        warnings.push(deprecated_field("luaValidation", "lua.validationType").within("spec"));
+    }
+    warnings
 }
 
 /// The fault of a bootstrap value that isn't a YAML mapping.
-fn bootstrap_fault(
-    ProxyBootstrap {
+fn bootstrap_fault(bootstrap: &ProxyBootstrap) -> Option<Diagnostic> {
+    let ProxyBootstrap {
         r#type,
         value,
         json_patches: _,
-    }: &ProxyBootstrap,
-) -> Option<Diagnostic> {
-    let text = value.as_ref().filter(|_| *r#type != Some(BootstrapType::JsonPatch))?;
+    } = bootstrap;
+    if *r#type == Some(BootstrapType::JsonPatch) {
+        return None;
+    }
+
+    let text = value.as_ref()?;
     let message = match yaml::embedded::<Value>(text) {
         Ok(Value::Object(_) | Value::Null) => return None,
         Ok(_) => "must be a YAML mapping".to_owned(),
@@ -341,8 +305,10 @@ fn reaches(successors: &BTreeMap<&str, BTreeSet<&str>>, from: &str, to: &str) ->
         if filter == to {
             return true;
         }
-        if seen.insert(filter) {
-            open.extend(successors.get(filter).into_iter().flatten().copied());
+        if seen.insert(filter)
+            && let Some(next) = successors.get(filter)
+        {
+            open.extend(next.iter().copied());
         }
     }
     false

@@ -26,36 +26,28 @@ pub(super) fn provider_faults(provider: &EnvoyProxyProvider) -> Vec<Diagnostic> 
 }
 
 fn kubernetes_faults(kubernetes: &EnvoyProxyKubernetesProvider) -> Vec<Diagnostic> {
+    let deployment = kubernetes.envoy_deployment.as_ref();
+    let autoscaler = kubernetes.envoy_hpa.as_ref();
+    let disruption_budget = kubernetes.envoy_pdb.as_ref();
+    let service = kubernetes.envoy_service.as_ref();
     let patches = [
-        (
-            "envoyDeployment",
-            kubernetes
-                .envoy_deployment
-                .as_ref()
-                .and_then(|object| object.patch.as_ref()),
-        ),
-        (
-            "envoyHpa",
-            kubernetes.envoy_hpa.as_ref().and_then(|object| object.patch.as_ref()),
-        ),
-        (
-            "envoyPDB",
-            kubernetes.envoy_pdb.as_ref().and_then(|object| object.patch.as_ref()),
-        ),
-        (
-            "envoyService",
-            kubernetes
-                .envoy_service
-                .as_ref()
-                .and_then(|object| object.patch.as_ref()),
-        ),
+        ("envoyDeployment", deployment.and_then(|spec| spec.patch.as_ref())),
+        ("envoyHpa", autoscaler.and_then(|spec| spec.patch.as_ref())),
+        ("envoyPDB", disruption_budget.and_then(|spec| spec.patch.as_ref())),
+        ("envoyService", service.and_then(|spec| spec.patch.as_ref())),
     ];
-    let mut faults: Vec<Diagnostic> = patches
-        .into_iter()
-        .filter_map(|(object, patch)| Some(patch_fault(patch?)?.within("patch").within(object)))
-        .collect();
-    let service = kubernetes.envoy_service.iter().flat_map(service_faults);
-    faults.extend(service.map(|fault| fault.within("envoyService")));
+
+    let mut faults = Vec::new();
+    for (field, patch) in patches {
+        if let Some(fault) = patch.and_then(patch_fault) {
+            faults.push(fault.within("patch").within(field));
+        }
+    }
+    if let Some(service) = service {
+        for fault in service_faults(service) {
+            faults.push(fault.within("envoyService"));
+        }
+    }
     faults
 }
 
@@ -66,36 +58,41 @@ fn patch_fault(KubernetesPatchSpec { r#type, value }: &KubernetesPatchSpec) -> O
             "is empty; set the fields to change, or remove the patch",
         ));
     }
-    (*r#type == Some(MergeType::Replace)).then(|| {
-        invalid(
+    if *r#type == Some(MergeType::Replace) {
+        return Some(invalid(
             FieldPath::field("type"),
             "Replace is not a supported patch type; use StrategicMerge or JSONMerge",
-        )
-    })
+        ));
+    }
+    None
+}
+
+/// The fields that `service` sets and that only Services of type LoadBalancer have.
+fn load_balancer_fields(service: &KubernetesServiceSpec) -> Vec<&'static str> {
+    let mut fields = Vec::new();
+    if service.allocate_load_balancer_node_ports.is_some() {
+        fields.push("allocateLoadBalancerNodePorts");
+    }
+    if !service.load_balancer_source_ranges.is_empty() {
+        fields.push("loadBalancerSourceRanges");
+    }
+    if service.load_balancer_ip.is_some() {
+        fields.push("loadBalancerIP");
+    }
+    fields
 }
 
 fn service_faults(service: &KubernetesServiceSpec) -> Vec<Diagnostic> {
     let mut faults = Vec::new();
-    let other_type = service.r#type.filter(|kind| *kind != ServiceType::LoadBalancer);
-    let set = [
-        (
-            "allocateLoadBalancerNodePorts",
-            service.allocate_load_balancer_node_ports.is_some(),
-        ),
-        (
-            "loadBalancerSourceRanges",
-            !service.load_balancer_source_ranges.is_empty(),
-        ),
-        ("loadBalancerIP", service.load_balancer_ip.is_some()),
-    ];
-    if let Some(kind) = other_type {
-        faults.extend(set.into_iter().filter(|(_, is_set)| *is_set).map(|(field, _)| {
-            invalid(
-                FieldPath::field(field),
-                format!("applies only to Services of type LoadBalancer, but the type is {kind}"),
-            )
-        }));
+    if let Some(kind) = service.r#type
+        && kind != ServiceType::LoadBalancer
+    {
+        for field in load_balancer_fields(service) {
+            let message = format!("applies only to Services of type LoadBalancer, but the type is {kind}");
+            faults.push(invalid(FieldPath::field(field), message));
+        }
     }
+
     for (index, range) in service.load_balancer_source_ranges.iter().enumerate() {
         if AddressRange::read(range).is_none() {
             let fault = invalid(
@@ -105,10 +102,9 @@ fn service_faults(service: &KubernetesServiceSpec) -> Vec<Diagnostic> {
             faults.push(fault.within_item("loadBalancerSourceRanges", index));
         }
     }
-    if let Some(ip) = service
-        .load_balancer_ip
-        .as_ref()
-        .filter(|ip| ip.parse::<Ipv4Addr>().is_err())
+
+    if let Some(ip) = &service.load_balancer_ip
+        && ip.parse::<Ipv4Addr>().is_err()
     {
         faults.push(invalid(
             FieldPath::field("loadBalancerIP"),

@@ -10,7 +10,7 @@ use gateway_api::string_match::{StringMatch, StringMatchType};
 use gateway_documents::field_pattern::set_fields;
 use gateway_ir::values::RegularExpression;
 
-use super::fault::invalid;
+use super::fault::{deprecated_field, invalid};
 
 /// The operators allowed in `clusterStatName`.
 const CLUSTER_STAT_OPERATORS: [&str; 6] = [
@@ -57,21 +57,74 @@ const IGNORED_COLLECTOR_FIELDS: [&str; 6] = [
 /// The paths below `spec` of the collector settings that are set but have no effect.
 pub(super) fn ignored_collector_fields(telemetry: &ProxyTelemetry) -> Vec<&'static str> {
     let spec = serde_json::json!({"telemetry": telemetry});
-    let set = IGNORED_COLLECTOR_FIELDS
-        .into_iter()
-        .filter(|field| !set_fields(&spec, field).is_empty());
+    let mut fields = Vec::new();
+    for field in IGNORED_COLLECTOR_FIELDS {
+        if !set_fields(&spec, field).is_empty() {
+            fields.push(field);
+        }
+    }
     // Envoy's Zipkin tracer has no setting for the service name.
-    let zipkin = telemetry
-        .tracing
-        .iter()
-        .map(|it| &it.provider)
-        .find(|it| it.r#type == TracingProviderType::Zipkin);
-    set.chain(
-        zipkin
-            .and_then(|it| it.service_name.as_ref())
-            .map(|_| "telemetry.tracing.provider.serviceName"),
-    )
-    .collect()
+    if let Some(tracing) = &telemetry.tracing
+        && tracing.provider.r#type == TracingProviderType::Zipkin
+        && tracing.provider.service_name.is_some()
+    {
+        fields.push("telemetry.tracing.provider.serviceName");
+    }
+    fields
+}
+
+/// The paths below `spec` of the metrics settings that are set but have no effect.
+pub(super) fn ignored_metrics_fields(metrics: &ProxyMetrics) -> Vec<&'static str> {
+    let mut fields = Vec::new();
+    // Envoy streams its metrics, and compresses every response of unknown length.
+    if let Some(prometheus) = &metrics.prometheus
+        && let Some(compression) = &prometheus.compression
+        && compression.min_content_length.is_some()
+    {
+        fields.push("telemetry.metrics.prometheus.compression.minContentLength");
+    }
+    let mut collectors = metrics.sinks.iter().filter_map(|sink| sink.open_telemetry.as_ref());
+    if collectors.any(|collector| collector.backend_settings.is_some()) {
+        fields.push("telemetry.metrics.sinks.openTelemetry.backendSettings");
+    }
+    fields
+}
+
+/// A warning for each collector that is named by the deprecated field `host`. Paths are relative to `telemetry`.
+pub(super) fn deprecated_collector_hosts(telemetry: &ProxyTelemetry) -> Vec<Diagnostic> {
+    let host_warning = || deprecated_field("host", "backendRefs");
+    let sink_warning = |index: usize| host_warning().within("openTelemetry").within_item("sinks", index);
+    let mut warnings = Vec::new();
+
+    if let Some(access_log) = &telemetry.access_log {
+        for (setting_index, setting) in access_log.settings.iter().enumerate() {
+            for (sink_index, sink) in setting.sinks.iter().enumerate() {
+                if let Some(collector) = &sink.open_telemetry
+                    && collector.host.is_some()
+                {
+                    let warning = sink_warning(sink_index).within_item("settings", setting_index);
+                    warnings.push(warning.within("accessLog"));
+                }
+            }
+        }
+    }
+
+    if let Some(tracing) = &telemetry.tracing
+        && tracing.provider.host.is_some()
+    {
+        warnings.push(host_warning().within("provider").within("tracing"));
+    }
+
+    if let Some(metrics) = &telemetry.metrics {
+        for (sink_index, sink) in metrics.sinks.iter().enumerate() {
+            if let Some(collector) = &sink.open_telemetry
+                && collector.host.is_some()
+            {
+                warnings.push(sink_warning(sink_index).within("metrics"));
+            }
+        }
+    }
+    warnings
 }
 
 fn faults_in_access_log(log: &ProxyAccessLog) -> Vec<Diagnostic> {
@@ -80,11 +133,9 @@ fn faults_in_access_log(log: &ProxyAccessLog) -> Vec<Diagnostic> {
         return faults;
     }
     for (index, setting) in log.settings.iter().enumerate() {
-        let text = Some(ProxyAccessLogFormatType::Text);
-        if setting
-            .format
-            .as_ref()
-            .is_some_and(|format| format.r#type == text && format.text.is_none())
+        if let Some(format) = &setting.format
+            && format.r#type == Some(ProxyAccessLogFormatType::Text)
+            && format.text.is_none()
         {
             let fault = invalid(FieldPath::field("text"), "must be set when the format's type is Text");
             faults.push(fault.within("format").within_item("settings", index));
@@ -110,18 +161,21 @@ fn faults_in_metrics(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
             faults.push(fault.within_item("sinks", index));
         }
     }
-    let compression = metrics.prometheus.iter().flat_map(|prometheus| &prometheus.compression);
-    for ([block, name], value, range) in compression.flat_map(|compression| compression.numeric_settings()) {
-        if let Some(value) = value.filter(|value| !range.contains(value)) {
-            let message = format!("{value} isn't between {} and {}", range.start(), range.end());
-            faults.push(
-                invalid(FieldPath::field(name), message)
-                    .within(block)
-                    .within("compression")
-                    .within("prometheus"),
-            );
+
+    if let Some(prometheus) = &metrics.prometheus
+        && let Some(compression) = &prometheus.compression
+    {
+        for ([compressor, field], value, range) in compression.numeric_settings() {
+            if let Some(value) = value
+                && !range.contains(&value)
+            {
+                let message = format!("{value} isn't between {} and {}", range.start(), range.end());
+                let fault = invalid(FieldPath::field(field), message).within(compressor);
+                faults.push(fault.within("compression").within("prometheus"));
+            }
         }
     }
+
     for (index, StringMatch { r#type, value }) in metrics.matches.iter().enumerate() {
         if *r#type == Some(StringMatchType::RegularExpression)
             && let Err(fault) = RegularExpression::new(value.as_str())
@@ -130,10 +184,9 @@ fn faults_in_metrics(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
             faults.push(invalid(FieldPath::field("value"), message).within_item("matches", index));
         }
     }
-    if let Some(fault) = metrics
-        .cluster_stat_name
-        .as_deref()
-        .and_then(|name| stat_name_fault(name, &CLUSTER_STAT_OPERATORS))
+
+    if let Some(name) = &metrics.cluster_stat_name
+        && let Some(fault) = stat_name_fault(name, &CLUSTER_STAT_OPERATORS)
     {
         faults.push(invalid(FieldPath::field("clusterStatName"), fault));
     }
@@ -142,19 +195,25 @@ fn faults_in_metrics(metrics: &ProxyMetrics) -> Vec<Diagnostic> {
 
 /// Why a stat name is invalid: only the `%...%` operators in `known` are allowed.
 fn stat_name_fault(name: &str, known: &[&str]) -> Option<String> {
-    let mut parts = name.split('%');
-    parts.next()?;
+    if name.matches('%').count() == 1 {
+        return Some(format!("has an unmatched percent sign; use {}", known.join(", ")));
+    }
+
+    // After the leading text, the parts alternate between an operator and the text that follows it.
+    let mut parts = name.split('%').skip(1);
     let mut unknown = Vec::new();
-    let mut found = false;
-    while let (Some(operator), Some(_)) = (parts.next(), parts.next()) {
-        found = true;
+    while let (Some(operator), Some(_text)) = (parts.next(), parts.next()) {
         let operator = format!("%{operator}%");
         if !known.contains(&operator.as_str()) {
             unknown.push(operator);
         }
     }
-    if !found && name.contains('%') {
-        return Some(format!("has an unmatched percent sign; use {}", known.join(", ")));
+    if unknown.is_empty() {
+        return None;
     }
-    (!unknown.is_empty()).then(|| format!("{} can't be used here; use {}", unknown.join(", "), known.join(", ")))
+    Some(format!(
+        "{} can't be used here; use {}",
+        unknown.join(", "),
+        known.join(", ")
+    ))
 }
