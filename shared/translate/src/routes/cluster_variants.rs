@@ -28,11 +28,14 @@ enum ClusterSettingsKey {
     Udp(UdpRoute, bool),
 }
 
-/// One cluster: its fleet, its destination under the usual name, its settings, and the listener it is named after unless it is the first.
+/// One cluster of a rule.
 struct ClusterVariant {
+    /// The key of its fleet.
     ir_key: Arc<str>,
+    /// Its destination, under the usual name.
     destination: Arc<RouteDestination>,
     settings: ClusterSettingsKey,
+    /// The listener that it is named after; `None` for the first variant, which keeps the usual name.
     listener: Option<Arc<str>>,
 }
 
@@ -41,16 +44,12 @@ pub(super) fn separate<'l>(
     parents: &mut [ParentDecision],
     context: impl Fn(&ObjectKey, &str) -> Option<&'l ListenerContext>,
 ) {
-    if parents
-        .iter()
-        .flat_map(ParentDecision::listeners)
-        .filter(|listener| listener.is_attached())
-        .nth(1)
-        .is_none()
-    {
+    let attachments = parents.iter().flat_map(ParentDecision::attachments).count();
+    if attachments < 2 {
         return;
     }
-    let mut variants: Vec<ClusterVariant> = Vec::new();
+
+    let mut variants = Vec::new();
     for parent in parents {
         let ParentOutcome::Ours {
             ir_key,
@@ -65,64 +64,97 @@ pub(super) fn separate<'l>(
             let ListenerOutcome::Attached { routes, layer4, .. } = outcome else {
                 continue;
             };
-            let mut renamed = |destination: Option<&Arc<RouteDestination>>, settings: ClusterSettingsKey| {
-                let destination =
-                    destination.filter(|it| it.backend_cluster_refs.is_empty() || !it.settings.is_empty())?;
-                let others = || {
-                    variants
-                        .iter()
-                        .filter(|it| it.ir_key == *ir_key && it.destination.name == destination.name)
-                };
-                if let Some(known) =
-                    others().find(|it| it.settings == settings && has_same_endpoints(&it.destination, destination))
-                {
-                    return Some(renamed_for_listener(destination, known.listener.as_ref()?));
-                }
-                let listener = others().next().map(|_| Arc::clone(ir_name));
-                let variant_destination = listener
-                    .as_ref()
-                    .map(|listener| renamed_for_listener(destination, listener));
-                variants.push(ClusterVariant {
-                    ir_key: Arc::clone(ir_key),
-                    destination: Arc::clone(destination),
-                    settings,
-                    listener,
-                });
-                variant_destination
+            let mut renamer = Renamer {
+                variants: &mut variants,
+                ir_key,
+                listener: ir_name,
             };
             let http1 = context(gateway, ir_name).and_then(|listener| listener.http1.as_ref());
             for route in routes {
-                if let Some(destination) = renamed(route.destination.as_ref(), http_settings(route, http1)) {
-                    Arc::make_mut(route).destination = Some(destination);
-                }
+                renamer.rename_http(route, http1);
             }
-            match layer4 {
-                Some(Layer4Route::Tcp(route)) => {
-                    if let Some(destination) = renamed(route.destination.as_ref(), tcp_settings(route)) {
-                        Arc::make_mut(route).destination = Some(destination);
-                    }
-                }
-                Some(Layer4Route::Udp(route)) => {
-                    let bare = UdpRoute {
-                        destination: None,
-                        authorization: None,
-                        ..UdpRoute::clone(route)
-                    };
-                    let settings = ClusterSettingsKey::Udp(bare, is_closed(route.destination.as_deref()));
-                    if let Some(destination) = renamed(route.destination.as_ref(), settings) {
-                        Arc::make_mut(route).destination = Some(destination);
-                    }
-                }
-                None => {}
+            if let Some(route) = layer4 {
+                renamer.rename_layer4(route);
             }
         }
     }
 }
 
-/// `routingType` can give a rule other endpoints at each listener.
-fn has_same_endpoints(one: &RouteDestination, other: &RouteDestination) -> bool {
-    let of_other = other.settings.iter().map(|setting| &setting.endpoints);
-    one.settings.iter().map(|setting| &setting.endpoints).eq(of_other)
+/// Renames the destinations of a route at one listener.
+struct Renamer<'r> {
+    /// The variants found so far, at all listeners.
+    variants: &'r mut Vec<ClusterVariant>,
+    ir_key: &'r Arc<str>,
+    listener: &'r Arc<str>,
+}
+
+impl Renamer<'_> {
+    fn rename_http(&mut self, route: &mut Arc<HttpRoute>, http1: Option<&Http1Settings>) {
+        if let Some(destination) = &route.destination
+            && let Some(renamed) = self.renamed(destination, http_settings(route, http1))
+        {
+            Arc::make_mut(route).destination = Some(renamed);
+        }
+    }
+
+    fn rename_layer4(&mut self, route: &mut Layer4Route) {
+        match route {
+            Layer4Route::Tcp(route) => {
+                if let Some(destination) = &route.destination
+                    && let Some(renamed) = self.renamed(destination, tcp_settings(route))
+                {
+                    Arc::make_mut(route).destination = Some(renamed);
+                }
+            }
+            Layer4Route::Udp(route) => {
+                if let Some(destination) = &route.destination
+                    && let Some(renamed) = self.renamed(destination, udp_settings(route))
+                {
+                    Arc::make_mut(route).destination = Some(renamed);
+                }
+            }
+        }
+    }
+
+    /// The destination under the name of its variant, which is recorded if it is new. `None` if it keeps its name.
+    fn renamed(
+        &mut self,
+        destination: &Arc<RouteDestination>,
+        settings: ClusterSettingsKey,
+    ) -> Option<Arc<RouteDestination>> {
+        let has_only_shared_clusters = destination.settings.is_empty() && !destination.backend_cluster_refs.is_empty();
+        if has_only_shared_clusters {
+            return None;
+        }
+
+        let mut is_name_taken = false;
+        for variant in self.variants.iter() {
+            if variant.ir_key != *self.ir_key || variant.destination.name != destination.name {
+                continue;
+            }
+            if variant.settings == settings && has_same_endpoints(&variant.destination, destination) {
+                let listener = variant.listener.as_ref()?;
+                return Some(renamed_for_listener(destination, listener));
+            }
+            is_name_taken = true;
+        }
+
+        let named_after = is_name_taken.then_some(self.listener);
+        self.variants.push(ClusterVariant {
+            ir_key: Arc::clone(self.ir_key),
+            destination: Arc::clone(destination),
+            settings,
+            listener: named_after.cloned(),
+        });
+        named_after.map(|listener| renamed_for_listener(destination, listener))
+    }
+}
+
+/// Whether the endpoints are equal. `routingType` can give a rule other endpoints at each listener.
+fn has_same_endpoints(first: &RouteDestination, second: &RouteDestination) -> bool {
+    let first_endpoints = first.settings.iter().map(|setting| &setting.endpoints);
+    let second_endpoints = second.settings.iter().map(|setting| &setting.endpoints);
+    first_endpoints.eq(second_endpoints)
 }
 
 fn http_settings(route: &HttpRoute, http1: Option<&Http1Settings>) -> ClusterSettingsKey {
@@ -160,6 +192,15 @@ fn tcp_settings(route: &TcpRoute) -> ClusterSettingsKey {
     ClusterSettingsKey::Tcp(bare, is_closed(route.destination.as_deref()))
 }
 
+fn udp_settings(route: &UdpRoute) -> ClusterSettingsKey {
+    let bare = UdpRoute {
+        destination: None,
+        authorization: None,
+        ..route.clone()
+    };
+    ClusterSettingsKey::Udp(bare, is_closed(route.destination.as_deref()))
+}
+
 fn is_closed(destination: Option<&RouteDestination>) -> bool {
     destination.is_none_or(|destination| destination.settings.is_empty())
 }
@@ -170,9 +211,8 @@ fn renamed_for_listener(destination: &RouteDestination, listener: &str) -> Arc<R
         name: renamed(&destination.name),
         ..destination.clone()
     };
-    variant_destination
-        .settings
-        .iter_mut()
-        .for_each(|setting| setting.name = renamed(&setting.name));
+    for setting in &mut variant_destination.settings {
+        setting.name = renamed(&setting.name);
+    }
     Arc::new(variant_destination)
 }

@@ -21,20 +21,39 @@ pub struct ListenerRulePolicies<'r> {
 impl ListenerRulePolicies<'_> {
     /// Whether both have the same effect on every rule.
     fn has_same_effect(&self, other: &Self) -> bool {
-        let same = |one: &RulePolicies, other: &RulePolicies| {
-            one.len() == other.len() && one.iter().zip(other).all(|(one, other)| Arc::ptr_eq(one, other))
-        };
-        let same_rules = || {
-            self.counting
-                .iter()
-                .zip(other.counting)
-                .all(|(one, other)| same(one, other))
-        };
-        self.closed == other.closed
-            && self.apart == other.apart
-            && self.counting.len() == other.counting.len()
-            && same_rules()
+        if self.closed != other.closed || self.apart != other.apart || self.counting.len() != other.counting.len() {
+            return false;
+        }
+        let mut by_rule = self.counting.iter().zip(other.counting);
+        by_rule.all(|(policies, other_policies)| are_same_policies(policies, other_policies))
     }
+
+    /// Gives an IR route of rule `index` its shared clusters and its policies, or closes it.
+    fn apply_to(&self, route: &mut IrRoute, index: usize, rule: &RuleRoutes) {
+        if let Some(shared) = &rule.shared
+            && route.destination.is_some()
+            && !self.apart.contains(&index)
+        {
+            route.destination = Some(Arc::clone(&shared.destination));
+        }
+        if let Some(policies) = self.counting.get(index) {
+            for policy in policies {
+                policy.apply_to_route(route);
+            }
+        }
+        if self.closed.contains(&index) {
+            route.direct_response = Some(direct_response(500));
+        }
+    }
+}
+
+/// Whether both lists hold the same `Arc`s.
+fn are_same_policies(first: &RulePolicies, second: &RulePolicies) -> bool {
+    first.len() == second.len()
+        && first
+            .iter()
+            .zip(second)
+            .all(|(policy, other)| Arc::ptr_eq(policy, other))
 }
 
 /// Builds the IR routes of one parentRef for each listener. Routes that don't depend on the listener are built once and
@@ -96,34 +115,21 @@ impl<'r> FanOut<'r> {
             // Envoy splits stat names into tags at dots.
             let suffix = hostname.replace('.', "_");
             let hostname: Arc<str> = Arc::from(hostname.as_str());
-            let rules = self.rules.iter().enumerate();
-            let rules = rules.flat_map(|(index, rule)| rule.routes.iter().map(move |it| (index, it, &rule.shared)));
-            for (index, rule, shared) in rules {
-                let mut route = IrRoute {
-                    name: [&*rule.name, "/", &suffix].concat().into(),
-                    hostname: Arc::clone(&hostname),
-                    ..rule.clone()
-                };
-                if let Some(redirect) = &mut route.redirect
-                    && redirect.port.is_none()
-                {
-                    redirect.port = Some(redirect_port(redirect.scheme.as_deref(), port));
+            for (index, rule) in self.rules.iter().enumerate() {
+                for template in &rule.routes {
+                    let mut route = IrRoute {
+                        name: [&*template.name, "/", &suffix].concat().into(),
+                        hostname: Arc::clone(&hostname),
+                        ..template.clone()
+                    };
+                    if let Some(redirect) = &mut route.redirect
+                        && redirect.port.is_none()
+                    {
+                        redirect.port = Some(redirect_port(redirect.scheme.as_deref(), port));
+                    }
+                    policies.apply_to(&mut route, index, rule);
+                    routes.push(Arc::new(route));
                 }
-                if let (Some(_), Some(shared)) = (&route.destination, shared)
-                    && !policies.apart.contains(&index)
-                {
-                    route.destination = Some(Arc::clone(&shared.destination));
-                }
-                policies
-                    .counting
-                    .get(index)
-                    .into_iter()
-                    .flatten()
-                    .for_each(|policy| policy.apply_to_route(&mut route));
-                if policies.closed.contains(&index) {
-                    route.direct_response = Some(direct_response(500));
-                }
-                routes.push(Arc::new(route));
             }
         }
         routes
@@ -188,7 +194,7 @@ mod tests {
         );
         let answers = closed
             .iter()
-            .map(|route| route.direct_response.as_ref().and_then(|it| it.status_code));
+            .map(|route| route.direct_response.as_ref().and_then(|response| response.status_code));
         assert_eq!(answers.collect::<Vec<_>>(), [None, Some(500), None, Some(500)]);
     }
 

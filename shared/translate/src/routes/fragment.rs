@@ -13,6 +13,7 @@ use crate::decision::{
 };
 use crate::engine::view::TrackedResources;
 use crate::fleets::fleet::GatewayContext;
+use crate::parent::Parent;
 use crate::policies::attachment::attached::TargetObject;
 use crate::policies::attachment::decision::{self, PolicyDecision};
 use crate::policies::attachment::of_route::{PoliciesAtListener, RoutePolicies, routing_type_at, target_kind};
@@ -50,9 +51,6 @@ pub struct TranslatedRules<T> {
     pub dropped: Vec<usize>,
 }
 
-/// A route's rules as translated for one Gateway and one set of routing types.
-type CachedRules<'v, T> = (Option<&'v Arc<GatewayContext>>, Routing, TranslatedRules<T>);
-
 /// Translates a route into its decisions and IR, by attaching it to each of its parents. `rules` runs once for each
 /// Gateway (rules depend on its EnvoyProxy) and set of routing types. `place` puts the result on that Gateway's
 /// attached and ready listeners, or returns the fault that prevents this, which replaces all other faults.
@@ -70,131 +68,231 @@ pub fn fragment<'a, T>(
         hostnames,
         rules: names,
     } = route;
-    let number = names.len();
-    let policies = RoutePolicies::find(view, kind, key, &metadata.labels);
-    let extension_policies = ExtensionServerPolicies::find(
-        view,
-        TargetObject {
-            kind: target_kind(kind),
-            key,
-            labels: &metadata.labels,
-        },
-    );
-    let attaching_route = AttachingRoute {
-        kind,
-        namespace: &key.namespace,
-        hostnames,
-        rules: number,
+    let route_policies = RoutePolicies::find(view, kind, key, &metadata.labels);
+    let target = TargetObject {
+        kind: target_kind(kind),
+        key,
+        labels: &metadata.labels,
     };
-    let mut cache: Vec<CachedRules<'_, T>> = Vec::new();
+    let extension_policies = ExtensionServerPolicies::find(view, target);
+
+    let mut attacher = Attacher {
+        view,
+        route,
+        policies: &route_policies,
+        extension_policies: &extension_policies,
+        translate_rules: &rules,
+        place: &place,
+        cache: Vec::new(),
+    };
     let mut decisions = Vec::with_capacity(parents.len());
-    for (index, parent) in parents.iter().enumerate() {
-        let mut outcome = parent_outcome(view, attaching_route, parent);
-        let mut faults = Vec::new();
-        let mut dropped_rules = Vec::new();
+    for (index, reference) in parents.iter().enumerate() {
+        decisions.push(attacher.decide(index, reference));
+    }
+
+    let find_listener = |gateway: &ObjectKey, ir_name: &str| view.attachment(gateway)?.listener(ir_name);
+    cluster_variants::separate(&mut decisions, find_listener);
+
+    let mut policies = route_policies.decisions(names, &decisions, find_listener);
+    policies.extend(backend_policy_decisions(view.take_decisions(), kind, &decisions));
+    policies.extend(of_backend::decisions(view, &decisions, kind.is_http()));
+    policies.extend(extension_policies.decisions(kind, names, &decisions));
+    decision::sort(&mut policies);
+
+    let ranked_hostnames = if view.config().route_hostname_precedence {
+        hostnames.to_vec()
+    } else {
+        Vec::new()
+    };
+    RouteFragment {
+        kind,
+        key: key.clone(),
+        generation: metadata.generation,
+        created: metadata.creation_timestamp,
+        ranked_hostnames,
+        parents: decisions,
+        policies,
+    }
+}
+
+/// The `rules` argument of [`fragment`].
+type TranslateRules<'t, 'a, T> = &'t dyn Fn(&RouteScope<'_, 'a>) -> TranslatedRules<T>;
+/// The `place` argument of [`fragment`].
+type PlaceRules<'t, T> = &'t dyn Fn(&T, Option<&GatewayContext>, &mut [ListenerDecision]) -> Option<RouteFault>;
+
+/// Attaches one route to its parents, one at a time.
+struct Attacher<'t, 'a, T> {
+    view: &'t TrackedResources<'a>,
+    route: &'t RouteInput<'t>,
+    policies: &'t RoutePolicies<'t, 'a>,
+    extension_policies: &'t ExtensionServerPolicies<'a>,
+    translate_rules: TranslateRules<'t, 'a, T>,
+    place: PlaceRules<'t, T>,
+    cache: Vec<CachedRules<'a, T>>,
+}
+
+/// A route's rules as translated for one Gateway and one set of routing types.
+struct CachedRules<'a, T> {
+    gateway: Option<&'a Arc<GatewayContext>>,
+    routing: Routing,
+    rules: TranslatedRules<T>,
+}
+
+/// What is wrong with a route's rules under one parent.
+#[derive(Default)]
+struct RuleFaults {
+    faults: Vec<RouteFault>,
+    /// The rules that aren't accepted, by index, in order.
+    dropped: Vec<usize>,
+}
+
+impl<'a, T> Attacher<'_, 'a, T> {
+    /// Decides about the parentRef with this index.
+    fn decide(&mut self, index: usize, reference: &ParentReference) -> ParentDecision {
+        let rule_count = self.route.rules.len();
+        let attaching_route = AttachingRoute {
+            kind: self.route.kind,
+            namespace: &self.route.key.namespace,
+            hostnames: self.route.hostnames,
+            rules: rule_count,
+        };
+        let mut outcome = parent_outcome(self.view, attaching_route, reference);
+
+        let mut found = RuleFaults::default();
         if let ParentOutcome::Ours {
-            parent: named,
+            parent,
             gateway,
             listeners,
             ..
         } = &mut outcome
             && attaching_route.has_valid_rule_count()
         {
-            let allowed = listeners.iter().any(|decision| is_allowed(&decision.outcome));
-            let context = if allowed { view.attachment(gateway) } else { None };
-            record_effective_policies(listeners, context.map(|context| &**context), &policies, names);
-            for group in by_routing_type(listeners, context.map(|context| &**context)) {
-                let section = group.first().map(|decision| &*decision.listener);
-                let routing = context
-                    .map(|context| policies.routing(names, context, named, section))
-                    .unwrap_or_default();
-                let cache_index = cache.iter().position(|(other, of_other, _)| {
-                    other.map(Arc::as_ptr) == context.map(Arc::as_ptr) && *of_other == routing
-                });
-                let cache_index = cache_index.unwrap_or_else(|| {
-                    let extension_policies = &extension_policies;
-                    let scope = RouteScope {
-                        view,
-                        kind,
-                        route: key,
-                        gateway: context,
-                        routing: &routing,
-                        extension_policies,
-                        rule: None,
-                    };
-                    let rules = rules(&scope);
-                    cache.push((context, routing, rules));
-                    cache.len() - 1
-                });
-                let Some((.., rules)) = cache.get(cache_index) else {
-                    continue;
-                };
-                let context = context.map(|context| &**context);
-                let mut refusal = place(&rules.pieces, context, group);
-                if kind.is_http() && grpc_health_check::close_rules(group, context) {
-                    refusal = place(&rules.pieces, context, group);
-                }
-                match refusal {
-                    Some(fault) => {
-                        if fault.condition == FaultCondition::Accepted {
-                            dropped_rules = (0..number).collect();
-                        }
-                        add_faults(&mut faults, &[fault]);
-                    }
-                    None => add_faults(&mut faults, &rules.faults),
-                }
-                if dropped_rules.is_empty() {
-                    dropped_rules.clone_from(&rules.dropped);
-                }
-            }
-            // Rules with unknown fields or unresolved filters keep their requests, which another route would serve
-            // unprotected.
-            let is_unusable = !dropped_rules.is_empty() && dropped_rules.len() == number;
-            let is_unresolved = || faults.iter().any(is_of_extension_ref) && listeners.iter().any(has_routes);
-            let keeps_requests = || metadata.unknown_fields.first().is_some() || is_unresolved();
-            if kind == RouteKind::Grpc && is_unusable && !keeps_requests() {
-                detach_unusable(listeners);
-            }
+            found = self.attach(parent, gateway, listeners);
         }
-        decisions.push(ParentDecision {
-            parent: parent.clone(),
+
+        ParentDecision {
+            parent: reference.clone(),
             index,
             outcome,
-            faults,
-            dropped_rules,
+            faults: found.faults,
+            dropped_rules: found.dropped,
             ineffective_priorities: BTreeMap::new(),
-            rules: number,
-        });
+            rules: rule_count,
+        }
     }
-    let context = |gateway: &ObjectKey, listener: &str| {
-        view.attachment(gateway)?
-            .listeners
-            .iter()
-            .find(|context| &*context.ir_name == listener)
-    };
-    cluster_variants::separate(&mut decisions, context);
-    let mut policies = policies.decisions(names, &decisions, context);
-    policies.extend(backend_policy_decisions(view.take_decisions(), kind, &decisions));
-    policies.extend(of_backend::decisions(view, &decisions, kind.is_http()));
-    policies.extend(extension_policies.decisions(kind, names, &decisions));
-    decision::sort(&mut policies);
-    RouteFragment {
-        kind,
-        key: key.clone(),
-        generation: metadata.generation,
-        created: metadata.creation_timestamp,
-        ranked_hostnames: if view.config().route_hostname_precedence {
-            hostnames.to_vec()
+
+    /// Gives the listeners of `parent` their policies and IR routes.
+    fn attach(&mut self, parent: &Parent, gateway_key: &ObjectKey, listeners: &mut [ListenerDecision]) -> RuleFaults {
+        let names = self.route.rules;
+        // If no listener allows the route, only its faults are needed, and those are found without a Gateway.
+        let gateway = if listeners.iter().any(|decision| is_allowed(&decision.outcome)) {
+            self.view.attachment(gateway_key)
         } else {
-            Vec::new()
-        },
-        parents: decisions,
-        policies,
+            None
+        };
+        if let Some(gateway) = gateway {
+            record_effective_policies(listeners, gateway, self.policies, names);
+        }
+
+        let mut found = RuleFaults::default();
+        for group in by_routing_type(listeners, gateway.map(Arc::as_ref)) {
+            let section = group.first().map(|decision| &*decision.listener);
+            let routing = match gateway {
+                Some(gateway) => self.policies.routing(names, gateway, parent, section),
+                None => Routing::default(),
+            };
+            self.place_on_group(gateway, routing, group, &mut found);
+        }
+
+        if self.must_detach(&found, listeners) {
+            detach_unusable(listeners);
+        }
+        found
+    }
+
+    /// Puts the rules on a group of listeners with the same `routing`, and adds their faults to `found`.
+    fn place_on_group(
+        &mut self,
+        gateway: Option<&'a Arc<GatewayContext>>,
+        routing: Routing,
+        group: &mut [ListenerDecision],
+        found: &mut RuleFaults,
+    ) {
+        let route = self.route;
+        let place = self.place;
+        let Some(rules) = self.cached_rules(gateway, routing) else {
+            return;
+        };
+
+        let gateway = gateway.map(Arc::as_ref);
+        let mut refusal = place(&rules.pieces, gateway, group);
+        // Only the placed routes show whether a gRPC health check can work. Rules that it closes are placed again.
+        if route.kind.is_http() && grpc_health_check::close_rules(group, gateway) {
+            refusal = place(&rules.pieces, gateway, group);
+        }
+
+        match refusal {
+            Some(fault) => {
+                if fault.condition == FaultCondition::Accepted {
+                    found.dropped = (0..route.rules.len()).collect();
+                }
+                add_faults(&mut found.faults, &[fault]);
+            }
+            None => add_faults(&mut found.faults, &rules.faults),
+        }
+        if found.dropped.is_empty() {
+            found.dropped.clone_from(&rules.dropped);
+        }
+    }
+
+    /// The rules for this Gateway and these routing types, which are translated on first use. Never `None`.
+    fn cached_rules(
+        &mut self,
+        gateway: Option<&'a Arc<GatewayContext>>,
+        routing: Routing,
+    ) -> Option<&TranslatedRules<T>> {
+        let is_match = |cached: &CachedRules<'a, T>| {
+            cached.gateway.map(Arc::as_ptr) == gateway.map(Arc::as_ptr) && cached.routing == routing
+        };
+        if let Some(index) = self.cache.iter().position(is_match) {
+            return self.cache.get(index).map(|cached| &cached.rules);
+        }
+
+        let scope = RouteScope {
+            view: self.view,
+            kind: self.route.kind,
+            route: self.route.key,
+            gateway,
+            routing: &routing,
+            extension_policies: self.extension_policies,
+            rule: None,
+        };
+        let rules = (self.translate_rules)(&scope);
+        self.cache.push(CachedRules {
+            gateway,
+            routing,
+            rules,
+        });
+        self.cache.last().map(|cached| &cached.rules)
+    }
+
+    /// Whether this is a GRPCRoute without a usable rule, which doesn't attach.
+    fn must_detach(&self, found: &RuleFaults, listeners: &[ListenerDecision]) -> bool {
+        let all_dropped = !found.dropped.is_empty() && found.dropped.len() == self.route.rules.len();
+        if self.route.kind != RouteKind::Grpc || !all_dropped {
+            return false;
+        }
+        // Rules with unknown fields or unresolved filters keep their requests, which another route would serve
+        // unprotected.
+        let has_unknown_field = self.route.metadata.unknown_fields.first().is_some();
+        let has_unresolved_filter = found.faults.iter().any(is_of_extension_ref) && listeners.iter().any(has_routes);
+        !has_unknown_field && !has_unresolved_filter
     }
 }
 
 /// Whether the fault is at the `extensionRef` of a rule's filter.
 fn is_of_extension_ref(fault: &RouteFault) -> bool {
+    // The path begins with `spec.rules[0].filters[0].extensionRef`.
     fault.diagnostic.path.to_string().split('.').nth(3) == Some("extensionRef")
 }
 
@@ -204,21 +302,16 @@ fn by_routing_type<'d>(
     decisions: &'d mut [ListenerDecision],
     gateway: Option<&GatewayContext>,
 ) -> Vec<&'d mut [ListenerDecision]> {
-    let Some(gateway) = gateway.filter(|_| decisions.len() > 1) else {
-        return vec![decisions];
+    let gateway = match gateway {
+        Some(gateway) if decisions.len() > 1 => gateway,
+        _ => return vec![decisions],
     };
-    let routing_type = |decision: &ListenerDecision| {
-        routing_type_at(
-            gateway
-                .listeners
-                .iter()
-                .find(|listener| listener.ir_name == decision.ir_name)?,
-        )
-    };
+    let routing_type = |decision: &ListenerDecision| routing_type_at(gateway.listener(&decision.ir_name)?);
     let has_attached = |group: &[ListenerDecision]| group.iter().any(ListenerDecision::is_attached);
+
     let is_attached = has_attached(decisions);
     let mut groups: Vec<_> = decisions
-        .chunk_by_mut(|one, next| routing_type(one) == routing_type(next))
+        .chunk_by_mut(|decision, next| routing_type(decision) == routing_type(next))
         .collect();
     if is_attached {
         groups.retain(|group| has_attached(group));
@@ -261,9 +354,8 @@ fn backend_policy_decisions(
             let ParentOutcome::Ours { gateway, .. } = &parent.outcome else {
                 continue;
             };
-            let namespace = Some(gateway.namespace.to_string());
             let ancestor = ParentReference {
-                namespace,
+                namespace: Some(gateway.namespace.to_string()),
                 ..parent.parent.clone()
             };
             decisions.push(PolicyDecision {
@@ -279,20 +371,17 @@ fn backend_policy_decisions(
 /// closed.
 fn record_effective_policies(
     decisions: &mut [ListenerDecision],
-    gateway: Option<&GatewayContext>,
+    gateway: &GatewayContext,
     policies: &RoutePolicies<'_, '_>,
     names: &[Option<&str>],
 ) {
     for decision in decisions {
-        let listener = gateway
-            .into_iter()
-            .flat_map(|it| &it.listeners)
-            .find(|it| it.ir_name == decision.ir_name);
-        if let (Some(listener), ListenerOutcome::Attached { .. }) = (listener, &decision.outcome) {
-            PoliciesAtListener {
-                rules: decision.policies,
-                closed: decision.closed,
-            } = policies.at(names, gateway, listener);
+        if decision.is_attached()
+            && let Some(listener) = gateway.listener(&decision.ir_name)
+        {
+            let PoliciesAtListener { rules, closed } = policies.at(names, Some(gateway), listener);
+            decision.policies = rules;
+            decision.closed = closed;
         }
     }
 }

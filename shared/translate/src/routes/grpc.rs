@@ -25,9 +25,10 @@ impl RequestMatch for GrpcRouteMatch {
         else {
             return Ok(());
         };
-        let named = |name: &Option<String>| name.clone().filter(|name| !name.is_empty());
-        let service = named(service);
-        let method = named(method);
+
+        let non_empty = |name: &Option<String>| name.clone().filter(|name| !name.is_empty());
+        let service = non_empty(service);
+        let method = non_empty(method);
         match r#type.as_ref().unwrap_or(&GrpcMethodMatchType::Exact) {
             GrpcMethodMatchType::Exact => add_exact_method_match(route, service, method),
             GrpcMethodMatchType::RegularExpression => {
@@ -43,25 +44,27 @@ impl RequestMatch for GrpcRouteMatch {
 
 /// Adds an exact match on service and method.
 fn add_exact_method_match(route: &mut IrRoute, service: Option<String>, method: Option<String>) {
-    let none = StringMatch::default();
+    let unset = StringMatch::default();
     match (service, method) {
         (Some(service), Some(method)) => {
             route.path_match = Some(StringMatch {
                 exact: Some(format!("/{service}/{method}")),
-                ..none
+                ..unset
             });
         }
         (Some(service), None) => {
             route.path_match = Some(StringMatch {
                 prefix: Some(format!("/{service}")),
-                ..none
-            })
+                ..unset
+            });
         }
         // Path matches don't support suffixes, but a match on the `:path` header does.
         (None, Some(method)) => {
-            let name = ":path".to_owned();
-            let suffix = Some(format!("/{method}"));
-            route.header_matches.push(StringMatch { name, suffix, ..none });
+            route.header_matches.push(StringMatch {
+                name: ":path".to_owned(),
+                suffix: Some(format!("/{method}")),
+                ..unset
+            });
         }
         (None, None) => {}
     }
@@ -76,26 +79,27 @@ fn add_regex_method_match(
     if service.is_none() && method.is_none() {
         return Ok(());
     }
-    let part = |name: Option<String>, field: &'static str, any: &str| match name {
-        None => Ok(any.to_owned()),
-        Some(name) => {
-            expression(&name, || FieldPath::field(field))?;
-            // Group alternations so that they don't extend beyond the name.
-            Ok(if name.contains('|') {
-                format!("(?:{name})")
-            } else {
-                name
-            })
-        }
-    };
-    let service = part(service, "service", ANY_SERVICE)?;
-    let method = part(method, "method", ANY_METHOD)?;
-    let safe_regex = Some(expression(&format!("/{service}/{method}"), FieldPath::root)?);
+    let service = name_pattern(service, "service", ANY_SERVICE)?;
+    let method = name_pattern(method, "method", ANY_METHOD)?;
+    let path = expression(&format!("/{service}/{method}"), FieldPath::root)?;
     route.path_match = Some(StringMatch {
-        safe_regex,
+        safe_regex: Some(path),
         ..StringMatch::default()
     });
     Ok(())
+}
+
+/// Checks the regular expression in `field`, and returns it as a part of the path's. Without one, that is `any_name`.
+fn name_pattern(pattern: Option<String>, field: &str, any_name: &str) -> Result<String, RouteFault> {
+    let Some(pattern) = pattern else {
+        return Ok(any_name.to_owned());
+    };
+    expression(&pattern, || FieldPath::field(field))?;
+    // Group alternations so that they don't extend beyond the name.
+    if pattern.contains('|') {
+        return Ok(format!("(?:{pattern})"));
+    }
+    Ok(pattern)
 }
 
 #[cfg(test)]

@@ -20,10 +20,11 @@ pub fn header_value(name: &str, value: &str) -> Result<SubstitutionFormat, Strin
 /// Suggests a fix for a value with a single percent sign: a literal one must be written as `%%`.
 pub fn suggestion(value: &str) -> Option<String> {
     let doubled = value.replace('%', "%%");
-    let is_it = value.matches('%').count() == 1 && header_value("", &doubled).is_ok();
-    is_it.then_some(doubled)
+    let is_fixed = value.matches('%').count() == 1 && header_value("", &doubled).is_ok();
+    is_fixed.then_some(doubled)
 }
 
+/// Whether `value` is one or more words of printable ASCII, separated by one space or tab.
 fn is_text(value: &str) -> bool {
     let mut after_blank = true;
     for byte in value.bytes() {

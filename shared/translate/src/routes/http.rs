@@ -4,14 +4,16 @@ use std::sync::Arc;
 
 use gateway_api::gateway_api::http_route::RequestRoute;
 use gateway_api::kubernetes::metadata::Object;
+use gateway_ir::destination::BackendCluster;
 
-use crate::decision::{ListenerOutcome, RouteFragment, RouteKind};
+use crate::decision::{ListenerDecision, ListenerOutcome, RouteFragment, RouteKind};
 use crate::engine::view::TrackedResources;
+use crate::fleets::fleet::GatewayContext;
 use crate::routes::fan_out::{FanOut, ListenerRulePolicies};
 use crate::routes::filters::backend_priority;
 use crate::routes::fragment::{RouteInput, fragment};
 use crate::routes::matches::RequestMatch;
-use crate::routes::rules::{rule_of, rules, shared_clusters};
+use crate::routes::rules::{RuleRoutes, rule_of, rules, shared_clusters};
 
 /// Translates a route into its decisions and IR.
 pub fn request_route<M: RequestMatch>(
@@ -35,52 +37,77 @@ where
         view,
         &input,
         |scope| rules(scope, route),
-        |translated, gateway, listeners| {
-            let mut fan_out = FanOut::new(translated);
-            for decision in listeners {
-                let context = gateway.and_then(|gateway| gateway.listener(&decision.ir_name));
-                let is_apart = |rule: usize| {
-                    let policies = decision.policies.get(rule).map(Vec::as_slice).unwrap_or_default();
-                    context.is_some_and(|context| shared_clusters::needs_own_clusters(context, policies))
-                };
-                let sharing = translated
-                    .iter()
-                    .enumerate()
-                    .filter_map(|(rule, it)| Some((rule, it.shared.as_ref()?)));
-                let (apart, sharing): (Vec<_>, Vec<_>) = sharing.partition(|(rule, _)| is_apart(*rule));
-                let policies = ListenerRulePolicies {
-                    closed: decision.closed.iter().map(|closed| closed.rule).collect(),
-                    counting: &decision.policies,
-                    apart: apart.into_iter().map(|(rule, _)| rule).collect(),
-                };
-                let ListenerOutcome::Attached {
-                    hostnames,
-                    listener_ready,
-                    routes,
-                    layer4: _,
-                } = &mut decision.outcome
-                else {
-                    continue;
-                };
-                let built = fan_out.on(hostnames, decision.port, policies);
-                if *listener_ready {
-                    *routes = built;
-                    decision.clusters = sharing
-                        .into_iter()
-                        .flat_map(|(_, shared)| shared.clusters.clone())
-                        .collect();
-                } else {
-                    decision.has_unserved_protection =
-                        built.iter().any(|route| route.is_protected() || route.may_be_closed());
-                }
-            }
+        |rules, gateway, listeners| {
+            place_on_listeners(rules, gateway, listeners);
             None
         },
     );
+
+    let namespace = &translated.key.namespace;
     for parent in &mut translated.parents {
         let routes = parent.attachments().flat_map(|(_, _, routes)| routes).map(Arc::as_ref);
-        let found = backend_priority::ineffective(view, &translated.key.namespace, &route.spec.rules, routes, rule_of);
-        parent.ineffective_priorities = found;
+        let ineffective = backend_priority::ineffective(view, namespace, &route.spec.rules, routes, rule_of);
+        parent.ineffective_priorities = ineffective;
     }
     translated
+}
+
+/// Builds the IR routes of `rules` for each listener that the route is attached to.
+fn place_on_listeners(rules: &[RuleRoutes], gateway: Option<&GatewayContext>, listeners: &mut [ListenerDecision]) {
+    let mut fan_out = FanOut::new(rules);
+    for decision in listeners {
+        let ClusterSharing { apart, clusters } = cluster_sharing(rules, gateway, decision);
+        let ListenerOutcome::Attached {
+            hostnames,
+            listener_ready,
+            routes,
+            layer4: _,
+        } = &mut decision.outcome
+        else {
+            continue;
+        };
+
+        let policies = ListenerRulePolicies {
+            closed: decision.closed.iter().map(|closed| closed.rule).collect(),
+            counting: &decision.policies,
+            apart,
+        };
+        let built = fan_out.on(hostnames, decision.port, policies);
+        if *listener_ready {
+            *routes = built;
+            decision.clusters = clusters;
+        } else {
+            decision.has_unserved_protection = built.iter().any(|route| route.is_protected() || route.may_be_closed());
+        }
+    }
+}
+
+/// How the rules that could share clusters (`mergeBackends`) do so at one listener.
+#[derive(Default)]
+struct ClusterSharing {
+    /// The rules whose policies require clusters of their own.
+    apart: Vec<usize>,
+    /// The clusters that the other rules share.
+    clusters: Vec<Arc<BackendCluster>>,
+}
+
+fn cluster_sharing(
+    rules: &[RuleRoutes],
+    gateway: Option<&GatewayContext>,
+    decision: &ListenerDecision,
+) -> ClusterSharing {
+    let listener = gateway.and_then(|gateway| gateway.listener(&decision.ir_name));
+    let mut sharing = ClusterSharing::default();
+    for (index, rule) in rules.iter().enumerate() {
+        let Some(shared) = &rule.shared else {
+            continue;
+        };
+        let policies = decision.policies_of_rule(index);
+        if listener.is_some_and(|listener| shared_clusters::needs_own_clusters(listener, policies)) {
+            sharing.apart.push(index);
+        } else {
+            sharing.clusters.extend_from_slice(&shared.clusters);
+        }
+    }
+    sharing
 }

@@ -11,10 +11,11 @@ use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 
 use crate::backends::BackendTarget;
-use crate::decision::{FaultCondition, Layer4Route, ListenerDecision, ListenerOutcome, RouteFault, RouteKind};
+use crate::decision::{
+    ClosedRule, FaultCondition, Layer4Route, ListenerDecision, ListenerOutcome, RouteFault, RouteKind,
+};
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::routes::fragment::TranslatedRules;
-use crate::routes::reason;
 use crate::routes::rules::destination::{Destination, destination};
 use crate::routes::rules::shared_clusters::{self, SharedDestination};
 use crate::routes::scope::RouteScope;
@@ -45,39 +46,27 @@ pub fn forwarding<'r>(
     let mut settings = Vec::new();
     let mut clusters = Vec::new();
     let mut faults = Vec::new();
-    let mut all: Vec<&BackendRef> = Vec::new();
+    let mut references: Vec<&BackendRef> = Vec::new();
     for (rule, backend_refs) in rules.enumerate() {
         let scope = &scope.of_rule(rule);
+        references.extend(backend_refs);
         for (index, reference) in backend_refs.iter().enumerate() {
             let target = BackendTarget::from(reference);
-            if !all.iter().any(|other| is_same(other, reference)) {
-                all.push(reference);
-            }
             let Destination { setting, fault } = destination(scope, &target, format!("{name}/backend/{index}").into());
-            match fault {
-                Some(mut fault) => {
-                    if fault.condition != FaultCondition::BackendsAvailable {
-                        fault = fault.as_reference();
-                    }
-                    faults.push(
-                        fault
-                            .within_item("backendRefs", index)
-                            .within_item("rules", rule)
-                            .within("spec"),
-                    );
-                }
-                None if setting.weight == Some(0) => {}
-                None => {
-                    clusters.push(shared_clusters::name(scope, &target, &setting));
-                    settings.push(setting);
-                }
+            if let Some(fault) = fault {
+                faults.push(backend_fault(fault, rule, index));
+            } else if setting.weight != Some(0) {
+                clusters.push(shared_clusters::name(scope, &target, &setting));
+                settings.push(setting);
             }
         }
     }
-    // A layer 4 listener forwards to a single cluster.
-    if all.len() > 1 {
+
+    // A layer 4 listener forwards to a single cluster, so different backends can't use shared ones.
+    if !are_same_backend(&references) {
         clusters.fill(None);
     }
+
     let destination = RouteDestination {
         name: name.into(),
         stat_name: None,
@@ -96,18 +85,30 @@ pub fn forwarding<'r>(
     }
 }
 
-/// Whether both refer to the same port of the same object.
-fn is_same(one: &BackendRef, other: &BackendRef) -> bool {
-    let place = |it: &BackendRef| {
-        (
-            it.group.clone(),
-            it.kind.clone(),
-            it.name.clone(),
-            it.namespace.clone(),
-            it.port,
-        )
+/// The fault of backendRef `index` of `rule`, with its condition and its path in the route.
+fn backend_fault(fault: RouteFault, rule: usize, index: usize) -> RouteFault {
+    let fault = match fault.condition {
+        FaultCondition::BackendsAvailable => fault,
+        FaultCondition::Accepted | FaultCondition::ResolvedRefs => fault.as_reference(),
     };
-    place(one) == place(other)
+    fault
+        .within_item("backendRefs", index)
+        .within_item("rules", rule)
+        .within("spec")
+}
+
+/// Whether all references name the same port of the same object.
+fn are_same_backend(references: &[&BackendRef]) -> bool {
+    let Some((first, others)) = references.split_first() else {
+        return true;
+    };
+    others.iter().all(|other| {
+        other.group == first.group
+            && other.kind == first.kind
+            && other.name == first.name
+            && other.namespace == first.namespace
+            && other.port == first.port
+    })
 }
 
 /// Sets the IR route of every attached and ready listener to the result of `make` for that listener, its hostnames and
@@ -121,63 +122,67 @@ pub fn build_listener_routes(
     mut make: impl FnMut(&ListenerContext, &[String], Arc<RouteDestination>) -> Option<Layer4Route>,
 ) -> Option<RouteFault> {
     if let Some(AdmissionError { path: _, message }) = metadata.refused.as_deref() {
-        return Some(RouteFault::accepted(
-            FieldPath::field("spec"),
-            reason::UNSUPPORTED_VALUE,
-            message.clone(),
-        ));
+        return Some(RouteFault::unsupported(FieldPath::field("spec"), message.clone()));
     }
+
     let unknown_field = metadata.unknown_fields.first();
-    let contexts = gateway.map(|gateway| gateway.listeners.as_slice()).unwrap_or_default();
     for decision in decisions {
-        if let ListenerOutcome::Attached {
+        let ListenerOutcome::Attached {
             hostnames,
             listener_ready: true,
             routes: _,
             layer4,
         } = &mut decision.outcome
-            && let Some(context) = contexts.iter().find(|context| context.ir_name == decision.ir_name)
+        else {
+            continue;
+        };
+        let Some(listener) = gateway.and_then(|gateway| gateway.listener(&decision.ir_name)) else {
+            continue;
+        };
+        // Admit no clients if their ClientTrafficPolicy can't be enforced.
+        if decision.closed.iter().any(is_closed_by_client_traffic_policy) {
+            continue;
+        }
+
+        // Policies treat the whole route as its first rule.
+        let policies = decision.policies.first().map(Vec::as_slice).unwrap_or_default();
+        let destination = if !decision.closed.is_empty() || unknown_field.is_some() {
+            without_backends(&forwarding.destination)
+        } else if let Some(shared) = &forwarding.shared
+            && !shared_clusters::needs_own_clusters(listener, policies)
         {
-            // Admit no clients if their ClientTrafficPolicy can't be enforced.
-            if decision.closed.iter().any(|closed| {
-                closed
-                    .because
-                    .by
-                    .policy()
-                    .is_some_and(|it| it.kind == RawKind::ClientTrafficPolicy)
-            }) {
-                continue;
-            }
-            let Forwarding { destination, shared } = forwarding;
-            let policies = decision.policies.first().map(Vec::as_slice).unwrap_or_default();
-            let shared = shared
-                .as_ref()
-                .filter(|_| !shared_clusters::needs_own_clusters(context, policies));
-            let destination = match shared {
-                _ if !decision.closed.is_empty() || unknown_field.is_some() => Arc::new(RouteDestination {
-                    settings: Vec::new(),
-                    ..(**destination).clone()
-                }),
-                Some(shared) => {
-                    decision.clusters.clone_from(&shared.clusters);
-                    Arc::clone(&shared.destination)
-                }
-                None => Arc::clone(destination),
-            };
-            *layer4 = make(context, hostnames, destination);
-            // There is one rule.
-            if let Some(ir_route) = layer4 {
-                decision
-                    .policies
-                    .iter()
-                    .take(1)
-                    .flatten()
-                    .for_each(|policy| policy.apply_to_layer4_route(ir_route));
+            decision.clusters.clone_from(&shared.clusters);
+            Arc::clone(&shared.destination)
+        } else {
+            Arc::clone(&forwarding.destination)
+        };
+
+        *layer4 = make(listener, hostnames, destination);
+        if let Some(ir_route) = layer4 {
+            for policy in policies {
+                policy.apply_to_layer4_route(ir_route);
             }
         }
     }
-    let message = || unknown_fields::message("the route forwards no traffic");
-    unknown_field.map(|path| RouteFault::accepted(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message()))
+
+    let path = FieldPath::field(unknown_field?);
+    Some(RouteFault::unsupported(
+        path,
+        unknown_fields::message("the route forwards no traffic"),
+    ))
+}
+
+fn is_closed_by_client_traffic_policy(rule: &ClosedRule) -> bool {
+    let policy = rule.because.by.policy();
+    policy.is_some_and(|id| id.kind == RawKind::ClientTrafficPolicy)
+}
+
+/// The destination of a closed route.
+fn without_backends(destination: &RouteDestination) -> Arc<RouteDestination> {
+    Arc::new(RouteDestination {
+        settings: Vec::new(),
+        ..destination.clone()
+    })
 }
 
 #[cfg(test)]
@@ -282,8 +287,13 @@ spec: {type: DynamicResolver}
             key: ObjectKey::new("shop", name),
         }];
         let status = route_status(fragment, &translation.listeners, "us");
-        let shown = |it: &gateway_api::kubernetes::condition::Condition| {
-            format!("{}={} {}", it.r#type, it.status.as_str(), it.reason)
+        let shown = |condition: &gateway_api::kubernetes::condition::Condition| {
+            format!(
+                "{}={} {}",
+                condition.r#type,
+                condition.status.as_str(),
+                condition.reason
+            )
         };
         status.parents[0].conditions.iter().map(shown).collect()
     }
@@ -321,23 +331,29 @@ spec: {type: DynamicResolver}
     fn tcp_and_udp_routes_need_exactly_one_rule_but_tls_routes_do_not() {
         let two = [DNS, DNS];
         let missing = ["{name: gone, port: 53}", DNS];
-        let it = translated(&[
+        let translation = translated(&[
             route("TCPRoute", "t", "tcp", "", &two),
             route("UDPRoute", "u", "udp", "", &missing),
             tls("s", "through", "a.example.com", &two),
         ]);
-        assert_eq!(conditions(&it, RouteKind::Tcp, "t"), ["Accepted=False InvalidRule"]);
-        assert_eq!(conditions(&it, RouteKind::Udp, "u"), ["Accepted=False InvalidRule"]);
+        assert_eq!(
+            conditions(&translation, RouteKind::Tcp, "t"),
+            ["Accepted=False InvalidRule"]
+        );
+        assert_eq!(
+            conditions(&translation, RouteKind::Udp, "u"),
+            ["Accepted=False InvalidRule"]
+        );
         assert_eq!(
             (
-                attached_route_count(&it, "tcp"),
-                served_routes(&it, "tcp").len(),
-                attached_route_count(&it, "udp")
+                attached_route_count(&translation, "tcp"),
+                served_routes(&translation, "tcp").len(),
+                attached_route_count(&translation, "udp")
             ),
             (0, 0, 0)
         );
-        assert_eq!(conditions(&it, RouteKind::Tls, "s"), ACCEPTED_AND_RESOLVED);
-        let destination = served_routes(&it, "through")[0].destination.as_ref().unwrap();
+        assert_eq!(conditions(&translation, RouteKind::Tls, "s"), ACCEPTED_AND_RESOLVED);
+        let destination = served_routes(&translation, "through")[0].destination.as_ref().unwrap();
         assert_eq!(
             (&*destination.name, destination.settings.len()),
             ("tlsroute/shop/s/rule/-1", 2)
@@ -352,45 +368,49 @@ spec: {type: DynamicResolver}
         let old = "namespace: shop, creationTimestamp: \"2024-01-01T00:00:00Z\"";
         let young = "namespace: shop, creationTimestamp: \"2025-01-01T00:00:00Z\"";
         let by_name = translated(&routes);
-        for (route, age) in routes.iter_mut().zip([old, young, old, young]) {
+        let ages = [old, young, old, young];
+        for (route, age) in routes.iter_mut().zip(ages) {
             *route = route.replace("namespace: shop", age);
         }
         let by_age = translated(&routes);
-        for (it, tcp, udp) in [
+        for (translation, tcp, udp) in [
             (by_name, "tcproute/shop/a", "udproute/shop/c"),
             (by_age, "tcproute/shop/b", "udproute/shop/d"),
         ] {
-            assert_eq!(names(served_routes(&it, "tcp")), [tcp]);
-            assert_eq!(it.xds["shop/edge"].udp[0].route.as_ref().unwrap().name, udp);
+            assert_eq!(names(served_routes(&translation, "tcp")), [tcp]);
+            assert_eq!(translation.xds["shop/edge"].udp[0].route.as_ref().unwrap().name, udp);
             assert_eq!(
-                (attached_route_count(&it, "tcp"), attached_route_count(&it, "udp")),
+                (
+                    attached_route_count(&translation, "tcp"),
+                    attached_route_count(&translation, "udp")
+                ),
                 (2, 2)
             );
-            assert_eq!(conditions(&it, RouteKind::Tcp, "a"), ACCEPTED_AND_RESOLVED);
-            assert_eq!(conditions(&it, RouteKind::Udp, "d"), ACCEPTED_AND_RESOLVED);
+            assert_eq!(conditions(&translation, RouteKind::Tcp, "a"), ACCEPTED_AND_RESOLVED);
+            assert_eq!(conditions(&translation, RouteKind::Udp, "d"), ACCEPTED_AND_RESOLVED);
         }
     }
 
     #[test]
     fn tls_route_snis_are_intersection_of_route_and_listener_hostnames() {
-        let it = translated(&[
+        let translation = translated(&[
             tls("both", "through", "b.example.com, a.example.com, x.org", &[DNS]),
             tls("wild", "through", "'*.org', '*.com'", &[DNS]),
             tls("none", "through", "x.org", &[DNS]),
         ]);
-        let routes = served_routes(&it, "through");
+        let routes = served_routes(&translation, "through");
         assert_eq!(names(routes), ["tlsroute/shop/both", "tlsroute/shop/wild"]);
         assert_eq!(
             (snis(&routes[0]), snis(&routes[1])),
             (vec!["a.example.com", "b.example.com"], vec!["*.example.com"])
         );
         assert!(routes[0].tls.as_ref().unwrap().terminate.is_none());
-        assert_eq!(attached_route_count(&it, "through"), 2);
+        assert_eq!(attached_route_count(&translation, "through"), 2);
         let refused = [
             "Accepted=False NoMatchingListenerHostname",
             "ResolvedRefs=True ResolvedRefs",
         ];
-        assert_eq!(conditions(&it, RouteKind::Tls, "none"), refused);
+        assert_eq!(conditions(&translation, RouteKind::Tls, "none"), refused);
     }
 
     #[test]
@@ -398,8 +418,8 @@ spec: {type: DynamicResolver}
         let tcp = route("TCPRoute", "t", "ending", "", &[DNS]);
         let alone = translated(std::slice::from_ref(&tcp));
         let both = translated(&[tcp, tls("s", "ending", "in.example.com", &[DNS])]);
-        for (it, name) in [(&alone, "tcproute/shop/t"), (&both, "tlsroute/shop/s")] {
-            let [route] = served_routes(it, "ending") else {
+        for (translation, name) in [(&alone, "tcproute/shop/t"), (&both, "tlsroute/shop/s")] {
+            let [route] = served_routes(translation, "ending") else {
                 panic!("one route")
             };
             assert_eq!((route.name.as_str(), snis(route)), (name, vec!["in.example.com"]));
@@ -417,24 +437,29 @@ spec: {type: DynamicResolver}
     #[test]
     fn unusable_layer4_backend_is_omitted_and_reported_in_resolved_refs() {
         let refs = "{name: gone, port: 53}, {name: dns, port: 53, weight: 3}, {name: dns, port: 53, weight: 0}";
-        let it = translated(&[
+        let translation = translated(&[
             route("TCPRoute", "t", "tcp", "", &[refs]),
             route("UDPRoute", "u", "udp", "", &[DNS]),
             tls("s", "through", "a.example.com", &["{name: empty, port: 53}"]),
         ]);
         assert_eq!(
-            conditions(&it, RouteKind::Tcp, "t"),
+            conditions(&translation, RouteKind::Tcp, "t"),
             ["Accepted=True Accepted", "ResolvedRefs=False BackendNotFound"]
         );
         assert_eq!(
-            conditions(&it, RouteKind::Tls, "s"),
+            conditions(&translation, RouteKind::Tls, "s"),
             [
                 "Accepted=True Accepted",
                 "ResolvedRefs=True ResolvedRefs",
                 "BackendsAvailable=False EndpointsNotFound"
             ]
         );
-        let [setting] = &*served_routes(&it, "tcp")[0].destination.as_ref().unwrap().settings else {
+        let [setting] = &*served_routes(&translation, "tcp")[0]
+            .destination
+            .as_ref()
+            .unwrap()
+            .settings
+        else {
             panic!("one setting")
         };
         assert_eq!(&*setting.name, "tcproute/shop/t/rule/-1/backend/1");
@@ -443,14 +468,14 @@ spec: {type: DynamicResolver}
             (Some(3), &Some(AppProtocol::Tcp), 5353)
         );
         assert!(
-            served_routes(&it, "through")[0]
+            served_routes(&translation, "through")[0]
                 .destination
                 .as_ref()
                 .unwrap()
                 .settings
                 .is_empty()
         );
-        let udp = it.xds["shop/edge"].udp[0]
+        let udp = translation.xds["shop/edge"].udp[0]
             .route
             .as_ref()
             .unwrap()
@@ -465,30 +490,33 @@ spec: {type: DynamicResolver}
 
     #[test]
     fn tls_route_dynamic_resolver_must_be_sole_backend_with_passthrough() {
-        let it = translated(&[
+        let translation = translated(&[
             tls("alone", "through", "a.example.com", &[ANY]),
             tls("beside", "through", "b.example.com", &[ANY, DNS]),
             tls("ended", "ending", "in.example.com", &[ANY]),
         ]);
         let settings = |index: usize| {
-            &served_routes(&it, "through")[index]
+            &served_routes(&translation, "through")[index]
                 .destination
                 .as_ref()
                 .unwrap()
                 .settings
         };
         assert!(settings(0)[0].is_dynamic_resolver && settings(1).is_empty());
-        assert_eq!(conditions(&it, RouteKind::Tls, "alone"), ACCEPTED_AND_RESOLVED);
+        assert_eq!(conditions(&translation, RouteKind::Tls, "alone"), ACCEPTED_AND_RESOLVED);
         assert_eq!(
-            conditions(&it, RouteKind::Tls, "beside")[1],
+            conditions(&translation, RouteKind::Tls, "beside")[1],
             "ResolvedRefs=False InvalidBackendRef"
         );
         assert_eq!(
-            conditions(&it, RouteKind::Tls, "ended")[1],
+            conditions(&translation, RouteKind::Tls, "ended")[1],
             "ResolvedRefs=False UnsupportedValue"
         );
         assert_eq!(
-            (attached_route_count(&it, "ending"), served_routes(&it, "ending").len()),
+            (
+                attached_route_count(&translation, "ending"),
+                served_routes(&translation, "ending").len()
+            ),
             (1, 0)
         );
     }

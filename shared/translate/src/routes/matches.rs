@@ -33,22 +33,30 @@ pub struct Combination<'r, M> {
 
 /// Every match of the rule with every match of its filters: a request must meet one of each.
 pub fn combinations<'r, M>(rule: &'r [M], filters: &'r [HttpRouteMatchFilter]) -> Vec<Combination<'r, M>> {
-    let of_rule = |rule: Option<(usize, &'r M)>| {
-        let alone = filters.is_empty().then_some(Combination { rule, cookies: &[] });
-        alone.into_iter().chain(filters.iter().map(move |filter| Combination {
-            rule,
-            cookies: &filter.cookies,
-        }))
-    };
-    match rule {
-        [] if filters.is_empty() => Vec::new(),
-        [] => of_rule(None).collect(),
-        matches => matches
-            .iter()
-            .enumerate()
-            .flat_map(|pair| of_rule(Some(pair)))
-            .collect(),
+    let mut combinations = Vec::new();
+    if rule.is_empty() {
+        for filter in filters {
+            combinations.push(Combination {
+                rule: None,
+                cookies: &filter.cookies,
+            });
+        }
+        return combinations;
     }
+
+    for (index, rule_match) in rule.iter().enumerate() {
+        let rule = Some((index, rule_match));
+        if filters.is_empty() {
+            combinations.push(Combination { rule, cookies: &[] });
+        }
+        for filter in filters {
+            combinations.push(Combination {
+                rule,
+                cookies: &filter.cookies,
+            });
+        }
+    }
+    combinations
 }
 
 /// Applies the conditions of one combination to an IR route.
@@ -72,15 +80,15 @@ pub fn apply_combination<M: RequestMatch>(
 /// # Errors
 /// A regular expression that Envoy would reject. The path is relative to the rule.
 fn cookie_matches(cookies: &[HttpCookieMatch]) -> Result<Vec<StringMatch>, RouteFault> {
-    cookies
-        .iter()
-        .map(
-            |HttpCookieMatch { r#type, name, value }| match r#type.unwrap_or(CookieMatchType::Exact) {
-                CookieMatchType::Exact => Ok(exact(name, value)),
-                CookieMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("filters")),
-            },
-        )
-        .collect()
+    cookies.iter().map(cookie_match).collect()
+}
+
+fn cookie_match(cookie: &HttpCookieMatch) -> Result<StringMatch, RouteFault> {
+    let HttpCookieMatch { r#type, name, value } = cookie;
+    match r#type.unwrap_or(CookieMatchType::Exact) {
+        CookieMatchType::Exact => Ok(exact(name, value)),
+        CookieMatchType::RegularExpression => regex_match(name, value, || FieldPath::field("filters")),
+    }
 }
 
 impl RequestMatch for HttpRouteMatch {
@@ -93,10 +101,9 @@ impl RequestMatch for HttpRouteMatch {
         } = self;
         route.path_match = path.as_ref().map(path_match).transpose()?;
         route.header_matches = header_matches(headers)?;
-        for (place, param) in query_params.iter().enumerate() {
-            route
-                .query_param_matches
-                .push(query_param_match(param).map_err(|fault| fault.within_item("queryParams", place))?);
+        for (index, param) in query_params.iter().enumerate() {
+            let condition = query_param_match(param).map_err(|fault| fault.within_item("queryParams", index))?;
+            route.query_param_matches.push(condition);
         }
         if let Some(method) = method {
             route.header_matches.push(exact(":method", method.as_str()));
@@ -107,34 +114,29 @@ impl RequestMatch for HttpRouteMatch {
 
 /// The conditions on headers, or the first that can't be used.
 pub(in crate::routes) fn header_matches(headers: &[HttpHeaderMatch]) -> Result<Vec<StringMatch>, RouteFault> {
-    let matched =
-        |(place, header)| header_match(header).map_err(|fault: RouteFault| fault.within_item("headers", place));
-    headers.iter().enumerate().map(matched).collect()
+    let mut conditions = Vec::new();
+    for (index, header) in headers.iter().enumerate() {
+        let condition = header_match(header).map_err(|fault| fault.within_item("headers", index))?;
+        conditions.push(condition);
+    }
+    Ok(conditions)
 }
 
 fn path_match(path: &HttpPathMatch) -> Result<StringMatch, RouteFault> {
     let HttpPathMatch { r#type, value } = path;
-    let none = StringMatch::default();
+    let mut condition = StringMatch::default();
     match r#type.as_ref().unwrap_or(&PathMatchType::PathPrefix) {
-        PathMatchType::PathPrefix => Ok(StringMatch {
-            prefix: value.clone(),
-            ..none
-        }),
-        PathMatchType::Exact => Ok(StringMatch {
-            exact: value.clone(),
-            ..none
-        }),
+        PathMatchType::PathPrefix => condition.prefix.clone_from(value),
+        PathMatchType::Exact => condition.exact.clone_from(value),
         PathMatchType::RegularExpression => {
-            let path = || FieldPath::field("value").within("path");
-            Ok(StringMatch {
-                safe_regex: Some(expression(value.as_deref().unwrap_or_default(), path)?),
-                ..none
-            })
+            let pattern = value.as_deref().unwrap_or_default();
+            condition.safe_regex = Some(expression(pattern, || FieldPath::field("value").within("path"))?);
         }
         PathMatchType::Other(other) => {
-            Err(unknown_type(other, "PathPrefix, Exact or RegularExpression").within("path"))
+            return Err(unknown_type(other, "PathPrefix, Exact or RegularExpression").within("path"));
         }
     }
+    Ok(condition)
 }
 
 fn header_match(header: &HttpHeaderMatch) -> Result<StringMatch, RouteFault> {

@@ -52,17 +52,19 @@ impl<'s> RouteScope<'s, '_> {
 
     /// The routing type that policies set for this rule, if any.
     fn routing_type(&self) -> Option<RoutingType> {
-        let of_rule = self.rule.and_then(|rule| self.routing.rules.get(rule));
-        of_rule.copied().unwrap_or(self.routing.route)
+        match self.rule.and_then(|index| self.routing.rules.get(index)) {
+            Some(rule_type) => *rule_type,
+            None => self.routing.route,
+        }
     }
 
     /// Whether a policy below the Gateway level gives this rule a different routing type than the Gateway's.
     pub fn overrides_routing_type(&self) -> bool {
-        let otherwise = Referrer {
+        let with_gateway_type = Referrer {
             routing_type: self.routing.default,
             ..self.referrer()
         };
-        otherwise.routes_to_services() != self.referrer().routes_to_services()
+        with_gateway_type.routes_to_services() != self.referrer().routes_to_services()
     }
 
     /// The route as a referrer of backends.

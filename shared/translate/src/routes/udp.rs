@@ -8,6 +8,7 @@ use gateway_ir::listener::udp::UdpRoute as IrRoute;
 
 use crate::decision::{Layer4Route, RouteFragment, RouteKind};
 use crate::engine::view::TrackedResources;
+use crate::fleets::fleet::ListenerContext;
 use crate::metadata::resource_metadata;
 use crate::routes::fragment::{RouteInput, fragment};
 use crate::routes::layer4;
@@ -29,21 +30,23 @@ pub fn udp_route(view: &TrackedResources<'_>, route: &Arc<UdpRoute>) -> RouteFra
         hostnames: &[],
         rules: &names,
     };
+
     let rule_name = rules.first().and_then(|rule| rule.name.clone());
     let metadata = Arc::new(resource_metadata(&**route, rule_name));
     let backend_refs = || rules.iter().map(|rule| rule.backend_refs.as_slice());
+    let make_route = |_listener: &ListenerContext, _hostnames: &[String], destination| {
+        Some(Layer4Route::Udp(Arc::new(IrRoute {
+            name: layer4::route_name(RouteKind::Udp, &key),
+            destination: Some(destination),
+            ..IrRoute::default()
+        })))
+    };
     fragment(
         view,
         &input,
         |scope| layer4::forwarding(scope, backend_refs(), &metadata),
         |forwarding, gateway, listeners| {
-            layer4::build_listener_routes(&route.metadata, gateway, listeners, forwarding, |_, _, destination| {
-                Some(Layer4Route::Udp(Arc::new(IrRoute {
-                    name: layer4::route_name(RouteKind::Udp, &key),
-                    destination: Some(destination),
-                    ..IrRoute::default()
-                })))
-            })
+            layer4::build_listener_routes(&route.metadata, gateway, listeners, forwarding, make_route)
         },
     )
 }

@@ -15,14 +15,15 @@ pub fn between(kind: RouteKind, filters: &mut Filters) -> Vec<RouteFault> {
     if filters.direct_response.is_some() && !filters.mirrors.is_empty() {
         filters.direct_response = None;
         filters.mirrors.clear();
-        faults.push(fault("a direct response"));
+        faults.push(incompatible_with_mirror("a direct response"));
     }
     if filters.redirect.is_some() && !filters.mirrors.is_empty() {
         filters.redirect = None;
         filters.mirrors.clear();
-        faults.push(fault("a redirect"));
+        faults.push(incompatible_with_mirror("a redirect"));
     }
-    let succeeds = |answer: &CustomResponse| answer.status_code.is_some_and(|code| (200..300).contains(&code));
+
+    let succeeds = |response: &CustomResponse| response.status_code.is_some_and(|code| (200..300).contains(&code));
     if kind == RouteKind::Grpc && filters.direct_response.as_ref().is_some_and(succeeds) {
         filters.direct_response = None;
         let message = "a direct response to a gRPC call can't have a success status: use a status of 400 or more";
@@ -35,10 +36,10 @@ pub fn between(kind: RouteKind, filters: &mut Filters) -> Vec<RouteFault> {
     faults
 }
 
-fn fault(answer: &str) -> RouteFault {
+fn incompatible_with_mirror(response: &str) -> RouteFault {
     RouteFault::accepted(
         FieldPath::field("filters"),
         reason::INCOMPATIBLE_FILTERS,
-        format!("a rule with {answer} can't also mirror requests: move one of the two to a separate rule"),
+        format!("a rule with {response} can't also mirror requests: move one of the two to a separate rule"),
     )
 }

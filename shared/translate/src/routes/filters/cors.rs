@@ -52,21 +52,19 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
     if route.cors.is_none() || method.exact.as_deref() == Some("OPTIONS") || !route.cookie_matches.is_empty() {
         return None;
     }
-    let own = route
-        .header_matches
-        .iter()
-        .filter(|header| header.name != ":method")
-        .cloned();
-    let preflight = [
+
+    let other_headers = route.header_matches.iter().filter(|header| header.name != ":method");
+    let preflight_headers = [
         exact(":method", "OPTIONS"),
         header_present("origin"),
         header_present("access-control-request-method"),
     ];
+    let header_matches = other_headers.cloned().chain(preflight_headers).collect();
     Some(IrRoute {
         name: format!("{}/cors-preflight", route.name).into(),
         metadata: route.metadata.clone(),
         path_match: route.path_match.clone(),
-        header_matches: own.chain(preflight).collect(),
+        header_matches,
         query_param_matches: route.query_param_matches.clone(),
         cors: route.cors.clone(),
         ..IrRoute::default()
@@ -75,7 +73,7 @@ pub fn preflight(route: &IrRoute) -> Option<IrRoute> {
 
 /// Matches a header that is present, with any value.
 fn header_present(name: &str) -> StringMatch {
-    let anything = RegularExpression::of_wildcard("*");
+    let anything = RegularExpression::from_wildcard("*");
     StringMatch {
         name: name.to_owned(),
         safe_regex: Some(anything),

@@ -1,6 +1,7 @@
 //! `credentialInjection` of an HTTPRouteFilter: a credential from a Secret, added to requests.
 
 use gateway_api::diagnostic::FieldPath;
+use gateway_api::gateway_api::references::SecretObjectReference;
 use gateway_api::http_route_filter::{HttpCredentialInjectionFilter, HttpRouteFilterResource};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::kubernetes::secret::Secret;
@@ -31,12 +32,24 @@ pub fn apply(
         overwrite,
         credential: _,
     } = injection;
-    if let Some(name) = header.as_ref().filter(|name| name.contains(['\0', '\n', '\r'])) {
+    if let Some(name) = header
+        && name.contains(['\0', '\n', '\r'])
+    {
         let message = format!("{name:?} is not a header name: remove the line break or NUL character");
         let path = FieldPath::field("header").within("credentialInjection");
         return Err(filters.fail_closed(RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)));
     }
-    let credential = credential(scope, filter, injection).map_err(|fault| filters.fail_closed(fault))?;
+
+    let credential = match read_credential(scope, filter, &injection.credential.value_ref) {
+        Ok(credential) => credential,
+        Err(fault) => {
+            let fault = fault
+                .within("valueRef")
+                .within("credential")
+                .within("credentialInjection");
+            return Err(filters.fail_closed(fault));
+        }
+    };
     filters.credential_injection = Some(CredentialInjection {
         name: format!("httproutefilter/{filter}"),
         header: header.clone(),
@@ -46,75 +59,81 @@ pub fn apply(
     Ok(())
 }
 
-fn credential(
+/// The credential in the Secret that the HTTPRouteFilter `filter` refers to. Fault paths are relative to the reference.
+fn read_credential(
     scope: &RouteScope<'_, '_>,
     filter: &ObjectKey,
-    injection: &HttpCredentialInjectionFilter,
+    reference: &SecretObjectReference,
 ) -> Result<PrivateBytes, RouteFault> {
-    let fault = |field: &str, message: String| {
-        let path = FieldPath::field(field)
-            .within("valueRef")
-            .within("credential")
-            .within("credentialInjection");
-        RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)
+    let key = secret_key(scope, filter, reference)?;
+    let Some(secret) = scope.view.secret(&key) else {
+        return Err(fault_at("name", format!("there is no Secret {key}")));
     };
-    let reference = &injection.credential.value_ref;
+    let fault_in_secret =
+        |message: String| fault_at("name", message).with_origin(Secret::KIND, &key, FieldPath::root());
+
+    // A Secret made from a file or with `echo` ends with a line break, which a header can't hold.
+    let credential = secret.value(CREDENTIAL_KEY).unwrap_or_default().trim_ascii();
+    if credential.is_empty() {
+        return Err(fault_in_secret(format!(
+            "Secret {key} has no credential: put it under the key {CREDENTIAL_KEY}"
+        )));
+    }
+    if credential.iter().any(|byte| byte.is_ascii_control() && *byte != b'\t') {
+        return Err(fault_in_secret(format!(
+            "the credential in Secret {key} contains a line break or another control character, which a header can't \
+             hold: store it as one line"
+        )));
+    }
+    Ok(PrivateBytes::from(credential.to_vec()))
+}
+
+/// Checks that `reference` names a Secret that the HTTPRouteFilter `filter` may refer to, and returns its key.
+fn secret_key(
+    scope: &RouteScope<'_, '_>,
+    filter: &ObjectKey,
+    reference: &SecretObjectReference,
+) -> Result<ObjectKey, RouteFault> {
     if reference.group.as_deref().is_some_and(|group| !group.is_empty()) {
-        return Err(fault(
+        return Err(fault_at(
             "group",
-            "the credential must be in a Secret of the core group: remove the group".to_owned(),
+            "the credential must be in a Secret of the core group: remove the group",
         ));
     }
-    if let Some(kind) = reference.kind.as_deref().filter(|kind| *kind != Secret::KIND) {
-        return Err(fault(
+    if let Some(kind) = &reference.kind
+        && kind != Secret::KIND
+    {
+        return Err(fault_at(
             "kind",
             format!("the credential must be in a Secret, not in a {kind}"),
         ));
     }
-    let namespace = reference
-        .namespace
-        .as_deref()
-        .filter(|name| !name.is_empty())
-        .unwrap_or(&filter.namespace);
-    let key = ObjectKey::new(namespace, &reference.name);
+
+    let namespace: &str = match reference.namespace.as_deref() {
+        None | Some("") => &filter.namespace,
+        Some(namespace) => namespace,
+    };
     let from = ReferenceFrom {
         group: HttpRouteFilterResource::GROUP,
         kind: HttpRouteFilterResource::KIND,
         namespace: &filter.namespace,
     };
-    if !permitted(
-        scope.view,
-        from,
-        ReferenceTo {
-            group: "",
-            kind: Secret::KIND,
-            namespace,
-            name: &reference.name,
-        },
-    ) {
+    let to = ReferenceTo {
+        group: "",
+        kind: Secret::KIND,
+        namespace,
+        name: &reference.name,
+    };
+    if !permitted(scope.view, from, to) {
         let message = format!(
             "no ReferenceGrant in namespace {namespace} allows HTTPRouteFilters in {} to refer to Secret {}",
             filter.namespace, reference.name
         );
-        return Err(fault("namespace", message));
+        return Err(fault_at("namespace", message));
     }
-    let secret = scope
-        .view
-        .secret(&key)
-        .ok_or_else(|| fault("name", format!("there is no Secret {key}")))?;
-    // A Secret made from a file or with `echo` ends with a line break, which a header can't hold.
-    match secret.value(CREDENTIAL_KEY).map(<[u8]>::trim_ascii) {
-        Some(bytes) if bytes.iter().any(|byte| byte.is_ascii_control() && *byte != b'\t') => {
-            let message = format!(
-                "the credential in Secret {key} contains a line break or another control character, which a header \
-                 can't hold: store it as one line"
-            );
-            Err(fault("name", message).with_origin(Secret::KIND, &key, FieldPath::root()))
-        }
-        Some(bytes) if !bytes.is_empty() => Ok(PrivateBytes::from(bytes.to_vec())),
-        _ => {
-            let message = format!("Secret {key} has no credential: put it under the key {CREDENTIAL_KEY}");
-            Err(fault("name", message).with_origin(Secret::KIND, &key, FieldPath::root()))
-        }
-    }
+    Ok(ObjectKey::new(namespace, &reference.name))
+}
+
+fn fault_at(field: &str, message: impl Into<String>) -> RouteFault {
+    RouteFault::unsupported(FieldPath::field(field), message)
 }

@@ -2,11 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use gateway_api::backend_traffic_policy::response_override::CustomResponseBody;
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpHeader, HttpHeaderFilter};
 use gateway_api::http_route_filter::HttpDirectResponseFilter;
 use gateway_ir::route::custom_response::CustomResponse;
 use gateway_ir::route::header::AddHeader;
+use gateway_ir::serialization::bytes::Bytes;
 
 use crate::decision::{FaultCondition, RouteFault};
 use crate::response_body::response_body;
@@ -16,7 +18,7 @@ use crate::routes::reason;
 use crate::routes::scope::RouteScope;
 
 /// The status codes Envoy allows in a direct response.
-const STATUSES: RangeInclusive<i64> = 200..=599;
+const STATUSES: RangeInclusive<u32> = 200..=599;
 
 /// Sets the direct response. Its headers are added to the rule's response headers.
 ///
@@ -46,54 +48,70 @@ fn translate(
         status_code,
         header,
     } = response;
-    let body = body.as_ref().map(|body| {
-        response_body(scope.view, &scope.route.namespace, body, reason::UNSUPPORTED_VALUE).map_err(|fault| RouteFault {
-            condition: FaultCondition::Accepted,
-            diagnostic: fault.within("body"),
-        })
-    });
-    let body = body.transpose()?.flatten().unwrap_or_default();
-    let headers = headers(content_type, header.as_ref())?;
-    let code = status_code.unwrap_or(200);
-    let status_code = u32::try_from(code)
-        .ok()
-        .filter(|_| STATUSES.contains(&code))
-        .ok_or_else(|| {
-            let message = format!("status code {code} is not supported; use 200 to 599");
-            RouteFault::accepted(FieldPath::field("statusCode"), reason::UNSUPPORTED_VALUE, message)
-        })?;
-    Ok((
-        CustomResponse {
-            body,
-            status_code: Some(status_code),
-            ..CustomResponse::default()
-        },
-        headers,
-    ))
+    let body = match body {
+        Some(body) => read_body(scope, body)?,
+        None => Bytes::default(),
+    };
+    let headers = response_headers(content_type.as_deref(), header.as_ref())?;
+    let response = CustomResponse {
+        body,
+        status_code: Some(check_status(status_code.unwrap_or(200))?),
+        ..CustomResponse::default()
+    };
+    Ok((response, headers))
 }
 
-/// The headers of the response.
-fn headers(kind: &Option<String>, header: Option<&HttpHeaderFilter>) -> Result<Vec<AddHeader>, RouteFault> {
-    let unsupported =
-        |field, message: String| RouteFault::accepted(FieldPath::field(field), reason::UNSUPPORTED_VALUE, message);
+/// The body of the response; empty if `body` names none.
+fn read_body(scope: &RouteScope<'_, '_>, body: &CustomResponseBody) -> Result<Bytes, RouteFault> {
+    match response_body(scope.view, &scope.route.namespace, body, reason::UNSUPPORTED_VALUE) {
+        Ok(body) => Ok(body.unwrap_or_default()),
+        Err(fault) => Err(RouteFault {
+            condition: FaultCondition::Accepted,
+            diagnostic: fault.within("body"),
+        }),
+    }
+}
+
+fn check_status(code: i64) -> Result<u32, RouteFault> {
+    match u32::try_from(code) {
+        Ok(status) if STATUSES.contains(&status) => Ok(status),
+        _ => {
+            let message = format!("status code {code} is not supported; use 200 to 599");
+            Err(RouteFault::unsupported(FieldPath::field("statusCode"), message))
+        }
+    }
+}
+
+/// The headers of the response: its content type, then the headers to add and to set.
+fn response_headers(
+    content_type: Option<&str>,
+    filter: Option<&HttpHeaderFilter>,
+) -> Result<Vec<AddHeader>, RouteFault> {
     let mut headers = Vec::new();
-    if let Some(kind) = kind {
+    if let Some(content_type) = content_type {
         let header = HttpHeader {
             name: "Content-Type".to_owned(),
-            value: kind.clone(),
+            value: content_type.to_owned(),
         };
-        headers.push(header_to_add(&header, false).map_err(|(_, message)| unsupported("contentType", message))?);
+        match header_to_add(&header, false) {
+            Ok(header) => headers.push(header),
+            Err((_, message)) => return Err(RouteFault::unsupported(FieldPath::field("contentType"), message)),
+        }
     }
-    let Some(HttpHeaderFilter { add, set, remove: _ }) = header else {
+
+    let Some(HttpHeaderFilter { add, set, remove: _ }) = filter else {
         return Ok(headers);
     };
-    for (list, wanted, append) in [("add", add, true), ("set", set, false)] {
-        for (index, wanted) in wanted.iter().enumerate() {
-            headers.push(
-                header_to_add(wanted, append).map_err(|(field, message)| {
-                    unsupported(field, message).within_item(list, index).within("header")
-                })?,
-            );
+    for (list, entries) in [("add", add), ("set", set)] {
+        let append = list == "add";
+        for (index, entry) in entries.iter().enumerate() {
+            match header_to_add(entry, append) {
+                Ok(header) => headers.push(header),
+                Err((field, message)) => {
+                    let fault = RouteFault::unsupported(FieldPath::field(field), message);
+                    return Err(fault.within_item(list, index).within("header"));
+                }
+            }
         }
     }
     Ok(headers)

@@ -3,14 +3,15 @@
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpRouteFilterType, HttpRouteRuleFilter};
+use gateway_api::gateway_api::references::LocalObjectReference;
 use gateway_api::http_route_filter::{HttpRouteFilterResource, HttpRouteFilterResourceSpec, HttpRouteMatchFilter};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::unknown_fields;
 
 use crate::decision::RouteFault;
 use crate::routes::filters::{
-    FilterLocation, Filters, backend_priority, credential_injection, direct_response, grpc_json_transcoder, mirror,
-    url_rewrite_extended,
+    FilterLocation, Filters, backend_priority, credential_injection, direct_response, grpc_json_transcoder,
+    is_http_route_filter, mirror, url_rewrite_extended,
 };
 use crate::routes::reason;
 use crate::routes::scope::RouteScope;
@@ -22,56 +23,67 @@ pub fn apply(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let Some(reference) = &filter.extension_ref else {
-        let message = "a filter of type ExtensionRef requires extensionRef";
-        return vec![filters.fail_closed(RouteFault::accepted(
-            FieldPath::field("extensionRef"),
-            reason::UNSUPPORTED_VALUE,
-            message,
-        ))];
+    let result = match &filter.extension_ref {
+        Some(reference) if is_http_route_filter(reference) => apply_referenced_filter(scope, place, reference, filters),
+        Some(reference) => add_extension_object(scope, reference, filters),
+        None => {
+            let fault =
+                RouteFault::unsupported(FieldPath::root(), "a filter of type ExtensionRef requires extensionRef");
+            Err(filters.fail_closed(fault))
+        }
     };
-    let ours = reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND;
-    let mut servers = scope.view.config().extension_servers.iter();
-    let of_extension = servers.any(|server| server.handles_filter_or_backend(&reference.group, &reference.kind));
-    if !ours && !of_extension {
+    match result {
+        Ok(()) => Vec::new(),
+        Err(fault) => vec![fault.within("extensionRef")],
+    }
+}
+
+/// Looks up the HTTPRouteFilter that `reference` names, and applies it.
+fn apply_referenced_filter(
+    scope: &RouteScope<'_, '_>,
+    place: FilterLocation<'_>,
+    reference: &LocalObjectReference,
+    filters: &mut Filters,
+) -> Result<(), RouteFault> {
+    let key = ObjectKey::new(&scope.route.namespace, &reference.name);
+    let Some(object) = scope.view.http_route_filter(&key) else {
+        return Err(filters.fail_closed(missing_object(&reference.kind, &key)));
+    };
+    apply_http_route_filter(scope, place, &key, object, filters).map_err(|fault| fault.in_http_route_filter(&key))
+}
+
+/// Adds the object that `reference` names to those that are sent to extension servers with the route.
+fn add_extension_object(
+    scope: &RouteScope<'_, '_>,
+    reference: &LocalObjectReference,
+    filters: &mut Filters,
+) -> Result<(), RouteFault> {
+    let LocalObjectReference { group, kind, name } = reference;
+    let servers = &scope.view.config().extension_servers;
+    if !servers
+        .iter()
+        .any(|server| server.handles_filter_or_backend(group, kind))
+    {
         let message = format!(
-            "{}/{} is not a supported filter kind; use {}/{}, or list the kind in extensionManager.resources of the \
-             EnvoyGateway configuration",
-            reference.group,
-            reference.kind,
+            "{group}/{kind} is not a supported filter kind; use {}/{}, or list the kind in extensionManager.resources \
+             of the EnvoyGateway configuration",
             HttpRouteFilterResource::GROUP,
             HttpRouteFilterResource::KIND
         );
-        return vec![filters.fail_closed(RouteFault::accepted(
-            FieldPath::field("kind").within("extensionRef"),
-            reason::UNSUPPORTED_VALUE,
-            message,
-        ))];
+        return Err(filters.fail_closed(RouteFault::unsupported(FieldPath::field("kind"), message)));
     }
-    let key = ObjectKey::new(&scope.route.namespace, &reference.name);
-    if !ours && let Some(found) = scope.view.extension_object(&reference.group, &reference.kind, &key) {
-        filters.extension_refs.push(found.into());
-        return Vec::new();
-    }
-    let object = if ours { scope.view.http_route_filter(&key) } else { None };
-    match object {
-        Some(object) => apply_http_route_filter(scope, place, &key, object, filters)
-            .err()
-            .map(|fault| fault.in_http_route_filter(&key).within("extensionRef"))
-            .into_iter()
-            .collect(),
-        None => {
-            let message = format!(
-                "there is no {} {key}: create it, or correct the reference",
-                reference.kind
-            );
-            vec![filters.fail_closed(RouteFault::reference(
-                FieldPath::field("name").within("extensionRef"),
-                reason::UNSUPPORTED_VALUE,
-                message,
-            ))]
-        }
-    }
+
+    let key = ObjectKey::new(&scope.route.namespace, name);
+    let Some(object) = scope.view.extension_object(group, kind, &key) else {
+        return Err(filters.fail_closed(missing_object(kind, &key)));
+    };
+    filters.extension_refs.push(object.into());
+    Ok(())
+}
+
+fn missing_object(kind: &str, key: &ObjectKey) -> RouteFault {
+    let message = format!("there is no {kind} {key}: create it, or correct the reference");
+    RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_VALUE, message)
 }
 
 /// The matches that the HTTPRouteFilters in `list` add to a rule, whatever their order and their faults. If several have
@@ -81,13 +93,10 @@ pub(in crate::routes) fn matches(
     list: &[HttpRouteRuleFilter],
 ) -> Vec<HttpRouteMatchFilter> {
     let mut matches = Vec::new();
-    for filter in list
-        .iter()
-        .filter(|filter| filter.r#type == HttpRouteFilterType::ExtensionRef)
-    {
-        if let Some(reference) = &filter.extension_ref
-            && reference.group == HttpRouteFilterResource::GROUP
-            && reference.kind == HttpRouteFilterResource::KIND
+    for filter in list {
+        if filter.r#type == HttpRouteFilterType::ExtensionRef
+            && let Some(reference) = &filter.extension_ref
+            && is_http_route_filter(reference)
             && let Some(object) = scope
                 .view
                 .http_route_filter(&ObjectKey::new(&scope.route.namespace, &reference.name))
@@ -115,6 +124,7 @@ fn apply_http_route_filter(
         grpc_json_transcoder,
         request_mirror,
     } = &object.spec;
+
     if !matches.is_empty() {
         if !filters.matches.is_empty() {
             let message = "a rule can have only one HTTPRouteFilter with matches: combine them into one";
@@ -135,6 +145,7 @@ fn apply_http_route_filter(
     if filters.direct_response.is_some() {
         return Ok(());
     }
+
     if let Some(rewrite) = url_rewrite {
         url_rewrite_extended::merge(rewrite, filters)?;
     }

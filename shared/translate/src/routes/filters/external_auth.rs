@@ -25,16 +25,13 @@ pub fn apply(
     filter: &HttpRouteRuleFilter,
     filters: &mut Filters,
 ) -> Vec<RouteFault> {
-    let missing = || {
-        RouteFault::accepted(
-            FieldPath::root(),
-            reason::UNSUPPORTED_VALUE,
-            "type ExternalAuth requires this field",
-        )
+    let Some(spec) = &filter.external_auth else {
+        let message = "type ExternalAuth requires this field";
+        return vec![RouteFault::unsupported(FieldPath::field("externalAuth"), message)];
     };
-    let spec = filter.external_auth.as_deref().ok_or_else(missing);
-    let position = filters.external_auth.len() + if place.is_of_backend() { FIRST_OF_BACKEND } else { 0 };
-    match spec.and_then(|spec| external_auth(scope, spec, position)) {
+    let first_position = if place.is_of_backend() { FIRST_OF_BACKEND } else { 0 };
+    let position = first_position + filters.external_auth.len();
+    match external_auth(scope, spec, position) {
         Ok(auth) => {
             filters.external_auth.push(auth);
             Vec::new()
@@ -55,72 +52,113 @@ fn external_auth(
         http,
         forward_body,
     } = spec;
-    let (speaks, request_headers, http) = match protocol {
-        HttpRouteExternalAuthProtocol::Grpc => {
-            let GrpcAuthConfig { allowed_headers } = grpc.clone().unwrap_or_default();
-            (AppProtocol::Grpc, allowed_headers, None)
-        }
-        HttpRouteExternalAuthProtocol::Http => {
-            let HttpAuthConfig {
-                path,
-                allowed_headers,
-                allowed_response_headers,
-            } = http.clone().unwrap_or_default();
-            let path = path.as_deref().unwrap_or_default().trim_matches('/');
-            let path_prefix = if path.is_empty() {
-                String::new()
-            } else {
-                format!("/{path}")
-            };
-            let http = HttpExternalAuth {
-                path_prefix,
-                response_headers: allowed_response_headers,
-            };
-            (AppProtocol::Http, allowed_headers, Some(http))
-        }
+    let ProtocolSettings {
+        speaks,
+        request_headers,
+        http,
+    } = match protocol {
+        HttpRouteExternalAuthProtocol::Grpc => ProtocolSettings::from_grpc(grpc.clone().unwrap_or_default()),
+        HttpRouteExternalAuthProtocol::Http => ProtocolSettings::from_http(http.clone().unwrap_or_default()),
     };
-    let ForwardBodyConfig { max_size } = forward_body.clone().unwrap_or_default();
-    let max_size = u32::try_from(max_size.unwrap_or_default()).map_err(|_| {
-        let message = format!("must be a number of bytes from 0 to {}", u32::MAX);
-        RouteFault::accepted(
-            FieldPath::field("maxSize").within("forwardBody"),
-            reason::UNSUPPORTED_VALUE,
-            message,
-        )
-    })?;
-    let setting =
-        service(scope, speaks, &BackendTarget::from(backend_ref)).map_err(|fault| fault.within("backendRef"))?;
-    let by_name = setting
-        .endpoints
-        .first()
-        .filter(|_| setting.address_type == Some(DestinationAddressType::Fqdn));
-    let authority = match by_name {
-        Some(endpoint) => format!("{}:{}", endpoint.host, endpoint.port),
-        None => {
-            let namespace = backend_ref.namespace.as_deref().unwrap_or(&scope.route.namespace);
-            let port = backend_ref.port.map(|port| format!(":{port}")).unwrap_or_default();
-            format!("{}.{namespace}{port}", backend_ref.name)
-        }
-    };
+    let max_body_bytes = max_body_bytes(forward_body.clone().unwrap_or_default())?;
+
+    let target = BackendTarget::from(backend_ref);
+    let setting = service(scope, speaks, &target).map_err(|fault| fault.within("backendRef"))?;
+    let authority = authority(scope, &target, &setting);
+
     // Named after its content, not its rule: rules share equal filters, and reordering rules swaps no services.
     let content = hash(&serde_json::to_vec(spec).unwrap_or_default(), 8);
     let name = format!("httproute/{}/external-auth/{content}/{position}", scope.route);
+    Ok(ExternalAuth {
+        destination: single_backend(name, setting),
+        authority,
+        http,
+        request_headers,
+        max_body_bytes,
+    })
+}
+
+/// The settings that depend on the protocol of the authorization service.
+struct ProtocolSettings {
+    speaks: AppProtocol,
+    /// The request headers that are sent to the service.
+    request_headers: Vec<String>,
+    http: Option<HttpExternalAuth>,
+}
+
+impl ProtocolSettings {
+    fn from_grpc(config: GrpcAuthConfig) -> Self {
+        let GrpcAuthConfig { allowed_headers } = config;
+        Self {
+            speaks: AppProtocol::Grpc,
+            request_headers: allowed_headers,
+            http: None,
+        }
+    }
+
+    fn from_http(config: HttpAuthConfig) -> Self {
+        let HttpAuthConfig {
+            path,
+            allowed_headers,
+            allowed_response_headers,
+        } = config;
+        let path_prefix = match path.as_deref().unwrap_or_default().trim_matches('/') {
+            "" => String::new(),
+            path => format!("/{path}"),
+        };
+        Self {
+            speaks: AppProtocol::Http,
+            request_headers: allowed_headers,
+            http: Some(HttpExternalAuth {
+                path_prefix,
+                response_headers: allowed_response_headers,
+            }),
+        }
+    }
+}
+
+/// How much of the request body is sent to the service; `None` if none is.
+fn max_body_bytes(config: ForwardBodyConfig) -> Result<Option<u32>, RouteFault> {
+    let ForwardBodyConfig { max_size } = config;
+    match u32::try_from(max_size.unwrap_or_default()) {
+        Ok(0) => Ok(None),
+        Ok(bytes) => Ok(Some(bytes)),
+        Err(_) => {
+            let message = format!("must be a number of bytes from 0 to {}", u32::MAX);
+            Err(RouteFault::unsupported(
+                FieldPath::field("maxSize").within("forwardBody"),
+                message,
+            ))
+        }
+    }
+}
+
+/// The `:authority` of requests to the service: its DNS name, or else its name and namespace.
+fn authority(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &DestinationSetting) -> String {
+    if setting.address_type == Some(DestinationAddressType::Fqdn)
+        && let Some(endpoint) = setting.endpoints.first()
+    {
+        return format!("{}:{}", endpoint.host, endpoint.port);
+    }
+    let namespace = target.namespace.unwrap_or(&scope.route.namespace);
+    match target.port {
+        Some(port) => format!("{}.{namespace}:{port}", target.name),
+        None => format!("{}.{namespace}", target.name),
+    }
+}
+
+/// The destination `name`, with `setting` as its only backend.
+fn single_backend(name: String, setting: DestinationSetting) -> RouteDestination {
     let setting = DestinationSetting {
         name: format!("{name}/backend/0").into(),
         weight: Some(1),
         ..setting
     };
-    Ok(ExternalAuth {
-        destination: RouteDestination {
-            name: name.into(),
-            settings: vec![setting],
-            ..RouteDestination::default()
-        },
-        authority,
-        http,
-        request_headers,
-        max_body_bytes: (max_size > 0).then_some(max_size),
-    })
+    RouteDestination {
+        name: name.into(),
+        settings: vec![setting],
+        ..RouteDestination::default()
+    }
 }
 
 /// The service's endpoints. A service without any is an unresolved reference, so that the rule fails closed.
@@ -134,11 +172,16 @@ fn service(
         ..scope.referrer()
     };
     let setting = backends::resolve(scope.view, &referrer, target).map_err(RouteFault::as_reference)?;
-    // With a dynamic resolver, the client would choose the service.
-    setting
-        .filter(|it| !it.is_dynamic_resolver && !it.is_custom_backend)
-        .ok_or_else(|| {
+    match setting {
+        // With a dynamic resolver, the client would choose the service.
+        Some(setting) if !setting.is_dynamic_resolver && !setting.is_custom_backend => Ok(setting),
+        _ => {
             let message = "an authorization service must be a Service, a ServiceImport or a Backend with endpoints";
-            RouteFault::reference(FieldPath::field("name"), reason::UNSUPPORTED_VALUE, message)
-        })
+            Err(RouteFault::reference(
+                FieldPath::field("name"),
+                reason::UNSUPPORTED_VALUE,
+                message,
+            ))
+        }
+    }
 }

@@ -58,47 +58,46 @@ fn translate(
     transcoder: &GrpcJsonTranscoder,
 ) -> Result<IrTranscoder, RouteFault> {
     let GrpcJsonTranscoder {
-        proto_descriptor:
-            ProtoDescriptorSource {
-                value_ref: LocalObjectReference { group, kind, name },
-            },
+        proto_descriptor: ProtoDescriptorSource { value_ref },
         services,
         print_options,
         ignore_unknown_query_parameters,
         convert_grpc_status,
     } = transcoder;
-    let at = |field, message: String| {
-        unsupported(message)
-            .within(field)
-            .within("valueRef")
-            .within("protoDescriptor")
-    };
+    let LocalObjectReference { group, kind, name } = value_ref;
     if !group.is_empty() || kind != ConfigMap::KIND {
-        return Err(at(
+        return Err(reference_fault(
             "kind",
-            "the descriptor set must be in a ConfigMap of the core group".to_owned(),
+            "the descriptor set must be in a ConfigMap of the core group",
         ));
     }
+
     let key = ObjectKey::new(&filter.namespace, name);
-    let map = scope
-        .view
-        .config_map(&key)
-        .ok_or_else(|| at("name", format!("there is no ConfigMap {key}")))?;
-    let in_map = |message: String| {
-        at("name", format!("ConfigMap {key}: {message}")).with_origin(ConfigMap::KIND, &key, FieldPath::root())
+    let Some(config_map) = scope.view.config_map(&key) else {
+        return Err(reference_fault("name", format!("there is no ConfigMap {key}")));
     };
-    let encoded = descriptor_bytes(map).ok_or_else(|| in_map(format!("put the descriptor set under the key {KEY}")))?;
-    let descriptors = ProtoDescriptors::read(&encoded).map_err(in_map)?;
+    let Some(encoded) = descriptor_bytes(config_map) else {
+        return Err(config_map_fault(
+            &key,
+            &format!("put the descriptor set under the key {KEY}"),
+        ));
+    };
+    let descriptors = ProtoDescriptors::read(&encoded).map_err(|message| config_map_fault(&key, &message))?;
+
     let services = descriptors
         .services(services)
         .map_err(|message| unsupported(message).within("services"))?;
-    descriptors.check_http_rules(&services).map_err(in_map)?;
+    descriptors
+        .check_http_rules(&services)
+        .map_err(|message| config_map_fault(&key, &message))?;
+
     let convert_grpc_status = convert_grpc_status.unwrap_or_default();
     if convert_grpc_status {
         descriptors
             .check_status_conversion()
             .map_err(|message| unsupported(message).within("convertGRPCStatus"))?;
     }
+
     Ok(IrTranscoder {
         name: format!("httproutefilter/{filter}"),
         proto_descriptor_bin: encoded.into(),
@@ -109,46 +108,58 @@ fn translate(
     })
 }
 
-/// The descriptor set in a ConfigMap.
+/// A fault at `field` of the reference to the ConfigMap.
+fn reference_fault(field: &'static str, message: impl Into<String>) -> RouteFault {
+    unsupported(message)
+        .within(field)
+        .within("valueRef")
+        .within("protoDescriptor")
+}
+
+/// A fault that has to be fixed in the ConfigMap `key`.
+fn config_map_fault(key: &ObjectKey, message: &str) -> RouteFault {
+    reference_fault("name", format!("ConfigMap {key}: {message}")).with_origin(ConfigMap::KIND, key, FieldPath::root())
+}
+
+/// The descriptor set in a ConfigMap: the value under [`KEY`], or else its only value, if that is binary.
 fn descriptor_bytes(map: &ConfigMap) -> Option<Vec<u8>> {
-    let only = || {
-        map.binary_data
-            .values()
-            .next()
-            .filter(|_| map.data.is_empty() && map.binary_data.len() == 1)
-    };
-    if let Some(bytes) = map.binary_data.get(KEY).or_else(only) {
+    if let Some(bytes) = map.binary_data.get(KEY) {
         return Some(bytes.0.clone());
     }
-    // kubectl stores a file that happens to be valid UTF-8 in `data`, without encoding it.
+    if map.data.is_empty() && map.binary_data.len() == 1 {
+        return map.binary_data.values().next().map(|bytes| bytes.0.clone());
+    }
+
     let text = map.data.get(KEY)?;
-    Some(
-        STANDARD
-            .decode(text.split_whitespace().collect::<String>())
-            .unwrap_or_else(|_| text.clone().into_bytes()),
-    )
+    let base64: String = text.split_whitespace().collect();
+    match STANDARD.decode(base64) {
+        Ok(bytes) => Some(bytes),
+        // kubectl stores a file that happens to be valid UTF-8 in `data`, without encoding it.
+        Err(_) => Some(text.clone().into_bytes()),
+    }
 }
 
 /// Adapts the rule's other filters to its transcoder, if it has one. Fault paths are relative to the rule.
 pub fn adapt(filters: &mut Filters) -> Option<RouteFault> {
     filters.grpc_json_transcoder.as_ref()?;
-    if filters
-        .url_rewrite
-        .as_ref()
-        .is_some_and(|rewrite| rewrite.path.is_some())
+
+    if let Some(rewrite) = &filters.url_rewrite
+        && rewrite.path.is_some()
     {
         let message = "the path rewrite would rewrite the gRPC path that the transcoder sets: remove the rewrite, \
                        and use the whole path in the google.api.http options";
         return Some(unsupported(message).within("filters"));
     }
+
     // Mirrors get the converted request.
-    let mut settings = filters
-        .mirrors
-        .iter_mut()
-        .flat_map(|it| &mut Arc::make_mut(&mut it.destination).settings);
-    settings
-        .find_map(|setting| use_grpc(setting).err())
-        .map(|fault| fault.within("filters"))
+    for mirror in &mut filters.mirrors {
+        for setting in &mut Arc::make_mut(&mut mirror.destination).settings {
+            if let Err(fault) = use_grpc(setting) {
+                return Some(fault.within("filters"));
+            }
+        }
+    }
+    None
 }
 
 /// Makes Envoy connect to a backend with HTTP/2, as for a GRPCRoute.

@@ -7,7 +7,6 @@ use gateway_ir::route::header::AddHeader;
 use crate::decision::RouteFault;
 use crate::routes::filters::{FilterLocation, Filters};
 use crate::routes::header_value;
-use crate::routes::reason;
 use crate::routes::scope::RouteScope;
 
 /// Changes headers of requests.
@@ -55,34 +54,45 @@ pub fn responses(
 /// field.
 fn modify(filter: &HttpHeaderFilter, add: &mut Vec<AddHeader>, remove: &mut Vec<String>) -> Vec<RouteFault> {
     let mut faults = Vec::new();
-    for (list, headers, append) in [("add", &filter.add, true), ("set", &filter.set, false)] {
-        for (index, header) in headers.iter().enumerate() {
-            match header_to_add(header, append) {
-                Err((field, message)) => {
-                    let suggestion = header_value::suggestion(&header.value).filter(|_| field == "value");
-                    let fault = unsupported(FieldPath::field(field), message).with_suggestion(suggestion);
-                    faults.push(fault.within_item(list, index));
-                }
-                Ok(header)
-                    if add
-                        .iter()
-                        .any(|existing| existing.name.eq_ignore_ascii_case(&header.name)) => {}
-                Ok(header) => add.push(header),
-            }
+    for (index, header) in filter.add.iter().enumerate() {
+        if let Err(fault) = add_header(add, header, true) {
+            faults.push(fault.within_item("add", index));
+        }
+    }
+    for (index, header) in filter.set.iter().enumerate() {
+        if let Err(fault) = add_header(add, header, false) {
+            faults.push(fault.within_item("set", index));
         }
     }
     for (index, name) in filter.remove.iter().enumerate() {
-        match name_fault(name) {
-            Some(message) => faults.push(unsupported(FieldPath::root(), message).within_item("remove", index)),
-            None if remove.iter().any(|existing| existing.eq_ignore_ascii_case(name)) => {}
-            None => remove.push(name.clone()),
+        if let Some(message) = name_fault(name) {
+            faults.push(RouteFault::unsupported(FieldPath::root(), message).within_item("remove", index));
+        } else if !remove.iter().any(|existing| existing.eq_ignore_ascii_case(name)) {
+            remove.push(name.clone());
         }
     }
     faults
 }
 
-fn unsupported(path: FieldPath, message: String) -> RouteFault {
-    RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)
+/// Validates `header` and adds it to `headers`, unless they have one of that name.
+fn add_header(headers: &mut Vec<AddHeader>, header: &HttpHeader, append: bool) -> Result<(), RouteFault> {
+    let translated = match header_to_add(header, append) {
+        Ok(translated) => translated,
+        Err((field, message)) => {
+            let mut fault = RouteFault::unsupported(FieldPath::field(field), message);
+            if field == "value" {
+                fault = fault.with_suggestion(header_value::suggestion(&header.value));
+            }
+            return Err(fault);
+        }
+    };
+    if !headers
+        .iter()
+        .any(|existing| existing.name.eq_ignore_ascii_case(&translated.name))
+    {
+        headers.push(translated);
+    }
+    Ok(())
 }
 
 /// Validates a header to add or set, and converts it to IR.

@@ -64,14 +64,10 @@ pub fn modify(modifier: &RequestMirrorModifier, filters: &mut Filters) -> Result
     let RequestMirrorModifier { hostname: Some(wanted) } = modifier else {
         return Ok(());
     };
-    let MirrorHostname { r#type, literal } = wanted;
-    let fault = match (r#type, literal) {
-        _ if filters.mirror_hostname.is_some() => {
-            Some("a rule can have only one hostname for its mirrors: remove one of the filters".to_owned())
-        }
-        (MirrorHostnameType::Literal, Some(name)) if !hostname::is_subdomain(name) => hostname::fault(name),
-        (MirrorHostnameType::Literal, Some(_)) | (MirrorHostnameType::Backend, None) => None,
-        _ => Some("set literal when type is Literal, and only then".to_owned()),
+    let fault = if filters.mirror_hostname.is_some() {
+        Some("a rule can have only one hostname for its mirrors: remove one of the filters".to_owned())
+    } else {
+        hostname_fault(wanted)
     };
     if let Some(message) = fault {
         let path = FieldPath::field("hostname").within("requestMirror");
@@ -81,13 +77,24 @@ pub fn modify(modifier: &RequestMirrorModifier, filters: &mut Filters) -> Result
     Ok(())
 }
 
+/// Why a hostname for mirrors is invalid, if it is.
+fn hostname_fault(wanted: &MirrorHostname) -> Option<String> {
+    let MirrorHostname { r#type, literal } = wanted;
+    match (r#type, literal) {
+        (MirrorHostnameType::Literal, Some(name)) if !hostname::is_subdomain(name) => hostname::fault(name),
+        (MirrorHostnameType::Literal, Some(_)) | (MirrorHostnameType::Backend, None) => None,
+        _ => Some("set literal when type is Literal, and only then".to_owned()),
+    }
+}
+
 /// Gives all mirrors of a rule the host that [`modify`] noted. Fault paths are relative to the rule.
 pub fn rewrite_hosts(scope: &RouteScope<'_, '_>, filters: &mut Filters) -> Option<RouteFault> {
     let MirrorHostname { r#type: _, literal } = filters.mirror_hostname.as_ref()?;
     for mirror in &mut filters.mirrors {
-        mirror.host = literal
-            .clone()
-            .or_else(|| dns_name(scope, mirror.destination.settings.first()?));
+        mirror.host = match literal {
+            Some(name) => Some(name.clone()),
+            None => dns_name(scope, &mirror.destination),
+        };
         if mirror.host.is_none() {
             let message = "requestMirror.hostname has type Backend, but a mirror's backend has no single hostname: use \
                            type Literal, or give all endpoints of the Backend the same hostname";
@@ -102,7 +109,8 @@ pub fn rewrite_hosts(scope: &RouteScope<'_, '_>, filters: &mut Filters) -> Optio
 }
 
 /// The DNS name of a Service, or the hostname that all endpoints have.
-fn dns_name(scope: &RouteScope<'_, '_>, setting: &DestinationSetting) -> Option<String> {
+fn dns_name(scope: &RouteScope<'_, '_>, destination: &RouteDestination) -> Option<String> {
+    let setting = destination.settings.first()?;
     let object = setting.metadata.as_deref()?;
     let service = match &*object.kind {
         Service::KIND => Some(&*object.name),
@@ -116,22 +124,32 @@ fn dns_name(scope: &RouteScope<'_, '_>, setting: &DestinationSetting) -> Option<
         }
         _ => None,
     };
-    if let Some(name) = service {
-        return Some(format!(
+    match service {
+        Some(name) => Some(format!(
             "{name}.{}.svc.{}",
             object.namespace,
             scope.view.config().dns_domain
-        ));
+        )),
+        None => common_hostname(setting),
     }
-    let by_name = setting.address_type == Some(DestinationAddressType::Fqdn);
-    let mut names = setting
-        .endpoints
-        .iter()
-        .map(|it| it.hostname.as_deref().or(by_name.then_some(it.host.as_str())));
-    let first = names.next()??;
-    names
-        .all(|name| name == Some(first))
-        .then(|| first.trim_end_matches('.').to_owned())
+}
+
+/// The hostname that all endpoints have, without a trailing dot.
+fn common_hostname(setting: &DestinationSetting) -> Option<String> {
+    let hosts_are_names = setting.address_type == Some(DestinationAddressType::Fqdn);
+    let mut common: Option<&str> = None;
+    for endpoint in &setting.endpoints {
+        let name = match endpoint.hostname.as_deref() {
+            Some(name) => name,
+            None if hosts_are_names => endpoint.host.as_str(),
+            None => return None,
+        };
+        if common.is_some_and(|earlier| earlier != name) {
+            return None;
+        }
+        common = Some(name);
+    }
+    Some(common?.trim_end_matches('.').to_owned())
 }
 
 /// The percentage of requests to mirror; `None` means all.

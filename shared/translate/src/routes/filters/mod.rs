@@ -17,7 +17,9 @@ pub mod url_rewrite_extended;
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpRouteFilterType, HttpRouteRuleFilter};
-use gateway_api::http_route_filter::{HttpRouteMatchFilter, MirrorHostname};
+use gateway_api::gateway_api::references::LocalObjectReference;
+use gateway_api::http_route_filter::{HttpRouteFilterResource, HttpRouteMatchFilter, MirrorHostname};
+use gateway_api::kubernetes::metadata::Object as _;
 use gateway_ir::route::credential_injection::CredentialInjection;
 use gateway_ir::route::custom_response::CustomResponse;
 use gateway_ir::route::extension_ref::UnstructuredRef;
@@ -31,7 +33,6 @@ use gateway_ir::route::url_rewrite::UrlRewrite;
 use gateway_ir::security::cors::Cors;
 
 use crate::decision::{RouteFault, RouteKind};
-use crate::routes::reason;
 use crate::routes::scope::RouteScope;
 
 /// The combined effect of the filters processed so far.
@@ -146,32 +147,21 @@ const HANDLERS: &[FilterHandler] = &[
 pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilter]) -> (Filters, Vec<RouteFault>) {
     let mut filters = Filters::default();
     let mut faults = Vec::new();
-    let handlers = || {
-        HANDLERS
-            .iter()
-            .filter(|handler| handler.grpc || scope.kind != RouteKind::Grpc)
-    };
     for (index, filter) in list.iter().enumerate() {
         if filters.direct_response.is_some() && !follows_response(&filter.r#type, !faults.is_empty()) {
             continue;
         }
-        let found = match handlers().find(|handler| handler.kind == filter.r#type.as_str()) {
+        let handler = handlers_for(scope.kind).find(|handler| handler.kind == filter.r#type.as_str());
+        let filter_faults = match handler {
             Some(handler) => (handler.apply)(scope, FilterLocation { rule, index }, filter, &mut filters),
-            None => {
-                let known = handlers().map(|handler| handler.kind).collect::<Vec<_>>().join(", ");
-                let message = format!(
-                    "filter type {:?} is not supported; use one of {known}",
-                    filter.r#type.as_str()
-                );
-                vec![filters.fail_closed(RouteFault::accepted(
-                    FieldPath::field("type"),
-                    reason::UNSUPPORTED_VALUE,
-                    message,
-                ))]
-            }
+            None => vec![filters.fail_closed(unsupported_type(scope.kind, &filter.r#type))],
         };
-        faults.extend(found.into_iter().map(|fault| fault.within_item("filters", index)));
+        for fault in filter_faults {
+            faults.push(fault.within_item("filters", index));
+        }
     }
+
+    // These steps need all filters, whatever their order.
     filters.matches = extension_ref::matches(scope, list);
     faults.extend(conflicts::between(scope.kind, &mut filters));
     faults.extend(mirror::rewrite_hosts(scope, &mut filters));
@@ -179,17 +169,42 @@ pub fn filters(scope: &RouteScope<'_, '_>, rule: &str, list: &[HttpRouteRuleFilt
     (filters, faults)
 }
 
+/// The filters that routes of this kind support.
+fn handlers_for(kind: RouteKind) -> impl Iterator<Item = &'static FilterHandler> {
+    HANDLERS
+        .iter()
+        .filter(move |handler| handler.grpc || kind != RouteKind::Grpc)
+}
+
+fn unsupported_type(kind: RouteKind, filter_type: &HttpRouteFilterType) -> RouteFault {
+    let supported: Vec<&str> = handlers_for(kind).map(|handler| handler.kind).collect();
+    let message = format!(
+        "filter type {:?} is not supported; use one of {}",
+        filter_type.as_str(),
+        supported.join(", ")
+    );
+    RouteFault::unsupported(FieldPath::field("type"), message)
+}
+
+/// Whether an `extensionRef` names an HTTPRouteFilter, and not an object for an extension server.
+fn is_http_route_filter(reference: &LocalObjectReference) -> bool {
+    reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND
+}
+
 /// Whether a filter of this type is processed after a direct response. `is_refusal` is whether that response is the 500
 /// of an earlier filter that can't be applied.
-fn follows_response(kind: &HttpRouteFilterType, is_refusal: bool) -> bool {
-    use HttpRouteFilterType::{Cors, ExternalAuth, RequestHeaderModifier, RequestMirror, RequestRedirect, UrlRewrite};
-    // These respond themselves, or apply only to forwarded requests.
-    let is_unused = matches!(
-        kind,
-        RequestHeaderModifier | UrlRewrite | RequestMirror | RequestRedirect | Cors
-    );
-    // A CORS filter adds a match for preflight requests, which must not depend on the filters before it.
-    *kind == ExternalAuth || (*kind == Cors && is_refusal) || !(is_unused || is_refusal)
+const fn follows_response(kind: &HttpRouteFilterType, is_refusal: bool) -> bool {
+    match kind {
+        HttpRouteFilterType::ExternalAuth => true,
+        // A CORS filter adds a match for preflight requests, which must not depend on the filters before it.
+        HttpRouteFilterType::Cors => is_refusal,
+        // These respond themselves, or apply only to forwarded requests.
+        HttpRouteFilterType::RequestHeaderModifier
+        | HttpRouteFilterType::UrlRewrite
+        | HttpRouteFilterType::RequestMirror
+        | HttpRouteFilterType::RequestRedirect => false,
+        _ => !is_refusal,
+    }
 }
 
 impl Filters {

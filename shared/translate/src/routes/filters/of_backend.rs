@@ -2,8 +2,6 @@
 
 use gateway_api::diagnostic::FieldPath;
 use gateway_api::gateway_api::http_route_rule_filter::{HttpRouteFilterType, HttpRouteRuleFilter};
-use gateway_api::http_route_filter::HttpRouteFilterResource;
-use gateway_api::kubernetes::metadata::Object;
 use gateway_ir::destination::{DestinationFilters, DestinationSetting};
 
 use crate::decision::{FaultCondition, RouteFault};
@@ -38,9 +36,10 @@ pub fn check_kinds(filters: &[HttpRouteRuleFilter]) -> Result<(), RouteFault> {
 
 /// Whether the filter refers to an HTTPRouteFilter. Extension server filters apply to routes, not to single backends.
 fn is_http_route_filter(filter: &HttpRouteRuleFilter) -> bool {
-    filter.extension_ref.as_ref().is_some_and(|reference| {
-        reference.group == HttpRouteFilterResource::GROUP && reference.kind == HttpRouteFilterResource::KIND
-    })
+    filter
+        .extension_ref
+        .as_deref()
+        .is_some_and(rule_filters::is_http_route_filter)
 }
 
 /// Checks a backend of a rule that transcodes requests to gRPC.
@@ -75,54 +74,12 @@ pub fn filters(
     if list.is_empty() {
         return Ok(None);
     }
+
     let (found, faults) = rule_filters::filters(scope, "", list);
     if let Some(fault) = faults.into_iter().next() {
-        // The reference to an authorization service has the same reasons as on a rule.
-        if fault.condition == FaultCondition::ResolvedRefs
-            && fault.diagnostic.path.to_string().contains(".externalAuth.")
-        {
-            return Err(fault);
-        }
-        let diagnostic = fault.diagnostic;
-        return Err(RouteFault::reference(
-            diagnostic.path,
-            reason::INVALID_BACKEND_FILTERS,
-            diagnostic.message,
-        ));
+        return Err(as_backend_fault(fault));
     }
-    let rule_filters::Filters {
-        url_rewrite,
-        credential_injection,
-        add_request_headers,
-        remove_request_headers,
-        add_response_headers,
-        remove_response_headers,
-        direct_response,
-        matches,
-        backend_priority,
-        mirror_hostname,
-        external_auth,
-        // A fault on a backendRef.
-        grpc_json_transcoder: _,
-        // `check_kinds` has refused these.
-        redirect: _,
-        mirrors: _,
-        cors: _,
-        extension_refs: _,
-    } = found;
-    let rewrite = url_rewrite.as_ref();
-    let of_rules_only = [
-        (direct_response.is_some(), "directResponse"),
-        (!matches.is_empty(), "matches"),
-        (mirror_hostname.is_some(), "requestMirror"),
-        (
-            rewrite
-                .and_then(|it| it.host.as_ref())
-                .is_some_and(|host| host.name.is_none()),
-            "urlRewrite.hostname",
-        ),
-    ];
-    if let Some((_, field)) = of_rules_only.into_iter().find(|(is_set, _)| *is_set) {
+    if let Some(field) = rule_only_field(&found) {
         let message = format!(
             "Envoy can't apply `{field}` of an HTTPRouteFilter to one backendRef; move the filter to the rule's filters"
         );
@@ -132,7 +89,72 @@ pub fn filters(
             message,
         ));
     }
-    let translated = DestinationFilters {
+
+    let has_priority = found.backend_priority.is_some();
+    let translated = destination_filters(found);
+    // Filters give a backend its own cluster, and priorities work only within one cluster.
+    if has_priority && translated == DestinationFilters::default() {
+        return Ok(None);
+    }
+    Ok(Some(translated))
+}
+
+/// The fault of a filter, as it is reported for a backendRef.
+fn as_backend_fault(fault: RouteFault) -> RouteFault {
+    // The reference to an authorization service has the same reasons as on a rule.
+    if fault.condition == FaultCondition::ResolvedRefs && fault.diagnostic.path.to_string().contains(".externalAuth.") {
+        return fault;
+    }
+    let diagnostic = fault.diagnostic;
+    RouteFault::reference(diagnostic.path, reason::INVALID_BACKEND_FILTERS, diagnostic.message)
+}
+
+/// The first field of an HTTPRouteFilter that is set, but that Envoy can apply only to a whole rule.
+fn rule_only_field(filters: &rule_filters::Filters) -> Option<&'static str> {
+    if filters.direct_response.is_some() {
+        return Some("directResponse");
+    }
+    if !filters.matches.is_empty() {
+        return Some("matches");
+    }
+    if filters.mirror_hostname.is_some() {
+        return Some("requestMirror");
+    }
+    // Only a literal hostname works for one backend.
+    if let Some(rewrite) = &filters.url_rewrite
+        && let Some(host) = &rewrite.host
+        && host.name.is_none()
+    {
+        return Some("urlRewrite.hostname");
+    }
+    None
+}
+
+/// The filters that apply to the backend's cluster.
+fn destination_filters(filters: rule_filters::Filters) -> DestinationFilters {
+    let rule_filters::Filters {
+        url_rewrite,
+        credential_injection,
+        add_request_headers,
+        remove_request_headers,
+        add_response_headers,
+        remove_response_headers,
+        external_auth,
+        // The priority is part of the backend's setting.
+        backend_priority: _,
+        // `rule_only_field` has refused these.
+        direct_response: _,
+        matches: _,
+        mirror_hostname: _,
+        // A fault on a backendRef.
+        grpc_json_transcoder: _,
+        // `check_kinds` has refused these.
+        redirect: _,
+        mirrors: _,
+        cors: _,
+        extension_refs: _,
+    } = filters;
+    DestinationFilters {
         add_request_headers,
         remove_request_headers,
         add_response_headers,
@@ -140,10 +162,5 @@ pub fn filters(
         credential_injection: credential_injection.map(Box::new),
         url_rewrite: url_rewrite.map(Box::new),
         external_auth,
-    };
-    // Filters give a backend its own cluster, and priorities work only within one cluster.
-    Ok(
-        Some(translated)
-            .filter(|translated| backend_priority.is_none() || *translated != DestinationFilters::default()),
-    )
+    }
 }

@@ -50,18 +50,22 @@ fn translate(filter: &HttpRequestRedirectFilter) -> Result<Redirect, RouteFault>
         port,
         status_code,
     } = filter;
-    let unsupported =
-        |field, message: String| RouteFault::accepted(FieldPath::field(field), reason::UNSUPPORTED_VALUE, message);
-    if let Some(scheme) = scheme.as_deref().filter(|scheme| !matches!(*scheme, "http" | "https")) {
-        return Err(unsupported(
-            "scheme",
-            format!("can't redirect to scheme {scheme:?}, use http or https"),
-        ));
+    let unsupported = |field: &str, message: String| RouteFault::unsupported(FieldPath::field(field), message);
+
+    if let Some(scheme) = scheme.as_deref()
+        && !matches!(scheme, "http" | "https")
+    {
+        let message = format!("can't redirect to scheme {scheme:?}, use http or https");
+        return Err(unsupported("scheme", message));
     }
     if let Some(fault) = hostname.as_deref().and_then(hostname::fault) {
         return Err(unsupported("hostname", fault));
     }
-    let path = path.as_ref().map(path_modifier).transpose()?.flatten();
+
+    let path = match path {
+        Some(path) => path_modifier(path)?,
+        None => None,
+    };
     let status_code = match status_code {
         Some(code) if STATUSES.contains(code) => i32::try_from(*code).ok(),
         Some(code) => {
@@ -71,6 +75,7 @@ fn translate(filter: &HttpRequestRedirectFilter) -> Result<Redirect, RouteFault>
         // The CRD's default. Envoy's default is 301, which browsers cache forever.
         None => Some(302),
     };
+
     Ok(Redirect {
         scheme: scheme.clone(),
         hostname: hostname.clone(),

@@ -14,6 +14,10 @@ use crate::routes::hostname;
 use crate::routes::reason;
 use crate::routes::scope::RouteScope;
 
+/// The value fields of a path modifier.
+const FULL_PATH: &str = "replaceFullPath";
+const PREFIX_MATCH: &str = "replacePrefixMatch";
+
 /// Adds the rewrite; a rule rewrites the host once and the path once.
 pub fn apply(
     _: &RouteScope<'_, '_>,
@@ -24,13 +28,15 @@ pub fn apply(
     let Some(rewrite) = &filter.url_rewrite else {
         return Vec::new();
     };
-    let fault = match &filters.url_rewrite {
-        Some(existing) if conflicts(rewrite, existing) => Some(duplicate_rewrite_fault()),
-        _ => merge(rewrite, &mut filters.url_rewrite)
-            .err()
-            .map(|fault| fault.within("urlRewrite")),
-    };
-    fault.into_iter().collect()
+    if let Some(existing) = &filters.url_rewrite
+        && conflicts(rewrite, existing)
+    {
+        return vec![duplicate_rewrite_fault()];
+    }
+    match merge(rewrite, &mut filters.url_rewrite) {
+        Ok(()) => Vec::new(),
+        Err(fault) => vec![fault.within("urlRewrite")],
+    }
 }
 
 /// The fault for rewriting the host or the path twice.
@@ -41,10 +47,10 @@ pub fn duplicate_rewrite_fault() -> RouteFault {
 
 /// Whether there is a URLRewrite before this one, or an HTTPRouteFilter that rewrites the same thing.
 fn conflicts(rewrite: &HttpUrlRewriteFilter, existing: &UrlRewrite) -> bool {
-    let second = (core_path(existing) || core_host(existing)) && (rewrite.hostname.is_some() || rewrite.path.is_some());
-    second
-        || (rewrite.hostname.is_some() && extended_host(existing))
-        || (rewrite.path.is_some() && extended_path(existing))
+    let follows_url_rewrite = core_path(existing) || core_host(existing);
+    let host_conflicts = rewrite.hostname.is_some() && (follows_url_rewrite || extended_host(existing));
+    let path_conflicts = rewrite.path.is_some() && (follows_url_rewrite || extended_path(existing));
+    host_conflicts || path_conflicts
 }
 
 /// Whether a URLRewrite changes the path.
@@ -111,36 +117,26 @@ fn path_modifier(path: &ApiPathModifier) -> Result<HttpPathModifier, RouteFault>
         replace_full_path,
         replace_prefix_match,
     } = path;
-    let fault = |field: &'static str, message: String| {
-        Err(RouteFault::accepted(
-            FieldPath::field(field),
-            reason::UNSUPPORTED_VALUE,
-            message,
-        ))
-    };
-    let (wanted, other, wanted_field, other_field) = match r#type {
-        HttpPathModifierType::ReplaceFullPath => (
-            replace_full_path,
-            replace_prefix_match,
-            "replaceFullPath",
-            "replacePrefixMatch",
-        ),
-        HttpPathModifierType::ReplacePrefixMatch => (
-            replace_prefix_match,
-            replace_full_path,
-            "replacePrefixMatch",
-            "replaceFullPath",
-        ),
+    let (required_field, forbidden_field) = match r#type {
+        HttpPathModifierType::ReplaceFullPath => (FULL_PATH, PREFIX_MATCH),
+        HttpPathModifierType::ReplacePrefixMatch => (PREFIX_MATCH, FULL_PATH),
         HttpPathModifierType::Other(other) => return Err(unknown_path_type(other)),
     };
-    if other.is_some() {
-        return fault(
-            other_field,
-            format!("{other_field} is not allowed with type {}: remove it", r#type.as_str()),
+    let is_set = |field: &str| match field {
+        FULL_PATH => replace_full_path.is_some(),
+        _ => replace_prefix_match.is_some(),
+    };
+
+    if is_set(forbidden_field) {
+        let message = format!(
+            "{forbidden_field} is not allowed with type {}: remove it",
+            r#type.as_str()
         );
+        return Err(RouteFault::unsupported(FieldPath::field(forbidden_field), message));
     }
-    if wanted.is_none() {
-        return fault(wanted_field, format!("type {} needs {wanted_field}", r#type.as_str()));
+    if !is_set(required_field) {
+        let message = format!("type {} needs {required_field}", r#type.as_str());
+        return Err(RouteFault::unsupported(FieldPath::field(required_field), message));
     }
     Ok(HttpPathModifier {
         full_replace: replace_full_path.clone(),

@@ -13,7 +13,6 @@ use crate::routes::filters::url_rewrite::{
     core_host, core_path, duplicate_rewrite_fault, extended_host, extended_path,
 };
 use crate::routes::matches::expression;
-use crate::routes::reason;
 
 /// Merges the rewrite into `filters`.
 ///
@@ -26,13 +25,12 @@ pub fn merge(rewrite: &EnvoyHttpUrlRewriteFilter, filters: &mut Filters) -> Resu
         path,
         append_x_forwarded_host,
     } = rewrite;
-    if filters
-        .url_rewrite
-        .as_ref()
-        .is_some_and(|existing| conflicts(rewrite, existing))
+    if let Some(existing) = &filters.url_rewrite
+        && conflicts(rewrite, existing)
     {
         return Err(duplicate_rewrite_fault());
     }
+
     if let Some(path) = path {
         let path = path_modifier(path).map_err(|fault| fault.within("path").within("urlRewrite"))?;
         filters.url_rewrite.get_or_insert_default().path.get_or_insert(path);
@@ -49,13 +47,10 @@ pub fn merge(rewrite: &EnvoyHttpUrlRewriteFilter, filters: &mut Filters) -> Resu
 
 /// Whether there is an HTTPRouteFilter with a rewrite before this one, or a URLRewrite of the same thing.
 fn conflicts(rewrite: &EnvoyHttpUrlRewriteFilter, existing: &UrlRewrite) -> bool {
-    let second =
-        (extended_path(existing) || extended_host(existing)) && (rewrite.hostname.is_some() || rewrite.path.is_some());
-    second || (rewrite.hostname.is_some() && core_host(existing)) || (rewrite.path.is_some() && core_path(existing))
-}
-
-fn unsupported(path: FieldPath, message: String) -> RouteFault {
-    RouteFault::accepted(path, reason::UNSUPPORTED_VALUE, message)
+    let follows_extended_rewrite = extended_path(existing) || extended_host(existing);
+    let host_conflicts = rewrite.hostname.is_some() && (follows_extended_rewrite || core_host(existing));
+    let path_conflicts = rewrite.path.is_some() && (follows_extended_rewrite || core_path(existing));
+    host_conflicts || path_conflicts
 }
 
 fn path_modifier(path: &EnvoyHttpPathModifier) -> Result<ExtendedHttpPathModifier, RouteFault> {
@@ -63,15 +58,15 @@ fn path_modifier(path: &EnvoyHttpPathModifier) -> Result<ExtendedHttpPathModifie
         r#type: _,
         replace_regex_match,
     } = path;
-    let Some(replace) = replace_regex_match
-        .as_ref()
-        .filter(|replace| !replace.pattern.is_empty())
-    else {
-        let message = "type ReplaceRegexMatch needs replaceRegexMatch.pattern".to_owned();
-        return Err(unsupported(
-            FieldPath::field("pattern").within("replaceRegexMatch"),
-            message,
-        ));
+    let replace = match replace_regex_match {
+        Some(replace) if !replace.pattern.is_empty() => replace,
+        _ => {
+            let path = FieldPath::field("pattern").within("replaceRegexMatch");
+            return Err(RouteFault::unsupported(
+                path,
+                "type ReplaceRegexMatch needs replaceRegexMatch.pattern",
+            ));
+        }
     };
     let pattern = pattern(&replace.pattern, "replaceRegexMatch")?;
     Ok(ExtendedHttpPathModifier {
@@ -89,39 +84,34 @@ fn host_modifier(hostname: &HttpHostnameModifier) -> Result<HttpHostModifier, Ro
         header,
         path_regex,
     } = hostname;
-    let none = HttpHostModifier::default();
+    let mut modifier = HttpHostModifier::default();
     match r#type {
-        HttpHostnameModifierType::Header => match header {
-            Some(header) => Ok(HttpHostModifier {
-                header: Some(header.clone()),
-                ..none
-            }),
-            None => Err(unsupported(
-                FieldPath::field("header"),
-                "type Header needs the name of a header".to_owned(),
-            )),
-        },
-        HttpHostnameModifierType::Backend => Ok(HttpHostModifier {
-            backend: Some(true),
-            ..none
-        }),
-        HttpHostnameModifierType::PathRegex => match path_regex {
-            Some(replace) if !replace.pattern.is_empty() && !replace.substitution.is_empty() => {
-                let pattern = pattern(&replace.pattern, "pathRegex")?;
-                let substitution = replace.substitution.clone();
-                Ok(HttpHostModifier {
-                    path_regex: Some(RegexMatchReplace { pattern, substitution }),
-                    ..none
-                })
-            }
-            _ => {
-                let message = "type PathRegex needs both a pattern and a substitution".to_owned();
-                Err(unsupported(FieldPath::field("pathRegex"), message))
-            }
-        },
+        HttpHostnameModifierType::Header => {
+            let Some(header) = header else {
+                let message = "type Header needs the name of a header";
+                return Err(RouteFault::unsupported(FieldPath::field("header"), message));
+            };
+            modifier.header = Some(header.clone());
+        }
+        HttpHostnameModifierType::Backend => modifier.backend = Some(true),
+        HttpHostnameModifierType::PathRegex => {
+            let replace = match path_regex {
+                Some(replace) if !replace.pattern.is_empty() && !replace.substitution.is_empty() => replace,
+                _ => {
+                    let message = "type PathRegex needs both a pattern and a substitution";
+                    return Err(RouteFault::unsupported(FieldPath::field("pathRegex"), message));
+                }
+            };
+            modifier.path_regex = Some(RegexMatchReplace {
+                pattern: pattern(&replace.pattern, "pathRegex")?,
+                substitution: replace.substitution.clone(),
+            });
+        }
     }
+    Ok(modifier)
 }
 
+/// Compiles the `pattern` of the block `field`.
 fn pattern(pattern: &str, field: &'static str) -> Result<RegularExpression, RouteFault> {
     expression(pattern, || FieldPath::field("pattern").within(field))
 }

@@ -27,34 +27,22 @@ pub struct Destination {
 /// The setting `name` for a backendRef. With weight 0 it has only a name and a weight.
 pub fn destination(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, name: Arc<str>) -> Destination {
     let weight = target.weight.map_or(1, |weight| u32::try_from(weight).unwrap_or(0));
-    let bare = DestinationSetting {
-        name,
-        weight: Some(weight),
-        ..DestinationSetting::default()
-    };
-    match resolve_with_filters(scope, target) {
-        Ok(Some(setting)) => Destination {
-            setting: DestinationSetting {
-                name: bare.name,
-                weight: bare.weight,
-                ..setting
-            },
-            fault: None,
-        },
-        Ok(None) => Destination {
-            setting: bare,
-            fault: None,
-        },
+    let (mut setting, fault) = match resolve_with_filters(scope, target) {
+        Ok(resolved) => (resolved.unwrap_or_default(), None),
         Err(fault) => {
-            let priority = backend_priority::without_endpoints(scope, target);
-            Destination {
-                setting: DestinationSetting { priority, ..bare },
-                fault: Some(fault),
-            }
+            let bare = DestinationSetting {
+                priority: backend_priority::without_endpoints(scope, target),
+                ..DestinationSetting::default()
+            };
+            (bare, Some(fault))
         }
-    }
+    };
+    setting.name = name;
+    setting.weight = Some(weight);
+    Destination { setting, fault }
 }
 
+/// The backend's setting with the filters of its reference; `None` if it has weight 0.
 fn resolve_with_filters(
     scope: &RouteScope<'_, '_>,
     target: &BackendTarget<'_>,
@@ -81,8 +69,9 @@ pub(super) struct Backends {
     /// `namespace/name` of each backendRef; empty for one with weight 0.
     pub(super) names: Vec<String>,
     weights: BackendWeights,
-    /// Whether a reference is broken, and whether one has no endpoints.
-    broken: bool,
+    /// The setting names of the broken references.
+    broken: Vec<Arc<str>>,
+    /// Whether a reference is valid, but has no endpoints.
     without_endpoints: bool,
     /// The best priority of a broken reference that has an ExternalAuth filter.
     unauthorized_priority: Option<u32>,
@@ -100,6 +89,7 @@ pub(super) enum RuleAction {
     DirectResponse(u32),
 }
 
+/// Translates the backendRefs of the rule with the IR name `rule`, and adds their faults to `faults`.
 pub(super) fn backends(
     scope: &RouteScope<'_, '_>,
     rule: &str,
@@ -112,135 +102,189 @@ pub(super) fn backends(
         clusters: Vec::with_capacity(refs.len()),
         names: vec![String::new(); refs.len()],
         weights: BackendWeights::default(),
-        broken: false,
+        broken: Vec::new(),
         without_endpoints: false,
         unauthorized_priority: None,
         refs: refs.len(),
         resolver: None,
         extension_refs: Vec::new(),
     };
-    let wants_names = scope.envoy_proxy().is_some_and(|proxy| proxy.telemetry.is_some());
-    let mut broken = Vec::new();
+
     for (index, reference) in refs.iter().enumerate() {
         let target = BackendTarget::from(reference);
-        let Destination { mut setting, mut fault } =
-            destination(scope, &target, format!("{rule}/backend/{index}").into());
-        if filters.grpc_json_transcoder.is_some()
-            && let Err(protocol_fault) =
-                grpc_json_transcoder::use_grpc(&mut setting).and_then(|()| filters::check_transcoded(&setting))
-        {
-            let DestinationSetting {
-                name, weight, priority, ..
-            } = setting;
-            setting = DestinationSetting {
-                name,
-                weight,
-                priority,
-                ..DestinationSetting::default()
-            };
-            fault = Some(protocol_fault);
+        let mut translated = destination(scope, &target, format!("{rule}/backend/{index}").into());
+        if filters.grpc_json_transcoder.is_some() {
+            translated = for_transcoded_requests(translated);
         }
+
+        let Destination { mut setting, fault } = translated;
         if let Some(fault) = fault {
             if fault.condition == FaultCondition::BackendsAvailable {
                 backends.without_endpoints = true;
             } else {
-                backends.broken = true;
-                broken.push(Arc::clone(&setting.name));
-                if setting.weight != Some(0) && reference.filters.iter().any(|it| it.external_auth.is_some()) {
-                    let own = setting.priority.unwrap_or(0);
-                    backends.unauthorized_priority =
-                        Some(backends.unauthorized_priority.map_or(own, |other| other.min(own)));
-                }
+                backends.record_broken(reference, &setting);
                 // gRPC clients get `UNAVAILABLE` for an invalid backend, as they do for one without endpoints.
                 setting.invalid = scope.kind != RouteKind::Grpc;
             }
             faults.push(fault.within_item("backendRefs", index));
         }
-        if setting.weight == Some(0) {
-            continue;
+        if setting.weight != Some(0) {
+            backends.add(scope, index, &target, setting);
         }
-        if setting.is_dynamic_resolver {
-            backends.resolver.get_or_insert(index);
-        }
-        if setting.is_custom_backend {
-            let namespace = target.namespace.unwrap_or(&scope.route.namespace);
-            let group = target.group.unwrap_or_default();
-            let kind = target.kind.unwrap_or_default();
-            let found = scope
-                .view
-                .extension_object(group, kind, &ObjectKey::new(namespace, target.name));
-            backends.extension_refs.extend(found.map(Into::into));
-        }
-        if wants_names && let Some(name) = backends.names.get_mut(index) {
-            *name = format!("{}/{}", target.namespace.unwrap_or(&scope.route.namespace), target.name);
-        }
-        backends.clusters.push(shared_clusters::name(scope, &target, &setting));
-        backends.weights.add(&setting, setting.weight);
-        backends.settings.push(setting);
     }
-    backends.fail_over(&broken);
+
+    backends.fail_over();
     backends
 }
 
+/// The destination of a rule that transcodes requests to gRPC. A backend that can't receive them gets a fault.
+fn for_transcoded_requests(destination: Destination) -> Destination {
+    let Destination { mut setting, fault } = destination;
+    let checked = grpc_json_transcoder::use_grpc(&mut setting).and_then(|()| filters::check_transcoded(&setting));
+    match checked {
+        Ok(()) => Destination { setting, fault },
+        Err(protocol_fault) => Destination {
+            setting: DestinationSetting {
+                name: setting.name,
+                weight: setting.weight,
+                priority: setting.priority,
+                ..DestinationSetting::default()
+            },
+            fault: Some(protocol_fault),
+        },
+    }
+}
+
+/// The failover priority of a backend. 0 is the best, and the default.
+fn priority(setting: &DestinationSetting) -> u32 {
+    setting.priority.unwrap_or(0)
+}
+
+/// Whether Envoy can send requests to the backend.
+fn is_usable(setting: &DestinationSetting) -> bool {
+    !setting.endpoints.is_empty() || setting.is_custom_backend || setting.is_dynamic_resolver
+}
+
 impl Backends {
-    /// If the rule uses priorities, leaves out the unusable backends, whose share would otherwise get an error. One of
-    /// the `broken` references keeps its share if it has the priority that gets the requests.
-    fn fail_over(&mut self, broken: &[Arc<str>]) {
-        let priority = |it: &DestinationSetting| it.priority.unwrap_or(0);
-        let is_usable =
-            |it: &DestinationSetting| !it.endpoints.is_empty() || it.is_custom_backend || it.is_dynamic_resolver;
-        if !(self.without_endpoints || self.broken) || self.settings.iter().all(|it| priority(it) == 0) {
+    /// Records a reference that can't be used for another reason than a lack of endpoints.
+    fn record_broken(&mut self, reference: &HttpBackendRef, setting: &DestinationSetting) {
+        self.broken.push(Arc::clone(&setting.name));
+
+        let has_external_auth = reference.filters.iter().any(|filter| filter.external_auth.is_some());
+        let is_best = self.unauthorized_priority.is_none_or(|best| priority(setting) < best);
+        if has_external_auth && setting.weight != Some(0) && is_best {
+            self.unauthorized_priority = Some(priority(setting));
+        }
+    }
+
+    /// Adds the backend of backendRef `index`, which has a non-zero weight.
+    fn add(
+        &mut self,
+        scope: &RouteScope<'_, '_>,
+        index: usize,
+        target: &BackendTarget<'_>,
+        setting: DestinationSetting,
+    ) {
+        let namespace = target.namespace.unwrap_or(&scope.route.namespace);
+        if setting.is_dynamic_resolver {
+            self.resolver.get_or_insert(index);
+        }
+        if setting.is_custom_backend {
+            let group = target.group.unwrap_or_default();
+            let kind = target.kind.unwrap_or_default();
+            if let Some(object) = scope
+                .view
+                .extension_object(group, kind, &ObjectKey::new(namespace, target.name))
+            {
+                self.extension_refs.push(object.into());
+            }
+        }
+
+        // Only stat names use the names.
+        let has_telemetry = scope.envoy_proxy().is_some_and(|proxy| proxy.telemetry.is_some());
+        if has_telemetry && let Some(name) = self.names.get_mut(index) {
+            *name = format!("{namespace}/{}", target.name);
+        }
+
+        self.clusters.push(shared_clusters::name(scope, target, &setting));
+        self.weights.add(&setting, setting.weight);
+        self.settings.push(setting);
+    }
+
+    /// If the rule uses priorities, leaves out the unusable backends, whose share would otherwise get an error. A broken
+    /// reference keeps its share if it has the priority that gets the requests.
+    fn fail_over(&mut self) {
+        let has_unusable = self.without_endpoints || !self.broken.is_empty();
+        let uses_priorities = self.settings.iter().any(|setting| priority(setting) != 0);
+        if !has_unusable || !uses_priorities {
             return;
         }
-        let active = self.settings.iter().filter(|it| is_usable(it)).map(priority).min();
-        let has_share =
-            |it: &DestinationSetting| is_usable(it) || (broken.contains(&it.name) && Some(priority(it)) == active);
-        let all = std::mem::take(&mut self.settings)
-            .into_iter()
-            .zip(std::mem::take(&mut self.clusters));
-        (self.settings, self.clusters) = all.filter(|(it, _)| has_share(it)).unzip();
+
+        let active_priority = self
+            .settings
+            .iter()
+            .filter(|setting| is_usable(setting))
+            .map(priority)
+            .min();
+        let settings = std::mem::take(&mut self.settings);
+        let clusters = std::mem::take(&mut self.clusters);
+        for (setting, cluster) in settings.into_iter().zip(clusters) {
+            let is_broken_and_active =
+                self.broken.contains(&setting.name) && Some(priority(&setting)) == active_priority;
+            if is_usable(&setting) || is_broken_and_active {
+                self.settings.push(setting);
+                self.clusters.push(cluster);
+            }
+        }
     }
 
     /// Forwards requests if a usable backend has a non-zero weight. Otherwise responds with 503 if backends only lack
     /// endpoints, and with 500 in all other cases.
     pub(super) fn action(&self, filters: &Filters, faults: &mut Vec<RouteFault>) -> RuleAction {
-        // A standby may lack the ExternalAuth filter of the broken backend that it would replace.
-        let is_standby = |it: &DestinationSetting| {
-            self.unauthorized_priority
-                .is_some_and(|own| it.priority.unwrap_or(0) > own)
-        };
-        if !self.settings.is_empty() && self.settings.iter().all(is_standby) {
+        if self.would_bypass_external_auth() {
             return RuleAction::DirectResponse(500);
         }
         if self.weights.valid == 0 {
-            return RuleAction::DirectResponse(if self.without_endpoints && !self.broken {
-                503
-            } else {
-                500
-            });
+            let only_lacks_endpoints = self.without_endpoints && self.broken.is_empty();
+            return RuleAction::DirectResponse(if only_lacks_endpoints { 503 } else { 500 });
         }
-        let Some(resolver) = self.resolver else {
-            return RuleAction::Forward;
+        if let Some(fault) = self.dynamic_resolver_fault(filters) {
+            faults.push(fault);
+            return RuleAction::DirectResponse(500);
+        }
+        RuleAction::Forward
+    }
+
+    /// Whether only standbys are left to replace a broken backend with an ExternalAuth filter. They may lack that filter.
+    fn would_bypass_external_auth(&self) -> bool {
+        let Some(broken_priority) = self.unauthorized_priority else {
+            return false;
         };
-        let host_from_path = filters
-            .url_rewrite
-            .as_ref()
-            .and_then(|rewrite| rewrite.host.as_ref())
-            .is_some_and(|host| host.path_regex.is_some());
-        let fault = if host_from_path {
-            // The host would come from the path, where nothing blocks loopback addresses.
+        !self.settings.is_empty() && self.settings.iter().all(|setting| priority(setting) > broken_priority)
+    }
+
+    /// Why the rule can't use its dynamic resolver, if it has one.
+    fn dynamic_resolver_fault(&self, filters: &Filters) -> Option<RouteFault> {
+        let index = self.resolver?;
+        // The host would come from the path, where nothing blocks loopback addresses.
+        if let Some(rewrite) = &filters.url_rewrite
+            && let Some(host) = &rewrite.host
+            && host.path_regex.is_some()
+        {
             let message =
                 "a dynamic resolver can't take its host from the path: remove the hostname rewrite of type PathRegex";
-            RouteFault::reference(FieldPath::field("filters"), reason::UNSUPPORTED_VALUE, message)
-        } else if self.refs > 1 {
+            return Some(RouteFault::reference(
+                FieldPath::field("filters"),
+                reason::UNSUPPORTED_VALUE,
+                message,
+            ));
+        }
+        if self.refs > 1 {
             let message = "a dynamic resolver must be the only backend of a rule: move it to a separate rule";
-            RouteFault::reference(FieldPath::root(), reason::INVALID_BACKEND_REF, message)
-                .within_item("backendRefs", resolver)
-        } else {
-            return RuleAction::Forward;
-        };
-        faults.push(fault);
-        RuleAction::DirectResponse(500)
+            let fault = RouteFault::reference(FieldPath::root(), reason::INVALID_BACKEND_REF, message);
+            return Some(fault.within_item("backendRefs", index));
+        }
+        None
     }
 }
 

@@ -10,6 +10,7 @@ use gateway_api::unknown_fields;
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_ir::route::custom_response::CustomResponse;
+use gateway_ir::route::extension_ref::UnstructuredRef;
 use gateway_ir::route::http::HttpRoute as IrRoute;
 use gateway_ir::route::session_persistence::SessionPersistence;
 use gateway_ir::route::string_match::StringMatch;
@@ -19,7 +20,6 @@ use crate::metadata::resource_metadata;
 use crate::routes::filters::{Filters, cors, extension_ref, filters};
 use crate::routes::fragment::TranslatedRules;
 use crate::routes::matches::{RequestMatch, apply_combination, combinations};
-use crate::routes::reason;
 use crate::routes::rules::destination::{RuleAction, backends, stat_name};
 use crate::routes::rules::shared_clusters::SharedDestination;
 use crate::routes::scope::RouteScope;
@@ -48,9 +48,11 @@ where
     let mut rules: TranslatedRules<Vec<RuleRoutes>> = TranslatedRules::default();
     for (index, rule) in route.spec.rules.iter().enumerate() {
         let metadata = Arc::new(resource_metadata(route, rule.name.clone()));
+
         if let Some(path) = route.metadata().unknown_fields.covering("rules", Some(index)) {
             let message = unknown_fields::message("the affected rules return 500");
-            let fault = RouteFault::accepted(FieldPath::field(path), reason::UNSUPPORTED_VALUE, message);
+            let fault = RouteFault::unsupported(FieldPath::field(path), message);
+            // A field outside the rules covers all of them, but is reported once.
             if !rules.faults.contains(&fault) {
                 rules.faults.push(fault);
             }
@@ -60,28 +62,23 @@ where
                 .push(fail_closed_routes(scope, rule, &rule_name(scope, index), &metadata));
             continue;
         }
-        let rejection = proxy_rejection(route.metadata(), index);
-        let translated = translate_rule(scope, metadata, index, rule, rejection);
-        if translated
-            .faults
-            .iter()
-            .any(|fault| fault.condition == FaultCondition::Accepted)
-        {
+
+        let TranslatedRule { routes, faults } = match proxy_rejection(route.metadata(), index) {
+            Some(rejection) => rejected_rule(scope, &metadata, index, rule, rejection),
+            None => translate_rule(scope, metadata, index, rule),
+        };
+        if faults.iter().any(|fault| fault.condition == FaultCondition::Accepted) {
             rules.dropped.push(index);
         }
-        rules.pieces.push(translated.routes);
-        rules.faults.extend(
-            translated
-                .faults
-                .into_iter()
-                .map(|fault| fault.within_item("rules", index).within("spec")),
-        );
+        rules.pieces.push(routes);
+        for fault in faults {
+            rules.faults.push(fault.within_item("rules", index).within("spec"));
+        }
     }
     rules
 }
 
-/// One translated rule and its faults.
-#[derive(Default)]
+/// One translated rule and its faults, with paths relative to the rule.
 struct TranslatedRule {
     routes: RuleRoutes,
     faults: Vec<RouteFault>,
@@ -97,125 +94,157 @@ struct ProxyRejection {
 /// The rejection by proxies that applies to rule `index`, if any. A field outside the rules affects all rules.
 fn proxy_rejection(metadata: &ObjectMeta, index: usize) -> Option<ProxyRejection> {
     let AdmissionError { path, message } = metadata.refused.as_deref()?;
+    // The rejected field, relative to the rule; empty for the whole rule.
     let field = if path.starts_with("spec.rules[") {
         path.strip_prefix(&format!("spec.rules[{index}]"))?
             .trim_start_matches('.')
     } else {
         ""
     };
-    let place = if field.is_empty() {
+    let field_path = if field.is_empty() {
         FieldPath::root()
     } else {
         FieldPath::field(field.to_owned())
     };
-    let fault = RouteFault::accepted(place, reason::UNSUPPORTED_VALUE, message.clone());
     Some(ProxyRejection {
-        fault,
+        fault: RouteFault::unsupported(field_path, message.clone()),
         by_its_matches: field.starts_with("matches") || path == "spec",
     })
 }
 
+/// A rule that proxies rejected. It responds with 500, if its matches can still be used.
+fn rejected_rule<M: RequestMatch>(
+    scope: &RouteScope<'_, '_>,
+    metadata: &Arc<ResourceMetadata>,
+    index: usize,
+    rule: &RequestRouteRule<M>,
+    rejection: ProxyRejection,
+) -> TranslatedRule {
+    let routes = if rejection.by_its_matches {
+        RuleRoutes::default()
+    } else {
+        fail_closed_routes(scope, rule, &rule_name(scope, index), metadata)
+    };
+    TranslatedRule {
+        routes,
+        faults: vec![rejection.fault],
+    }
+}
+
+/// Translates a rule's filters, session persistence, matches and backends, in this order.
 fn translate_rule<M: RequestMatch>(
     scope: &RouteScope<'_, '_>,
     metadata: Arc<ResourceMetadata>,
     index: usize,
     rule: &RequestRouteRule<M>,
-    rejection: Option<ProxyRejection>,
 ) -> TranslatedRule {
     let name = rule_name(scope, index);
-    if let Some(ProxyRejection { fault, by_its_matches }) = rejection {
-        let rule_routes = if by_its_matches {
-            RuleRoutes::default()
-        } else {
-            fail_closed_routes(scope, rule, &name, &metadata)
-        };
-        return TranslatedRule {
-            routes: rule_routes,
-            faults: vec![fault],
-        };
-    }
+
     let (filters, mut faults) = filters(scope, &name, &rule.filters);
     // A mirror without endpoints leaves the rule working.
     let filters_failed = faults
         .iter()
         .any(|fault| fault.condition != FaultCondition::BackendsAvailable);
-    let session = rule.session_persistence.as_ref().map(|session| {
-        let referrer = scope.referrer();
-        let conventions = scope.view.conventions(referrer.gateway, referrer.envoy_proxy);
-        session_persistence::session_persistence(session, &name, conventions)
-    });
-    let session = match session.transpose() {
+
+    let session = match translate_session(scope, rule, &name) {
         Ok(session) => session,
         Err(fault) => {
             faults.push(fault);
-            return TranslatedRule {
-                routes: fail_closed_routes(scope, rule, &name, &metadata),
-                faults,
-            };
+            let routes = fail_closed_routes(scope, rule, &name, &metadata);
+            return TranslatedRule { routes, faults };
         }
     };
+
     let mut routes = match matched_routes(scope.kind, rule, &name, &filters, session.as_ref(), &metadata) {
-        Ok(routes) => routes,
+        Ok(routes) => RuleRoutes { routes, shared: None },
         Err(fault) => {
             faults.push(fault);
-            return TranslatedRule {
-                routes: RuleRoutes::default(),
-                faults,
-            };
+            let routes = RuleRoutes::default();
+            return TranslatedRule { routes, faults };
         }
     };
+
     let mut backends = backends(&scope.of_rule(index), &name, &rule.backend_refs, &filters, &mut faults);
-    if rule.backend_refs.len() > 1
-        && shared_clusters::need_single_cluster(scope, &backends.settings, rule.session_persistence.is_some())
-    {
+    let has_session = rule.session_persistence.is_some();
+    if rule.backend_refs.len() > 1 && shared_clusters::need_single_cluster(scope, &backends.settings, has_session) {
         backends.clusters.fill(None);
     }
-    let policies = scope.extension_policies.of_rule(rule.name.as_deref());
-    for route in &mut routes {
-        route.extension_refs.extend(backends.extension_refs.iter().cloned());
-        route.extension_server_policies.clone_from(&policies);
-    }
-    let mut shared = None;
+    let extension_policies = scope.extension_policies.of_rule(rule.name.as_deref());
+    routes.add_extension_objects(&backends.extension_refs, &extension_policies);
+
     if filters_failed {
+        routes.close_for_failed_filters(&rule.filters);
+        return TranslatedRule { routes, faults };
+    }
+    match backends.action(&filters, &mut faults) {
+        RuleAction::DirectResponse(code) => routes.respond_with(code),
+        RuleAction::Forward if routes.routes.iter().all(responds_locally) => {}
+        RuleAction::Forward => {
+            let destination = Arc::new(RouteDestination {
+                name: name.into(),
+                stat_name: stat_name(scope, index, rule.name.as_deref(), &backends.names).map(Arc::from),
+                settings: backends.settings,
+                backend_cluster_refs: Vec::new(),
+                metadata: Some(metadata),
+            });
+            routes.shared = shared_clusters::shared(scope, &destination, &backends.clusters);
+            routes.forward_to(&destination);
+        }
+    }
+    TranslatedRule { routes, faults }
+}
+
+/// The session persistence of the rule with the IR name `name`, if it has any.
+fn translate_session<M>(
+    scope: &RouteScope<'_, '_>,
+    rule: &RequestRouteRule<M>,
+    name: &str,
+) -> Result<Option<SessionPersistence>, RouteFault> {
+    let Some(session) = &rule.session_persistence else {
+        return Ok(None);
+    };
+    let referrer = scope.referrer();
+    let conventions = scope.view.conventions(referrer.gateway, referrer.envoy_proxy);
+    session_persistence::session_persistence(session, name, conventions).map(Some)
+}
+
+impl RuleRoutes {
+    /// Adds the custom backends and the policies that are sent to extension servers with the routes.
+    fn add_extension_objects(&mut self, backends: &[UnstructuredRef], policies: &[UnstructuredRef]) {
+        for route in &mut self.routes {
+            route.extension_refs.extend_from_slice(backends);
+            route.extension_server_policies = policies.to_vec();
+        }
+    }
+
+    /// Makes all routes respond with 500, because one of `filters` can't be applied.
+    fn close_for_failed_filters(&mut self, filters: &[HttpRouteRuleFilter]) {
         // The length of a prefix decides its precedence, so it must be the same as with working filters.
-        let replaces_prefix = rule.filters.iter().any(replaces_prefix);
-        for route in &mut routes {
+        let replaces_prefix = filters.iter().any(replaces_prefix);
+        for route in &mut self.routes {
             if replaces_prefix && let Some(path) = &mut route.path_match {
                 trim_prefix(path);
             }
             route.direct_response = Some(direct_response(500));
         }
-        return TranslatedRule {
-            routes: RuleRoutes { routes, shared },
-            faults,
-        };
     }
-    match backends.action(&filters, &mut faults) {
-        RuleAction::DirectResponse(code) => {
-            for route in routes.iter_mut().filter(|route| !responds_locally(route)) {
+
+    /// Makes the routes that would forward requests respond with `code`.
+    fn respond_with(&mut self, code: u32) {
+        for route in &mut self.routes {
+            if !responds_locally(route) {
                 route.direct_response = Some(direct_response(code));
             }
         }
-        RuleAction::Forward => {
-            if routes.iter().any(|route| !responds_locally(route)) {
-                let stat_name = stat_name(scope, index, rule.name.as_deref(), &backends.names).map(Arc::from);
-                let destination = Arc::new(RouteDestination {
-                    name: name.into(),
-                    stat_name,
-                    settings: backends.settings,
-                    backend_cluster_refs: Vec::new(),
-                    metadata: Some(metadata),
-                });
-                shared = shared_clusters::shared(scope, &destination, &backends.clusters);
-                for route in routes.iter_mut().filter(|route| !responds_locally(route)) {
-                    route.destination = Some(Arc::clone(&destination));
-                }
+    }
+
+    /// Sets the destination of the routes that forward requests.
+    fn forward_to(&mut self, destination: &Arc<RouteDestination>) {
+        for route in &mut self.routes {
+            if !responds_locally(route) {
+                route.destination = Some(Arc::clone(destination));
             }
         }
-    }
-    TranslatedRule {
-        routes: RuleRoutes { routes, shared },
-        faults,
     }
 }
 
@@ -227,11 +256,11 @@ fn rule_name(scope: &RouteScope<'_, '_>, index: usize) -> String {
 
 /// The rule index in the name of an IR or Envoy route, such as `httproute/shop/checkout/rule/1/match/0/*`.
 pub fn rule_of(name: &str) -> Option<usize> {
-    let mut steps = name.split('/').skip(3);
-    steps
-        .next()
-        .filter(|step| *step == "rule")
-        .and_then(|_| steps.next()?.parse().ok())
+    let mut segments = name.split('/').skip(3);
+    if segments.next() != Some("rule") {
+        return None;
+    }
+    segments.next()?.parse().ok()
 }
 
 /// Whether Envoy responds itself, with a direct response or a redirect.
@@ -267,6 +296,7 @@ fn fail_closed_routes<M: RequestMatch>(
         matches: extension_ref::matches(scope, &rule.filters),
         ..Filters::default()
     };
+    // If the matches are invalid too, there is no route that could respond.
     let mut routes = matched_routes(scope.kind, &bare, name, &filters, None, metadata).unwrap_or_default();
     for route in &mut routes {
         route.direct_response = Some(direct_response(500));
@@ -284,9 +314,9 @@ fn matched_routes<M: RequestMatch>(
     session: Option<&SessionPersistence>,
     metadata: &Arc<ResourceMetadata>,
 ) -> Result<Vec<IrRoute>, RouteFault> {
-    let template = |suffix: &dyn std::fmt::Display| {
+    let new_route = |route_name: String| {
         let mut route = IrRoute {
-            name: format!("{name}/match/{suffix}").into(),
+            name: route_name.into(),
             is_http2: kind == RouteKind::Grpc,
             metadata: Some(Arc::clone(metadata)),
             session_persistence: session.cloned().map(Box::new),
@@ -297,20 +327,24 @@ fn matched_routes<M: RequestMatch>(
         filters.apply_to(&mut route);
         route
     };
+
     let combinations = combinations(&rule.matches, &filters.matches);
     if combinations.is_empty() {
-        let mut route = template(&-1);
+        let mut route = new_route(format!("{name}/match/-1"));
         normalize_replaced_prefix(&mut route);
         return Ok(vec![route]);
     }
+
     let mut routes = Vec::with_capacity(combinations.len());
     for (index, combination) in combinations.into_iter().enumerate() {
-        let mut route = template(&index);
+        let mut route = new_route(format!("{name}/match/{index}"));
         apply_combination(&mut route, combination)?;
         normalize_replaced_prefix(&mut route);
         let preflight = cors::preflight(&route);
         routes.push(route);
-        routes.extend(preflight);
+        if let Some(preflight) = preflight {
+            routes.push(preflight);
+        }
     }
     Ok(routes)
 }
@@ -318,17 +352,11 @@ fn matched_routes<M: RequestMatch>(
 /// Normalizes the prefix that a rewrite or redirect replaces: a missing path becomes the prefix `/`, and any other
 /// prefix loses its trailing slash.
 fn normalize_replaced_prefix(route: &mut IrRoute) {
-    let rewrite = route
-        .url_rewrite
-        .as_ref()
-        .and_then(|rewrite| rewrite.path.as_ref())
-        .map(|path| &path.path);
-    let redirect = route.redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
-    if !rewrite
-        .into_iter()
-        .chain(redirect)
-        .any(|path| path.prefix_match_replace.is_some())
-    {
+    let rewritten = route.url_rewrite.as_ref().and_then(|rewrite| rewrite.path.as_ref());
+    let redirected = route.redirect.as_ref().and_then(|redirect| redirect.path.as_ref());
+    let rewrites_prefix = rewritten.is_some_and(|modifier| modifier.path.prefix_match_replace.is_some());
+    let redirects_prefix = redirected.is_some_and(|modifier| modifier.prefix_match_replace.is_some());
+    if !rewrites_prefix && !redirects_prefix {
         return;
     }
     let path = route.path_match.get_or_insert_with(|| StringMatch {
@@ -352,11 +380,9 @@ fn replaces_prefix(filter: &HttpRouteRuleFilter) -> bool {
 
 /// Removes the trailing slash of a prefix other than `/`.
 fn trim_prefix(path: &mut StringMatch) {
-    if let Some(shorter) = path
-        .prefix
-        .as_ref()
-        .and_then(|prefix| prefix.strip_suffix('/'))
-        .filter(|it| !it.is_empty())
+    if let Some(prefix) = &path.prefix
+        && let Some(shorter) = prefix.strip_suffix('/')
+        && !shorter.is_empty()
     {
         path.prefix = Some(shorter.to_owned());
     }
@@ -441,7 +467,7 @@ spec: {type: DynamicResolver}
             dropped,
         } = rules(&scope, &route);
         TranslatedRules {
-            pieces: pieces.into_iter().flat_map(|it| it.routes).collect(),
+            pieces: pieces.into_iter().flat_map(|rule| rule.routes).collect(),
             faults,
             dropped,
         }

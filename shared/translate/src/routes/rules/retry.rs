@@ -6,29 +6,29 @@ use gateway_ir::traffic::retry::{BackOffPolicy, PerRetryPolicy, Retry, RetryOn};
 /// The retries of a rule (GEP-1731). Numbers beyond what Envoy takes saturate.
 pub fn retry<M>(rule: &RequestRouteRule<M>) -> Option<Retry> {
     let retry = rule.retry.as_ref()?;
+    let mut translated = Retry::default();
+
+    if let Some(attempts) = retry.attempts {
+        translated.num_retries = Some(u32::try_from(attempts.max(0)).unwrap_or(u32::MAX));
+    }
+
+    if !retry.codes.is_empty() {
+        let codes = retry.codes.iter().map(|&code| u16::try_from(code).unwrap_or(u16::MAX));
+        translated.retry_on = Some(RetryOn {
+            triggers: Vec::new(),
+            http_status_codes: codes.collect(),
+        });
+    }
+
+    let timeout = rule.timeouts.as_ref().and_then(|timeouts| timeouts.backend_request);
     let back_off = retry.backoff.map(|base| BackOffPolicy {
         base_interval: Some(base),
         max_interval: None,
     });
-    let timeout = rule.timeouts.as_ref().and_then(|timeouts| timeouts.backend_request);
-    let codes = || {
-        retry
-            .codes
-            .iter()
-            .map(|&code| u16::try_from(code).unwrap_or(u16::MAX))
-            .collect()
-    };
-    Some(Retry {
-        num_retries: retry
-            .attempts
-            .map(|attempts| u32::try_from(attempts.max(0)).unwrap_or(u32::MAX)),
-        num_attempts_per_priority: None,
-        retry_on: (!retry.codes.is_empty()).then(|| RetryOn {
-            triggers: Vec::new(),
-            http_status_codes: codes(),
-        }),
-        per_retry: (back_off.is_some() || timeout.is_some()).then_some(PerRetryPolicy { timeout, back_off }),
-    })
+    if timeout.is_some() || back_off.is_some() {
+        translated.per_retry = Some(PerRetryPolicy { timeout, back_off });
+    }
+    Some(translated)
 }
 
 #[cfg(test)]

@@ -16,6 +16,11 @@ impl RouteFault {
         }
     }
 
+    /// A value that isn't supported, and that keeps the rule from being accepted.
+    pub(crate) fn unsupported(path: FieldPath, message: impl Into<String>) -> Self {
+        Self::accepted(path, reason::UNSUPPORTED_VALUE, message)
+    }
+
     /// A fault for a reference that can't be resolved.
     pub fn reference(path: FieldPath, reason: &'static str, message: impl Into<String>) -> Self {
         Self {

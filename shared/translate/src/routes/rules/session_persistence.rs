@@ -32,41 +32,36 @@ pub fn session_persistence(
         header,
         cookie_config: _,
     } = session;
-    let name = |own: Option<&String>, field: FieldPath| match (own, session_name) {
-        (Some(own), _) => not_empty(own, field),
+    // The name of the cookie or header at `field`, or else `sessionName`, or else a generated one.
+    let choose_name = |name: Option<&String>, field: FieldPath| match (name, session_name) {
+        (Some(name), _) => not_empty(name, field),
         (None, Some(name)) => not_empty(name, FieldPath::field("sessionName")),
         (None, None) => Ok(generated_name(rule_name, conventions)),
     };
+
     match r#type {
         None | Some(SessionPersistenceType::Cookie) => {
             let SessionCookie {
-                name: own,
+                name,
                 path,
                 lifetime_type: _,
             } = cookie.clone().unwrap_or_default();
-            let name = name(own.as_ref(), FieldPath::field("name").within("cookie"))?;
-            let at_root = cookie.is_some() || conventions.session_cookies_at_root;
-            let path = path
-                .filter(|path| !path.is_empty())
-                .or_else(|| at_root.then(|| "/".to_owned()));
-            if path
-                .as_ref()
-                .is_some_and(|path| path.contains(|sign: char| sign == ';' || sign.is_control()))
-            {
-                let message = "a cookie path can't contain `;` or control characters; write it like /cart";
-                return Err(fault(FieldPath::field("path").within("cookie"), message.to_owned()));
-            }
-            let ttl = absolute_timeout.filter(|_| has_permanent_cookie(session));
+            let name = choose_name(name.as_ref(), FieldPath::field("name").within("cookie"))?;
+            let defaults_to_root = cookie.is_some() || conventions.session_cookies_at_root;
+            let path = cookie_path(path, defaults_to_root)?;
+            let ttl = if has_permanent_cookie(session) {
+                *absolute_timeout
+            } else {
+                None
+            };
             Ok(SessionPersistence {
                 cookie: Some(CookieBasedSessionPersistence { name, path, ttl }),
                 header: None,
             })
         }
         Some(SessionPersistenceType::Header) => {
-            let name = name(
-                header.as_ref().map(|header| &header.name),
-                FieldPath::field("name").within("header"),
-            )?;
+            let name = header.as_ref().map(|header| &header.name);
+            let name = choose_name(name, FieldPath::field("name").within("header"))?;
             Ok(SessionPersistence {
                 cookie: None,
                 header: Some(HeaderBasedSessionPersistence { name }),
@@ -77,6 +72,19 @@ pub fn session_persistence(
             format!("{other:?} is not a supported session persistence type; use Cookie or Header"),
         )),
     }
+}
+
+/// Checks the path of a session cookie, and applies its default.
+fn cookie_path(path: Option<String>, defaults_to_root: bool) -> Result<Option<String>, RouteFault> {
+    let path = path.unwrap_or_default();
+    if path.is_empty() {
+        return Ok(defaults_to_root.then(|| "/".to_owned()));
+    }
+    if path.contains(|character: char| character == ';' || character.is_control()) {
+        let message = "a cookie path can't contain `;` or control characters; write it like /cart";
+        return Err(fault(FieldPath::field("path").within("cookie"), message.to_owned()));
+    }
+    Ok(Some(path))
 }
 
 /// The rule's name without slashes, which header and cookie names can't contain. That alone is the same for `a-b/c` and

@@ -32,14 +32,16 @@ pub struct SharedDestination {
 pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &DestinationSetting) -> Option<Arc<str>> {
     let gateway = scope.gateway?;
     let MergeBackendsConfig { selector } = gateway.merge_backends.as_ref()?;
-    let served = !setting.invalid && setting.weight != Some(0) && !setting.endpoints.is_empty();
-    if !served || setting.is_dynamic_resolver || setting.is_custom_backend || !target.filters.is_empty() {
+
+    let gets_traffic = !setting.invalid && setting.weight != Some(0) && !setting.endpoints.is_empty();
+    if !gets_traffic || setting.is_dynamic_resolver || setting.is_custom_backend || !target.filters.is_empty() {
         return None;
     }
     // Shared clusters use the Gateway's routing type, so a rule that overrides it can't share.
     if scope.overrides_routing_type() {
         return None;
     }
+
     let kind = kind(target);
     let key = ObjectKey::new(target.namespace.unwrap_or(&scope.route.namespace), target.name);
     if let Some(selector) = selector
@@ -47,6 +49,7 @@ pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &De
     {
         return None;
     }
+
     let protocol = setting
         .protocol
         .map(|protocol| format!("/{}", protocol.as_str()))
@@ -55,12 +58,14 @@ pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &De
     Some(format!("{kind}/{key}/{port}{protocol}").to_lowercase().into())
 }
 
+/// The labels of the backend `key`; `None` if it doesn't exist.
 fn labels<'a>(scope: &RouteScope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a Labels> {
-    match kind {
-        Service::KIND => scope.view.service(key).map(|it| &it.metadata.labels),
-        ServiceImport::KIND => scope.view.service_import(key).map(|it| &it.metadata.labels),
-        _ => scope.view.backend(key).map(|it| &it.metadata.labels),
-    }
+    let metadata = match kind {
+        Service::KIND => &scope.view.service(key)?.metadata,
+        ServiceImport::KIND => &scope.view.service_import(key)?.metadata,
+        _ => &scope.view.backend(key)?.metadata,
+    };
+    Some(&metadata.labels)
 }
 
 /// Whether the backends of one rule must stay in one cluster: for failover, consistent hashing or session persistence.
@@ -69,16 +74,23 @@ pub fn need_single_cluster(
     settings: &[DestinationSetting],
     has_session_persistence: bool,
 ) -> bool {
-    let by_hash = || {
-        scope.gateway.is_some_and(|it| {
-            it.traffic.as_ref().is_some_and(|above| is_hashed(&above.policy.spec))
-                && !scope
-                    .view
-                    .conventions(Some(&it.gateway), it.envoy_proxy.as_deref())
-                    .hashed_backends_merge
-        })
+    if has_session_persistence || settings.iter().any(|setting| setting.priority.is_some()) {
+        return true;
+    }
+    let Some(context) = scope.gateway else {
+        return false;
     };
-    has_session_persistence || settings.iter().any(|setting| setting.priority.is_some()) || by_hash()
+    if !context
+        .traffic
+        .as_ref()
+        .is_some_and(|traffic| is_hashed(&traffic.policy.spec))
+    {
+        return false;
+    }
+    let conventions = scope
+        .view
+        .conventions(Some(&context.gateway), context.envoy_proxy.as_deref());
+    !conventions.hashed_backends_merge
 }
 
 fn is_hashed(spec: &Value) -> bool {
@@ -94,6 +106,7 @@ pub fn shared(
     if names.iter().all(Option::is_none) {
         return None;
     }
+
     let mut rewritten = RouteDestination {
         settings: Vec::new(),
         ..destination.clone()
@@ -105,32 +118,14 @@ pub fn shared(
             continue;
         };
         if !clusters.iter().any(|cluster| cluster.name == *name) {
-            let mut cluster = BackendCluster {
-                name: Arc::clone(name),
-                stat_name: stat_name(scope, setting),
-                metadata: setting.metadata.clone(),
-                // The weight belongs to each reference, not to the shared cluster.
-                setting: Some(DestinationSetting {
-                    name: Arc::clone(name),
-                    weight: None,
-                    ..setting.clone()
-                }),
-                traffic: None,
-                use_client_protocol: None,
-            };
-            if let Some(gateway) = scope.gateway {
-                of_backend::apply_to_cluster(scope.view, gateway, &mut cluster);
-            }
-            clusters.push(Arc::new(cluster));
+            clusters.push(Arc::new(shared_cluster(scope, name, setting)));
         }
-        let traffic = clusters
+        let uses_http3 = clusters
             .iter()
-            .find(|cluster| cluster.name == *name)
-            .and_then(|it| it.traffic.as_ref());
-        let http3 = traffic.is_some_and(|traffic| traffic.http3.is_some());
+            .any(|cluster| cluster.name == *name && uses_http3(cluster));
         rewritten.backend_cluster_refs.push(BackendClusterRef {
             name: Arc::clone(name),
-            http3,
+            http3: uses_http3,
             weight: setting.weight,
         });
     }
@@ -138,6 +133,31 @@ pub fn shared(
         destination: Arc::new(rewritten),
         clusters,
     })
+}
+
+/// The shared cluster `name` for a backend, with the policy on that backend applied.
+fn shared_cluster(scope: &RouteScope<'_, '_>, name: &Arc<str>, setting: &DestinationSetting) -> BackendCluster {
+    let mut cluster = BackendCluster {
+        name: Arc::clone(name),
+        stat_name: stat_name(scope, setting),
+        metadata: setting.metadata.clone(),
+        // The weight belongs to each reference, not to the shared cluster.
+        setting: Some(DestinationSetting {
+            name: Arc::clone(name),
+            weight: None,
+            ..setting.clone()
+        }),
+        traffic: None,
+        use_client_protocol: None,
+    };
+    if let Some(gateway) = scope.gateway {
+        of_backend::apply_to_cluster(scope.view, gateway, &mut cluster);
+    }
+    cluster
+}
+
+fn uses_http3(cluster: &BackendCluster) -> bool {
+    cluster.traffic.as_ref().is_some_and(|traffic| traffic.http3.is_some())
 }
 
 /// `namespace/name` of the backend, if the EnvoyProxy sets `clusterStatName`. Its pattern describes a rule, and a shared
@@ -153,12 +173,23 @@ fn stat_name(scope: &RouteScope<'_, '_>, setting: &DestinationSetting) -> Option
 
 /// Whether a rule with these effective policies needs cluster settings that differ from the Gateway's.
 pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPolicy>]) -> bool {
-    let is_own = |applied: &AppliedPolicy| !listener.above.iter().any(|above| above.policy.id == applied.policy);
-    listener.shapes_clusters
-        || policies.iter().any(|it| grpc_health_check::refusal(it).is_some())
-        || policies
+    if listener.shapes_clusters {
+        return true;
+    }
+    for applied in policies {
+        if grpc_health_check::refusal(applied).is_some() {
+            return true;
+        }
+        let has_cluster_settings = applied.policy.kind == RawKind::BackendTrafficPolicy && applied.shapes_clusters;
+        let is_inherited = listener
+            .above
             .iter()
-            .any(|it| it.policy.kind == RawKind::BackendTrafficPolicy && it.shapes_clusters && is_own(it))
+            .any(|inherited| inherited.policy.id == applied.policy);
+        if has_cluster_settings && !is_inherited {
+            return true;
+        }
+    }
+    false
 }
 
 #[cfg(test)]
@@ -237,7 +268,7 @@ endpoints: [{addresses: [10.0.0.1]}]
         (
             names,
             destinations
-                .map(|it| (it.backend_cluster_refs.len(), it.settings.len()))
+                .map(|destination| (destination.backend_cluster_refs.len(), destination.settings.len()))
                 .collect(),
         )
     }
@@ -252,7 +283,10 @@ endpoints: [{addresses: [10.0.0.1]}]
             (vec!["service/shop/cart/80/http".to_owned()], vec![(1, 0), (1, 0)])
         );
         let unlabelled = EDGE.replace(", labels: {tier: back}", "");
-        let service = unlabelled.split("---").find(|it| it.contains("kind: Service")).unwrap();
+        let service = unlabelled
+            .split("---")
+            .find(|document| document.contains("kind: Service"))
+            .unwrap();
         let [one, two] = routes;
         assert_eq!(
             clusters(&[one, two, format!("---{service}")]),
@@ -334,7 +368,7 @@ endpoints: [{addresses: [10.0.0.1]}]
             let shared = |users: String| translated(&[above.clone(), users]).xds["shop/edge"].backend_clusters.clone();
             let together = shared(users.clone().collect());
             for cluster in users.flat_map(shared) {
-                let named_so: Vec<_> = together.iter().filter(|it| it.name == cluster.name).collect();
+                let named_so: Vec<_> = together.iter().filter(|other| other.name == cluster.name).collect();
                 proptest::prop_assert_eq!(named_so, [&cluster]);
             }
         }

@@ -6,10 +6,10 @@ use gateway_api::gateway_api::http_route::RequestRouteRule;
 /// The timeout of a rule. If the rule has retries, `backendRequest` is the per-try timeout instead.
 pub fn timeout<M>(rule: &RequestRouteRule<M>) -> Option<Duration> {
     let timeouts = rule.timeouts.as_ref()?;
-    timeouts
-        .backend_request
-        .filter(|_| rule.retry.is_none())
-        .or(timeouts.request)
+    if rule.retry.is_some() {
+        return timeouts.request;
+    }
+    timeouts.backend_request.or(timeouts.request)
 }
 
 #[cfg(test)]
