@@ -13,9 +13,10 @@ use crate::engine::view::{Attachments, TrackedResources};
 pub fn backend_status(resources: &Resources, config: &Config, backend: &Backend) -> BackendStatus {
     let generation = backend.metadata.generation;
     let fault = if config.backend_enabled {
-        // It doesn't depend on Gateways.
+        // A Backend's validity doesn't depend on Gateways.
         let attachments = Attachments::default();
-        validity::fault(&TrackedResources::new(resources, &attachments, config), backend).map(|fault| fault.to_string())
+        let view = TrackedResources::new(resources, &attachments, config);
+        validity::fault(&view, backend).map(|fault| fault.to_string())
     } else {
         Some(
             "the Backend API is disabled: set extensionApis.enableBackend in the EnvoyGateway configuration".to_owned(),

@@ -1,10 +1,10 @@
 //! Finds the objects whose status may have changed by diffing the inputs, without recomputing every status.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
-use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, TargetKind};
+use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKind};
 use imbl::ordmap::DiffItem;
 use rustc_hash::FxHashSet;
 
@@ -12,9 +12,10 @@ use super::gateways::named_envoy_proxies;
 use super::object::{Statuses, live_of};
 use super::refused_rules;
 use super::subjects::{StatusSubject, StatusSubjectKind};
-use crate::decision::ParentOutcome;
+use crate::decision::ParentDecision;
 use crate::engine::assembly::{ListenerSummary, RouteId};
-use crate::fleets::fleet::{Fleet, GatewayContext};
+use crate::fleets::fleet::Fleet;
+use crate::policies::attachment::decision::PolicyDecision;
 use crate::translate::Translation;
 
 impl Statuses<'_> {
@@ -24,211 +25,271 @@ impl Statuses<'_> {
         if self.config != before.config {
             return self.subjects().into_iter().chain(before.subjects()).collect();
         }
+
         let mut changed = BTreeSet::new();
-        self.routes(before, &mut changed);
-        self.gateways(before, &mut changed);
-        self.listener_sets(before, &mut changed);
-        self.classes(before, &mut changed);
-        self.backends(before, &mut changed);
-        self.changed_policies(before, &mut changed);
+        self.add_changed_routes(before, &mut changed);
+        self.add_routes_with_changed_overlaps(before, &mut changed);
+        self.add_changed_gateways(before, &mut changed);
+        self.add_changed_listener_sets(before, &mut changed);
+        self.add_changed_classes(before, &mut changed);
+        self.add_changed_envoy_proxies(before, &mut changed);
+        self.add_changed_backends(before, &mut changed);
+        self.add_changed_policies(before, &mut changed);
         changed
     }
 
-    /// Backends that changed, and Backends targeted by a BackendTLSPolicy that changed.
-    fn backends(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let backends = before.resources.backends().changes(self.resources.backends());
-        changed.extend(backends.map(|change| StatusSubject::new(StatusSubjectKind::Backend, change.key.clone())));
-        let old = before.resources.raw_objects();
-        let new = self.resources.raw_objects();
-        for id in old.changed(new).filter(|id| id.kind == RawKind::BackendTlsPolicy) {
-            let targets = [old, new]
-                .into_iter()
-                .filter_map(|objects| objects.with_id(id))
-                .flat_map(|it| &it.targets);
-            changed.extend(targets.filter_map(|target| match target {
-                PolicyTarget::Named {
-                    kind: TargetKind::Backend,
-                    name,
-                    section: _,
-                } => {
-                    let key = ObjectKey {
-                        namespace: Arc::clone(&id.key.namespace),
-                        name: Arc::clone(name),
-                    };
-                    Some(StatusSubject::new(StatusSubjectKind::Backend, key))
-                }
-                _ => None,
-            }));
-        }
-    }
-
-    /// Policies that changed, and policies with a decision in a fleet or route that was retranslated.
-    fn changed_policies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let old = before.resources.raw_objects();
-        let new = self.resources.raw_objects();
-        if old.is_empty() && new.is_empty() {
-            return;
-        }
-        let subject = |id: &RawId| StatusSubject::new(StatusSubjectKind::Raw(id.kind), id.key.clone());
-        changed.extend(old.changed(new).map(subject));
-        // Patches are few.
-        if before.served.patched != self.served.patched {
-            let patches = new.iter().filter(|object| object.id.kind == RawKind::EnvoyPatchPolicy);
-            changed.extend(patches.map(|object| subject(&object.id)));
-        }
-        let old = before.translation;
-        let new = self.translation;
-        let mut fleets: BTreeMap<&str, &Fleet> = BTreeMap::new();
-        for item in old.routes.diff(&new.routes) {
-            let fragments = match item {
-                DiffItem::Add(_, it) | DiffItem::Remove(_, it) => [Some(it), None],
-                DiffItem::Update {
-                    old: (_, old),
-                    new: (_, new),
-                } => [Some(old), Some(new)],
-            };
-            for fragment in fragments
-                .into_iter()
-                .flatten()
-                .filter(|fragment| !fragment.policies.is_empty())
-            {
-                changed.extend(fragment.policies.iter().map(|decision| subject(&decision.policy)));
-                // The statuses of parent policies list the routes that have their own policies.
-                let above = fragment.parents.iter().filter_map(|parent| match &parent.outcome {
-                    ParentOutcome::Ours { ir_key, .. } => new.fleets.get_key_value(ir_key),
-                    _ => None,
-                });
-                fleets.extend(above.map(|(key, fleet)| (&**key, &**fleet)));
-            }
-        }
-        let fleets = fleets
-            .into_values()
-            .chain(retranslated_fleets(old, new))
-            .chain(retranslated_fleets(new, old));
-        changed.extend(
-            fleets
-                .flat_map(|fleet| &fleet.policies)
-                .map(|decision| subject(&decision.policy)),
-        );
-    }
-
-    /// Routes that were retranslated, and routes that began or ceased to overlap with another route.
-    fn routes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let subject = |id: &RouteId| StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone());
+    /// Adds the routes that were retranslated, and those with rules that Envoy would reject, if such rules changed.
+    fn add_changed_routes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         for item in before.translation.routes.diff(&self.translation.routes) {
-            match item {
-                DiffItem::Add(id, _) | DiffItem::Remove(id, _) => drop(changed.insert(subject(id))),
+            let id = match item {
+                DiffItem::Add(id, _) | DiffItem::Remove(id, _) => id,
                 DiffItem::Update {
                     old: (_, old),
                     new: (id, new),
-                } => {
-                    if !Arc::ptr_eq(old, new) {
-                        changed.insert(subject(id));
-                    }
-                }
-            }
-        }
-        if before.served.refused != self.served.refused {
-            let refused = before.served.refused.iter().chain(&self.served.refused);
-            changed.extend(refused.filter_map(refused_rules::owner).map(|id| subject(&id)));
-        }
-        let old = &before.translation.listeners;
-        let new = &self.translation.listeners;
-        let nothing = ListenerSummary::default();
-        for (name, summary) in new {
-            let earlier = old.get(name).unwrap_or(&nothing);
-            changed.extend(summary.overlaps_changed_since(earlier).map(subject));
-        }
-        for (_, gone) in old.iter().filter(|(name, _)| !new.contains_key(*name)) {
-            changed.extend(nothing.overlaps_changed_since(gone).map(subject));
-        }
-    }
-
-    /// Gateways whose fleet was retranslated or changed its live state, or whose listeners' attached route counts
-    /// changed.
-    fn gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let counted = self.listeners_with_changed_route_count(before);
-        let old = &before.translation.fleets;
-        let new = &self.translation.fleets;
-        let nothing_new = |fleet: &Fleet, key: &str| {
-            let same_live = match (before.live, self.live) {
-                (Some(old), Some(new)) => {
-                    let same = |context: &Arc<GatewayContext>| live_of(old, context) == live_of(new, context);
-                    std::ptr::eq(old, new) || fleet.gateways.iter().all(same)
-                }
-                (old, new) => old.is_none() && new.is_none(),
+                } if !Arc::ptr_eq(old, new) => id,
+                DiffItem::Update { .. } => continue,
             };
-            let same_live = same_live && before.held.get(key) == self.held.get(key);
-            let mut listeners = fleet.gateways.iter().flat_map(|context| &context.listeners);
-            same_live && (counted.is_empty() || !listeners.any(|listener| counted.contains(&listener.ir_name)))
-        };
-        for (key, fleet) in new {
-            match old.get(key) {
-                Some(earlier) if Arc::ptr_eq(earlier, fleet) => {
-                    if !nothing_new(fleet, key) {
-                        changed.extend(gateways_of(fleet));
-                    }
+            changed.insert(route_subject(id));
+        }
+
+        if before.served.refused != self.served.refused {
+            for rule in before.served.refused.iter().chain(&self.served.refused) {
+                if let Some(id) = refused_rules::owner(rule) {
+                    changed.insert(route_subject(&id));
                 }
-                Some(earlier) => changed.extend(gateways_of(earlier).chain(gateways_of(fleet))),
-                None => changed.extend(gateways_of(fleet)),
             }
         }
-        changed.extend(
-            old.iter()
-                .filter(|(key, _)| !new.contains_key(*key))
-                .flat_map(|(_, gone)| gateways_of(gone)),
-        );
     }
 
-    /// ListenerSets that changed, or whose Gateway did.
-    fn listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
-        let old = before.resources.listener_sets();
-        let new = self.resources.listener_sets();
-        let subject = |key: ObjectKey| StatusSubject::new(StatusSubjectKind::ListenerSet, key);
-        let gateways = changed
-            .iter()
-            .filter(|subject| subject.kind == StatusSubjectKind::Gateway);
-        let of_gateways = gateways.flat_map(|gateway| self.resources.listener_sets_of(&gateway.key));
-        let of_gateways: Vec<ObjectKey> = of_gateways.map(|set| set.key()).collect();
-        changed.extend(of_gateways.into_iter().map(subject));
-        changed.extend(old.changes(new).map(|change| subject(change.key.clone())));
-    }
-
-    fn listeners_with_changed_route_count(&self, before: &Statuses<'_>) -> FxHashSet<Arc<str>> {
+    /// Adds the routes that began or ceased to overlap with another route.
+    fn add_routes_with_changed_overlaps(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let old = &before.translation.listeners;
         let new = &self.translation.listeners;
-        let count = |statuses: &Translation, name: &Arc<str>| statuses.listeners.get(name).map_or(0, |it| it.attached);
-        old.keys()
-            .chain(new.keys())
-            .filter(|name| count(before.translation, name) != count(self.translation, name))
-            .cloned()
-            .collect()
+        let empty = ListenerSummary::default();
+        for (name, summary) in new {
+            let earlier = old.get(name).unwrap_or(&empty);
+            changed.extend(summary.overlaps_changed_since(earlier).map(route_subject));
+        }
+        for (name, earlier) in old {
+            if !new.contains_key(name) {
+                changed.extend(empty.overlaps_changed_since(earlier).map(route_subject));
+            }
+        }
     }
 
-    /// GatewayClasses (few, so all are compared), and the EnvoyProxies that a changed class or fleet may reference.
-    fn classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+    /// Adds the Gateways whose fleet was retranslated or changed its live state, or whose listeners' attached route
+    /// counts changed.
+    fn add_changed_gateways(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
         let old = before.translation;
         let new = self.translation;
-        let subject = |name: &Arc<str>| StatusSubject::new(StatusSubjectKind::GatewayClass, ObjectKey::cluster(name));
-        let shows_features = |statuses: &Statuses<'_>| statuses.live.is_some();
-        for name in old.classes.keys().chain(new.classes.keys()) {
-            if old.classes.get(name) != new.classes.get(name)
-                || before.class_is_used(name) != self.class_is_used(name)
-                || shows_features(before) != shows_features(self)
-            {
-                changed.insert(subject(name));
+        for fleet in retranslated_fleets(old, new).chain(retranslated_fleets(new, old)) {
+            changed.extend(gateways_of(fleet));
+        }
+
+        let recounted = listeners_with_changed_route_count(old, new);
+        for (ir_key, fleet) in &new.fleets {
+            let is_held_differently = before.held.get(ir_key) != self.held.get(ir_key);
+            if is_held_differently || self.live_state_differs(before, fleet) || has_listener_among(fleet, &recounted) {
+                changed.extend(gateways_of(fleet));
             }
         }
+    }
+
+    /// Whether the live state of one of the fleet's Gateways differs from that in `before`.
+    fn live_state_differs(&self, before: &Statuses<'_>, fleet: &Fleet) -> bool {
+        match (before.live, self.live) {
+            (None, None) => false,
+            (Some(_), None) | (None, Some(_)) => true,
+            (Some(old), Some(new)) if std::ptr::eq(old, new) => false,
+            (Some(old), Some(new)) => fleet
+                .gateways
+                .iter()
+                .any(|context| live_of(old, context) != live_of(new, context)),
+        }
+    }
+
+    /// Adds the ListenerSets that changed, or whose Gateway is already in `changed`.
+    fn add_changed_listener_sets(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let mut keys = Vec::new();
+        for subject in changed.iter() {
+            if subject.kind == StatusSubjectKind::Gateway {
+                for set in self.resources.listener_sets_of(&subject.key) {
+                    keys.push(set.key());
+                }
+            }
+        }
+        for change in before.resources.listener_sets().changes(self.resources.listener_sets()) {
+            keys.push(change.key.clone());
+        }
+
+        for key in keys {
+            changed.insert(StatusSubject::new(StatusSubjectKind::ListenerSet, key));
+        }
+    }
+
+    /// Adds the GatewayClasses that changed. They are few, so all are compared.
+    fn add_changed_classes(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let old = &before.translation.classes;
+        let new = &self.translation.classes;
+        // A status lists the supported features only if there is live state.
+        let features_differ = before.live.is_some() != self.live.is_some();
+        for name in old.keys().chain(new.keys()) {
+            if features_differ
+                || old.get(name) != new.get(name)
+                || before.class_is_used(name) != self.class_is_used(name)
+            {
+                changed.insert(StatusSubject::new(
+                    StatusSubjectKind::GatewayClass,
+                    ObjectKey::cluster(name),
+                ));
+            }
+        }
+    }
+
+    /// If any class or fleet changed, adds the EnvoyProxies of all classes and of the retranslated fleets.
+    fn add_changed_envoy_proxies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let old = before.translation;
+        let new = self.translation;
         if same_fleets(old, new) && old.classes == new.classes {
             return;
         }
-        let differing = |ours: &Translation, theirs: &Translation| -> Vec<ObjectKey> {
-            let gateways = retranslated_fleets(ours, theirs).flat_map(|fleet| &fleet.gateways);
-            named_envoy_proxies(ours.classes.values(), gateways).collect()
-        };
-        let proxies = differing(old, new).into_iter().chain(differing(new, old));
-        changed.extend(proxies.map(|key| StatusSubject::new(StatusSubjectKind::EnvoyProxy, key)));
+
+        let classes = old.classes.values().chain(new.classes.values());
+        let fleets = retranslated_fleets(old, new).chain(retranslated_fleets(new, old));
+        for key in named_envoy_proxies(classes, fleets.flat_map(|fleet| &fleet.gateways)) {
+            changed.insert(StatusSubject::new(StatusSubjectKind::EnvoyProxy, key));
+        }
     }
+
+    /// Adds the Backends that changed, and the Backends targeted by a BackendTLSPolicy that changed.
+    fn add_changed_backends(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        for change in before.resources.backends().changes(self.resources.backends()) {
+            changed.insert(StatusSubject::new(StatusSubjectKind::Backend, change.key.clone()));
+        }
+
+        let old = before.resources.raw_objects();
+        let new = self.resources.raw_objects();
+        for id in old.changed(new) {
+            if id.kind != RawKind::BackendTlsPolicy {
+                continue;
+            }
+            if let Some(policy) = old.with_id(id) {
+                add_targeted_backends(policy, changed);
+            }
+            if let Some(policy) = new.with_id(id) {
+                add_targeted_backends(policy, changed);
+            }
+        }
+    }
+
+    /// Adds the policies that changed, and those with a decision in a fleet or route that was retranslated.
+    fn add_changed_policies(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let old_objects = before.resources.raw_objects();
+        let new_objects = self.resources.raw_objects();
+        if old_objects.is_empty() && new_objects.is_empty() {
+            return;
+        }
+        changed.extend(old_objects.changed(new_objects).map(policy_subject));
+
+        // EnvoyPatchPolicies are few, so a different result for one marks all of them.
+        if before.served.patched != self.served.patched {
+            for object in new_objects.iter() {
+                if object.id.kind == RawKind::EnvoyPatchPolicy {
+                    changed.insert(policy_subject(&object.id));
+                }
+            }
+        }
+
+        let old = before.translation;
+        let new = self.translation;
+        add_policies_of_changed_routes(old, new, changed);
+        for fleet in retranslated_fleets(old, new).chain(retranslated_fleets(new, old)) {
+            add_decided_policies(&fleet.policies, changed);
+        }
+    }
+}
+
+/// Adds the policies that a retranslated route decided about. Also adds the policies of that route's fleets, whose
+/// statuses list the routes that have their own policies.
+fn add_policies_of_changed_routes(old: &Translation, new: &Translation, changed: &mut BTreeSet<StatusSubject>) {
+    let mut ir_keys: BTreeSet<&Arc<str>> = BTreeSet::new();
+    for item in old.routes.diff(&new.routes) {
+        let (fragment, replaced) = match item {
+            DiffItem::Add(_, fragment) | DiffItem::Remove(_, fragment) => (fragment, None),
+            DiffItem::Update {
+                old: (_, replaced),
+                new: (_, fragment),
+            } => (fragment, Some(replaced)),
+        };
+        for version in std::iter::once(fragment).chain(replaced) {
+            if !version.policies.is_empty() {
+                add_decided_policies(&version.policies, changed);
+                ir_keys.extend(version.parents.iter().filter_map(ParentDecision::ir_key));
+            }
+        }
+    }
+
+    for ir_key in ir_keys {
+        if let Some(fleet) = new.fleets.get(ir_key) {
+            add_decided_policies(&fleet.policies, changed);
+        }
+    }
+}
+
+fn add_decided_policies(decisions: &[PolicyDecision], changed: &mut BTreeSet<StatusSubject>) {
+    for decision in decisions {
+        changed.insert(policy_subject(&decision.policy));
+    }
+}
+
+/// Adds the Backends that `policy` targets by name.
+fn add_targeted_backends(policy: &RawObject, changed: &mut BTreeSet<StatusSubject>) {
+    for target in &policy.targets {
+        if let PolicyTarget::Named {
+            kind: TargetKind::Backend,
+            name,
+            section: _,
+        } = target
+        {
+            let key = ObjectKey {
+                namespace: Arc::clone(&policy.id.key.namespace),
+                name: Arc::clone(name),
+            };
+            changed.insert(StatusSubject::new(StatusSubjectKind::Backend, key));
+        }
+    }
+}
+
+fn route_subject(id: &RouteId) -> StatusSubject {
+    StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone())
+}
+
+fn policy_subject(id: &RawId) -> StatusSubject {
+    StatusSubject::new(StatusSubjectKind::Raw(id.kind), id.key.clone())
+}
+
+/// The IR names of the listeners whose number of attached routes differs.
+fn listeners_with_changed_route_count(old: &Translation, new: &Translation) -> FxHashSet<Arc<str>> {
+    let mut names = FxHashSet::default();
+    for name in old.listeners.keys().chain(new.listeners.keys()) {
+        if attached_routes(old, name) != attached_routes(new, name) {
+            names.insert(Arc::clone(name));
+        }
+    }
+    names
+}
+
+fn attached_routes(translation: &Translation, listener: &str) -> i32 {
+    translation
+        .listeners
+        .get(listener)
+        .map_or(0, |summary| summary.attached)
+}
+
+/// Whether the fleet has a listener with one of these IR names.
+fn has_listener_among(fleet: &Fleet, ir_names: &FxHashSet<Arc<str>>) -> bool {
+    let mut listeners = fleet.gateways.iter().flat_map(|context| &context.listeners);
+    !ir_names.is_empty() && listeners.any(|listener| ir_names.contains(&listener.ir_name))
 }
 
 /// Whether no fleet was retranslated.
@@ -241,13 +302,15 @@ fn same_fleets(old: &Translation, new: &Translation) -> bool {
             .all(|(old, new)| Arc::ptr_eq(old, new))
 }
 
-/// The fleets of `ours` that are missing from `theirs` or were retranslated.
-fn retranslated_fleets<'t>(ours: &'t Translation, theirs: &'t Translation) -> impl Iterator<Item = &'t Fleet> {
-    let is_kept = |key: &Arc<str>, fleet: &Arc<Fleet>| theirs.fleets.get(key).is_some_and(|it| Arc::ptr_eq(it, fleet));
-    ours.fleets
+/// The fleets of `translation` that are missing from `other` or were retranslated.
+fn retranslated_fleets<'t>(translation: &'t Translation, other: &'t Translation) -> impl Iterator<Item = &'t Fleet> {
+    translation
+        .fleets
         .iter()
-        .filter(move |(key, fleet)| !is_kept(key, fleet))
-        .map(|(_, fleet)| &**fleet)
+        .filter_map(|(ir_key, fleet)| match other.fleets.get(ir_key) {
+            Some(other_fleet) if Arc::ptr_eq(other_fleet, fleet) => None,
+            _ => Some(&**fleet),
+        })
 }
 
 fn gateways_of(fleet: &Fleet) -> impl Iterator<Item = StatusSubject> {

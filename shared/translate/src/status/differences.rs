@@ -18,7 +18,6 @@ use super::policies::decisions;
 use super::subjects::{StatusSubject, StatusSubjectKind};
 use super::unenforced::not_enforced;
 use crate::backends::backend;
-use crate::decision::ParentDecision;
 use crate::fleets::envoy_proxy;
 use crate::policies::enforcement::{FailClosedCause, unknown_fields};
 use crate::translate::{Translation, TranslationCache, translate};
@@ -37,25 +36,30 @@ pub struct Difference {
 /// What changes for an object of `kind` under the controller name `controller`. `None` if nothing changes, if the
 /// object belongs to another controller, or if its status already says it isn't accepted.
 pub fn difference(kind: RawKind, object: &Value, controller: &str) -> Option<Difference> {
-    let entries = ["ancestors", "parents"]
-        .iter()
-        .filter_map(|list| object.pointer(&format!("/status/{list}"))?.as_array());
-    let entries: Vec<&Value> = entries.flatten().collect();
-    let ours: Vec<&Value> = entries
-        .iter()
-        .copied()
-        .filter(|entry| entry.get("controllerName").and_then(Value::as_str) == Some(controller))
-        .collect();
-    if ours.is_empty() && !entries.is_empty() || !ours.is_empty() && ours.iter().all(|entry| is_not_accepted(entry)) {
+    if !is_served_by(object, controller) {
         return None;
     }
-    let object = read::<Document>(object).ok()?.of(kind);
+    let object = read::<Document>(object).ok()?.into_object(kind);
     let words = not_enforced(&object)?;
-    let object = StatusSubject::new(StatusSubjectKind::Raw(kind), object.id.key);
     Some(Difference {
         closes: true,
-        object,
+        object: StatusSubject::new(StatusSubjectKind::Raw(kind), object.id.key),
         words,
+    })
+}
+
+/// Whether `controller` may be serving the object: its status has no entries yet, or one of that controller which
+/// doesn't reject it.
+fn is_served_by(object: &Value, controller: &str) -> bool {
+    let status = object.get("status").unwrap_or(&Value::Null);
+    let ancestors = list_field(status, "ancestors");
+    let parents = list_field(status, "parents");
+    if ancestors.is_empty() && parents.is_empty() {
+        return true;
+    }
+    ancestors.iter().chain(parents).any(|entry| {
+        let entry_controller = entry.get("controllerName").and_then(Value::as_str);
+        entry_controller == Some(controller) && !is_not_accepted(entry)
     })
 }
 
@@ -70,95 +74,107 @@ pub fn takeover_differences(
     let wanted = translate(&resources, config, &mut cache).wanted;
     resources.set_externals(Arc::new(Externals::default().with_placeholders_for(&wanted)));
     let translation = translate(&resources, config, &mut cache);
-    let held = HeldFleets::new();
     let statuses = Statuses {
         resources: &resources,
         config,
         translation: &translation,
         live: None,
-        held: &held,
+        held: &HeldFleets::new(),
         served: &XdsBuildReport::default(),
     };
-    let closing: BTreeSet<&RawId> = fail_closed_rules(&translation)
-        .filter_map(|(_, closing)| closing.by.policy())
+    let closing_policies: BTreeSet<&RawId> = fail_closed_rules(&translation)
+        .filter_map(|(_, cause)| cause.by.policy())
         .collect();
+
     let mut found = Vec::new();
     for object in statuses.subjects() {
-        let Some(was) = before.get(&object) else { continue };
-        let without_effect = without_effect(&resources, &object);
-        if !without_effect.is_empty() {
-            let words = format!("{}: no effect", without_effect.join(", "));
+        let Some(old_status) = before.get(&object) else {
+            continue;
+        };
+
+        let ignored_fields = without_effect(&resources, &object);
+        if !ignored_fields.is_empty() {
             found.push(Difference {
                 closes: false,
                 object: object.clone(),
-                words,
+                words: format!("{}: no effect", ignored_fields.join(", ")),
             });
         }
-        let status = statuses.of(&object).unwrap_or_default();
-        let was = flat_conditions(was, &config.controller_name);
-        let was_true = |now: &FlatCondition<'_>| {
-            was.iter()
-                .any(|it| (&it.place, it.about) == (&now.place, now.about) && it.is_true())
-        };
-        let mut words: Vec<&str> = Vec::new();
-        let is_worse = |now: &&FlatCondition<'_>| match now.about {
-            "Accepted" | "ResolvedRefs" => !now.is_true() && was_true(now),
-            "PartiallyInvalid" => {
-                now.is_true()
-                    && !was_true(now)
-                    && was_true(&FlatCondition {
-                        about: "Accepted",
-                        ..(*now).clone()
-                    })
-            }
-            _ => false,
-        };
-        let now = flat_conditions(&status, &config.controller_name);
-        for now in now.iter().filter(is_worse) {
-            if !words.contains(&now.message) {
-                words.push(now.message);
-            }
-        }
-        if !words.is_empty() {
-            let closes = closes(&resources, &translation, &closing, &object);
+
+        let new_status = statuses.of(&object).unwrap_or_default();
+        let messages = worsened_messages(old_status, &new_status, &config.controller_name);
+        if !messages.is_empty() {
             found.push(Difference {
-                closes,
-                words: words.join("; "),
+                closes: closes(&resources, &translation, &closing_policies, &object),
+                words: messages.join("; "),
                 object,
             });
         }
     }
-    // Other controllers reject such a policy too, but leave its target open.
-    for (route, closing) in fail_closed_rules(&translation).filter(|(route, _)| !is_http(route)) {
-        let Some(policy) = closing.by.policy() else { continue };
+
+    add_closed_layer4_routes(&translation, before, &mut found);
+    found
+}
+
+/// The distinct messages of the conditions that are worse in the `new` status than in the `old` one.
+fn worsened_messages<'s>(old: &Value, new: &'s Value, controller: &str) -> Vec<&'s str> {
+    let old_conditions = flat_conditions(old, controller);
+    let mut messages = Vec::new();
+    for condition in flat_conditions(new, controller) {
+        if is_worse(&condition, &old_conditions) && !messages.contains(&condition.message) {
+            messages.push(condition.message);
+        }
+    }
+    messages
+}
+
+/// Whether `condition` reports a problem at a listener, parent or ancestor that didn't have it in `old_conditions`.
+fn is_worse(condition: &FlatCondition<'_>, old_conditions: &[FlatCondition<'_>]) -> bool {
+    let was_true = |about: &str| {
+        old_conditions
+            .iter()
+            .any(|old| old.place == condition.place && old.about == about && old.is_true())
+    };
+    match condition.about {
+        "Accepted" | "ResolvedRefs" => !condition.is_true() && was_true(condition.about),
+        "PartiallyInvalid" => condition.is_true() && !was_true("PartiallyInvalid") && was_true("Accepted"),
+        _ => false,
+    }
+}
+
+/// Adds the TLS, TCP and UDP routes that a policy closes, unless `found` already reports that. Other controllers reject
+/// such a policy too, so its status doesn't get worse, but they leave its target open.
+fn add_closed_layer4_routes(
+    translation: &Translation,
+    before: &BTreeMap<StatusSubject, Value>,
+    found: &mut Vec<Difference>,
+) {
+    for (route, cause) in fail_closed_rules(translation) {
+        if is_http(&route) || !before.contains_key(&route) {
+            continue;
+        }
+        let Some(policy) = cause.by.policy() else {
+            continue;
+        };
         let policy = StatusSubject::new(StatusSubjectKind::Raw(policy.kind), policy.key.clone());
-        let is_reported =
-            |object: &StatusSubject| found.iter().any(|it: &Difference| it.closes && it.object == *object);
-        if before.contains_key(&route) && !is_reported(&policy) && !is_reported(&route) {
+        let is_reported = found
+            .iter()
+            .any(|difference| difference.closes && (difference.object == policy || difference.object == route));
+        if !is_reported {
             found.push(Difference {
                 closes: true,
                 object: route,
-                words: closing.to_string(),
+                words: cause.to_string(),
             });
         }
     }
-    found
 }
 
 /// The cause of each rule that fails closed, with its route.
 fn fail_closed_rules(translation: &Translation) -> impl Iterator<Item = (StatusSubject, &FailClosedCause)> {
     translation.routes.iter().flat_map(|(id, fragment)| {
-        let closed = fragment
-            .parents
-            .iter()
-            .flat_map(ParentDecision::listeners)
-            .flat_map(|listener| &listener.closed);
-        closed.map(move |closed| {
-            (
-                StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone()),
-                &closed.because,
-            )
-        })
+        let route = StatusSubject::new(StatusSubjectKind::Route(id.kind), id.key.clone());
+        fragment.closed_rules().map(move |rule| (route.clone(), &rule.because))
     })
 }
 
@@ -170,7 +186,7 @@ const fn is_http(route: &StatusSubject) -> bool {
 fn closes(
     resources: &Resources,
     translation: &Translation,
-    closing: &BTreeSet<&RawId>,
+    closing_policies: &BTreeSet<&RawId>,
     object: &StatusSubject,
 ) -> bool {
     let StatusSubjectKind::Raw(kind) = object.kind else {
@@ -183,28 +199,26 @@ fn closes(
     let Some(policy) = resources.raw_objects().with_id(&id) else {
         return false;
     };
-    let has_faults = || decisions(translation, policy).any(|decision| !decision.faults.is_empty());
-    closing.contains(&id) || !unknown_fields(policy).is_empty() || kind == RawKind::BackendTlsPolicy && has_faults()
+    if closing_policies.contains(&id) || !unknown_fields(policy).is_empty() {
+        return true;
+    }
+    kind == RawKind::BackendTlsPolicy && decisions(translation, policy).any(|decision| !decision.faults.is_empty())
 }
 
 /// The fields of an EnvoyProxy or Backend that have no effect here.
 fn without_effect(resources: &Resources, object: &StatusSubject) -> Vec<String> {
-    let fields = match object.kind {
-        StatusSubjectKind::EnvoyProxy => {
-            let proxy = resources.envoy_proxies().get(&object.key);
-            proxy
-                .map(|proxy| envoy_proxy::without_effect(&proxy.spec))
-                .unwrap_or_default()
-        }
-        StatusSubjectKind::Backend => {
-            let backend = resources.backends().get(&object.key);
-            backend
-                .and_then(|backend| backend::without_effect(&backend.spec))
-                .into_iter()
-                .collect()
-        }
-        _ => Vec::new(),
-    };
+    let mut fields = Vec::new();
+    if object.kind == StatusSubjectKind::EnvoyProxy
+        && let Some(proxy) = resources.envoy_proxies().get(&object.key)
+    {
+        fields = envoy_proxy::without_effect(&proxy.spec);
+    }
+    if object.kind == StatusSubjectKind::Backend
+        && let Some(backend) = resources.backends().get(&object.key)
+        && let Some(field) = backend::without_effect(&backend.spec)
+    {
+        fields.push(field);
+    }
     fields.into_iter().map(|field| format!("spec.{field}")).collect()
 }
 
@@ -231,53 +245,67 @@ impl FlatCondition<'_> {
 
 /// The conditions of a status, excluding parent and ancestor entries of controllers other than `controller`.
 pub fn flat_conditions<'s>(status: &'s Value, controller: &str) -> Vec<FlatCondition<'s>> {
-    let list = |name: &str| status.get(name).and_then(Value::as_array).into_iter().flatten();
-    let text = |value: &'s Value, field: &str| value.get(field).and_then(Value::as_str).unwrap_or_default();
-    let listeners = list("listeners").map(|listener| (listener_place(text(listener, "name")), listener));
-    let others = list("parents").chain(list("ancestors"));
-    let is_ours = |entry: &&'s Value| text(entry, "controllerName") == controller;
-    let others = others.filter(is_ours).map(|entry| {
-        let place = entry
-            .get("parentRef")
-            .or_else(|| entry.get("ancestorRef"))
-            .unwrap_or(&Value::Null);
-        let port = place.get("port").and_then(Value::as_u64).map(|port| port.to_string());
-        let [namespace, name, section] = ["namespace", "name", "sectionName"].map(|field| text(place, field));
-        let key = ObjectKey::new(namespace, name).to_string();
-        let parts = [&*key, section, port.as_deref().unwrap_or_default()];
-        (
-            parts
-                .into_iter()
-                .filter(|part| !part.is_empty())
-                .collect::<Vec<_>>()
-                .join(":"),
-            entry,
-        )
-    });
     let mut found = Vec::new();
-    for (place, entry) in std::iter::once((String::new(), status)).chain(listeners).chain(others) {
-        for condition in entry.get("conditions").and_then(Value::as_array).into_iter().flatten() {
-            let [about, status, reason, message] =
-                ["type", "status", "reason", "message"].map(|field| text(condition, field));
-            found.push(FlatCondition {
-                place: place.clone(),
-                about,
-                status,
-                reason,
-                message,
-            });
+    add_conditions(status, "", &mut found);
+    for listener in list_field(status, "listeners") {
+        add_conditions(listener, &listener_place(string_field(listener, "name")), &mut found);
+    }
+    for entry in list_field(status, "parents")
+        .iter()
+        .chain(list_field(status, "ancestors"))
+    {
+        if string_field(entry, "controllerName") == controller {
+            add_conditions(entry, &parent_place(entry), &mut found);
         }
     }
     found
 }
 
+/// Adds the conditions of a status, or of one of its entries, to `found`.
+fn add_conditions<'s>(entry: &'s Value, place: &str, found: &mut Vec<FlatCondition<'s>>) {
+    for condition in list_field(entry, "conditions") {
+        found.push(FlatCondition {
+            place: place.to_owned(),
+            about: string_field(condition, "type"),
+            status: string_field(condition, "status"),
+            reason: string_field(condition, "reason"),
+            message: string_field(condition, "message"),
+        });
+    }
+}
+
+/// The `place` of the conditions of a parent or ancestor entry: `namespace/name:section:port`, without missing parts.
+fn parent_place(entry: &Value) -> String {
+    let Some(reference) = entry.get("parentRef").or(entry.get("ancestorRef")) else {
+        return String::new();
+    };
+    let key = ObjectKey::new(string_field(reference, "namespace"), string_field(reference, "name"));
+    let mut parts = vec![key.to_string(), string_field(reference, "sectionName").to_owned()];
+    if let Some(port) = reference.get("port").and_then(Value::as_u64) {
+        parts.push(port.to_string());
+    }
+    parts.retain(|part| !part.is_empty());
+    parts.join(":")
+}
+
 /// Whether an entry of a status says that the object isn't accepted.
 fn is_not_accepted(entry: &Value) -> bool {
-    let conditions = entry.get("conditions").and_then(Value::as_array);
-    conditions.into_iter().flatten().any(|condition| {
-        let text = |field: &str| condition.get(field).and_then(Value::as_str);
-        text("type") == Some("Accepted") && text("status") == Some("False")
-    })
+    list_field(entry, "conditions")
+        .iter()
+        .any(|condition| string_field(condition, "type") == "Accepted" && string_field(condition, "status") == "False")
+}
+
+/// The list in `field`; empty if there is none.
+fn list_field<'v>(value: &'v Value, field: &str) -> &'v [Value] {
+    match value.get(field) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
+    }
+}
+
+/// The string in `field`; empty if there is none.
+fn string_field<'v>(value: &'v Value, field: &str) -> &'v str {
+    value.get(field).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// The `place` of the conditions of the listener `name`.
@@ -414,7 +442,10 @@ spec:
             ),
         ]);
         let found = takeover_differences(resources, &before, &Config::default());
-        let summary: Vec<_> = found.iter().map(|it| (it.closes, it.object.to_string())).collect();
+        let summary: Vec<_> = found
+            .iter()
+            .map(|difference| (difference.closes, difference.object.to_string()))
+            .collect();
         // OIDC discovery and Wasm downloads are assumed to succeed.
         assert_eq!(summary, [(true, "TCPRoute shop/queue".to_owned())], "{found:#?}");
     }

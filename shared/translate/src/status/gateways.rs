@@ -46,27 +46,35 @@ pub fn gateway_class_status(class: &ClassDecision) -> GatewayClassStatus {
 pub fn gateway_status(context: &GatewayContext, found: &BTreeMap<Arc<str>, ListenerSummary>) -> GatewayStatus {
     let mut conditions = vec![accepted(context)];
     conditions.extend(context.conditions.iter().cloned());
+
     // Nothing is programmed from a Gateway's listeners while its EnvoyProxy is missing.
-    let own = if context.misses_its_envoy_proxy {
-        &[]
+    let listeners = if context.misses_its_envoy_proxy {
+        Vec::new()
     } else {
-        context.listeners_of(&context.parent())
+        listener_statuses(context.listeners_of(&context.parent()), found)
     };
-    let listeners = listener_statuses(own, found);
-    let is_accepted = |set: &&ObjectKey| {
-        let listeners = context.listeners_of(&Parent::listener_set((*set).clone()));
-        listeners
-            .iter()
-            .any(|listener| status::is_true(&listener.conditions, ACCEPTED))
-    };
-    let sets = context.listener_sets.iter().filter(is_accepted).count();
-    let attached_listener_sets = i32::try_from(sets).ok().filter(|number| *number > 0);
     GatewayStatus {
         addresses: Vec::new(),
         conditions,
         listeners,
-        attached_listener_sets,
+        attached_listener_sets: attached_listener_sets(context),
     }
+}
+
+/// How many of the Gateway's ListenerSets have an accepted listener; `None` instead of 0.
+fn attached_listener_sets(context: &GatewayContext) -> Option<i32> {
+    let mut count = 0;
+    for key in &context.listener_sets {
+        let set = Parent::listener_set(key.clone());
+        if context.listeners_of(&set).iter().any(is_accepted) {
+            count += 1;
+        }
+    }
+    if count == 0 { None } else { Some(count) }
+}
+
+fn is_accepted(listener: &ListenerContext) -> bool {
+    status::is_true(&listener.conditions, ACCEPTED)
 }
 
 /// A Gateway is accepted when at least one of its listeners is.
@@ -75,24 +83,20 @@ fn accepted(context: &GatewayContext) -> Condition {
     if let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) {
         return status::false_condition(ACCEPTED, fault.reason, fault.to_string(), generation);
     }
-    let own = context.listeners_of(&context.parent());
-    let invalid: BTreeSet<&str> = own
+
+    let listeners = context.listeners_of(&context.parent());
+    let invalid: BTreeSet<&str> = listeners
         .iter()
-        .filter(|listener| !status::is_true(&listener.conditions, ACCEPTED))
+        .filter(|listener| !is_accepted(listener))
         .map(|listener| listener.listener.name.as_str())
         .collect();
-    let names = invalid.iter().copied().collect::<Vec<_>>().join(", ");
     if invalid.is_empty() {
-        status::true_condition(
-            ACCEPTED,
-            ACCEPTED,
-            "the Gateway is managed by this controller and its listeners are valid",
-            generation,
-        )
-    } else if own
-        .iter()
-        .any(|listener| status::is_true(&listener.conditions, ACCEPTED))
-    {
+        let message = "the Gateway is managed by this controller and its listeners are valid";
+        return status::true_condition(ACCEPTED, ACCEPTED, message, generation);
+    }
+
+    let names = Vec::from_iter(invalid).join(", ");
+    if listeners.iter().any(is_accepted) {
         let message = format!("some listeners are invalid; see their conditions: {names}");
         status::true_condition(ACCEPTED, LISTENERS_NOT_VALID, message, generation)
     } else {
@@ -145,35 +149,50 @@ pub fn envoy_proxy_status<'c>(
 ) -> Option<EnvoyProxyStatus> {
     let mut ancestors = Vec::new();
     let gateways: Vec<&Arc<GatewayContext>> = gateways.collect();
+
     for class in classes {
-        if let Some(proxy) = class.envoy_proxy.as_ref().filter(|proxy| proxy.key() == *key) {
-            let faults: Vec<Diagnostic> = class
-                .envoy_proxy_faults
-                .iter()
-                .chain(&class.part_fault)
-                .cloned()
-                .collect();
-            let mut warnings = class.envoy_proxy_warnings.clone();
-            let users = gateways
-                .iter()
-                .filter(|it| it.own_envoy_proxy.is_none() && *it.gateway.spec.gateway_class_name == *class.name);
-            for warning in users.flat_map(|it| &it.envoy_proxy_warnings) {
-                if !warnings.contains(warning) {
-                    warnings.push(warning.clone());
-                }
-            }
-            ancestors.push(ancestor(proxy, &faults, &warnings, class_reference(&class.name)));
+        if let Some(proxy) = &class.envoy_proxy
+            && proxy.key() == *key
+        {
+            ancestors.push(for_class(proxy, class, &gateways));
         }
     }
-    for context in gateways
-        .iter()
-        .filter(|context| context.own_envoy_proxy.as_ref() == Some(key))
-    {
-        let faults = &context.own_envoy_proxy_faults;
-        let warnings = &context.envoy_proxy_warnings;
-        ancestors.extend(found.map(|it| for_gateway(it, faults, warnings, &context.gateway.key())));
+    for context in &gateways {
+        if let Some(proxy) = found
+            && context.own_envoy_proxy.as_ref() == Some(key)
+        {
+            let faults = &context.own_envoy_proxy_faults;
+            let warnings = &context.envoy_proxy_warnings;
+            ancestors.push(for_gateway(proxy, faults, warnings, &context.gateway.key()));
+        }
     }
-    (!ancestors.is_empty()).then_some(EnvoyProxyStatus { ancestors })
+
+    if ancestors.is_empty() {
+        return None;
+    }
+    Some(EnvoyProxyStatus { ancestors })
+}
+
+/// An EnvoyProxy's ancestor status for a class that references it. It includes the warnings of the `gateways` that get
+/// the EnvoyProxy from that class.
+fn for_class(proxy: &EnvoyProxy, class: &ClassDecision, gateways: &[&Arc<GatewayContext>]) -> EnvoyProxyAncestorStatus {
+    let mut faults = class.envoy_proxy_faults.clone();
+    if let Some(fault) = &class.part_fault {
+        faults.push(fault.clone());
+    }
+
+    let mut warnings = class.envoy_proxy_warnings.clone();
+    for context in gateways {
+        if context.own_envoy_proxy.is_some() || *context.gateway.spec.gateway_class_name != *class.name {
+            continue;
+        }
+        for warning in &context.envoy_proxy_warnings {
+            if !warnings.contains(warning) {
+                warnings.push(warning.clone());
+            }
+        }
+    }
+    ancestor(proxy, &faults, &warnings, class_reference(&class.name))
 }
 
 /// An EnvoyProxy's ancestor status for a Gateway that references it.
@@ -209,25 +228,39 @@ fn ancestor(
     ancestor_ref: ParentReference,
 ) -> EnvoyProxyAncestorStatus {
     let generation = proxy.metadata.generation;
-    let join_messages = |all: &[Diagnostic]| all.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-    let condition = if faults.is_empty() {
+    let accepted = if faults.is_empty() {
         status::true_condition(ACCEPTED, ACCEPTED, "EnvoyProxy has been accepted.", generation)
     } else {
         status::false_condition(ACCEPTED, INVALID_PARAMETERS, join_messages(faults), generation)
     };
-    let warning = warnings.first().map(|first| {
-        let alike = warnings.iter().all(|warning| warning.reason == first.reason);
-        status::true_condition(
-            "Warning",
-            if alike { first.reason } else { "Warnings" },
-            join_messages(warnings),
-            generation,
-        )
-    });
+
+    let mut conditions = vec![accepted];
+    if let Some(warning) = warning_condition(warnings, generation) {
+        conditions.push(warning);
+    }
     EnvoyProxyAncestorStatus {
-        conditions: [condition].into_iter().chain(warning).collect(),
+        conditions,
         ancestor_ref,
     }
+}
+
+/// The `Warning` condition, if there are warnings. Its reason is theirs, or `Warnings` if they differ.
+pub(super) fn warning_condition(warnings: &[Diagnostic], generation: i64) -> Option<Condition> {
+    let first = warnings.first()?;
+    let have_one_reason = warnings.iter().all(|warning| warning.reason == first.reason);
+    let reason = if have_one_reason { first.reason } else { "Warnings" };
+    Some(status::true_condition(
+        "Warning",
+        reason,
+        join_messages(warnings),
+        generation,
+    ))
+}
+
+/// The paths and messages of `diagnostics`, as the message of one condition.
+pub(super) fn join_messages(diagnostics: &[Diagnostic]) -> String {
+    let messages: Vec<String> = diagnostics.iter().map(ToString::to_string).collect();
+    messages.join("; ")
 }
 
 #[cfg(test)]
@@ -331,7 +364,7 @@ mod tests {
         let counts: Vec<_> = status
             .listeners
             .iter()
-            .map(|it| (it.name.as_str(), it.attached_routes))
+            .map(|listener| (listener.name.as_str(), listener.attached_routes))
             .collect();
         assert_eq!(counts, [("a", 0), ("b", 2)]);
         assert_eq!(status.listeners[0].supported_kinds[0].group, None);

@@ -13,7 +13,7 @@ use gateway_api::status::{false_condition, is_true, true_condition};
 
 use super::gateways::listener_statuses;
 use crate::engine::assembly::ListenerSummary;
-use crate::fleets::fleet::GatewayContext;
+use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::parent::Parent;
 
 const ACCEPTED: &str = "Accepted";
@@ -29,46 +29,55 @@ pub fn listener_set_status(
     let generation = set.metadata.generation;
     let parent = Parent::listener_set(set.key());
     let gateway = context.parent();
-    let refused = |reason: &str, message: String| ListenerSetStatus {
-        conditions: [ACCEPTED, PROGRAMMED]
-            .map(|it| false_condition(it, reason, message.clone(), generation))
-            .into(),
-        listeners: Vec::new(),
-    };
     if context.failed.is_some() {
-        return refused(
-            "ParentNotAccepted",
-            format!("{gateway} is not accepted; see its status"),
-        );
+        let message = format!("{gateway} is not accepted; see its status");
+        return rejected_status("ParentNotAccepted", &message, generation);
     }
     if !context.has(&parent) {
         let message =
             format!("{gateway} does not allow ListenerSets from this namespace; see its spec.allowedListeners");
-        return refused("NotAllowed", message);
+        return rejected_status("NotAllowed", &message, generation);
     }
+
     let listeners = context.listeners_of(&parent);
-    let condition = |kind: &str| -> Condition {
-        match listeners.iter().filter(|it| is_true(&it.conditions, kind)).count() {
-            0 => false_condition(
-                kind,
-                LISTENERS_NOT_VALID,
-                "no listener is valid; see their conditions",
-                generation,
-            ),
-            number if number == listeners.len() => true_condition(kind, kind, "all listeners are valid", generation),
-            _ => {
-                let reason = if kind == ACCEPTED { LISTENERS_NOT_VALID } else { kind };
-                true_condition(
-                    kind,
-                    reason,
-                    "some listeners are invalid; see their conditions",
-                    generation,
-                )
-            }
-        }
-    };
     ListenerSetStatus {
-        conditions: [ACCEPTED, PROGRAMMED].map(condition).into(),
+        conditions: vec![
+            summary_condition(ACCEPTED, listeners, generation),
+            summary_condition(PROGRAMMED, listeners, generation),
+        ],
         listeners: listener_statuses(listeners, found),
     }
+}
+
+/// The status of a ListenerSet that isn't attached to its Gateway.
+fn rejected_status(reason: &str, message: &str, generation: i64) -> ListenerSetStatus {
+    ListenerSetStatus {
+        conditions: vec![
+            false_condition(ACCEPTED, reason, message, generation),
+            false_condition(PROGRAMMED, reason, message, generation),
+        ],
+        listeners: Vec::new(),
+    }
+}
+
+/// The ListenerSet's condition of type `kind`: true if that condition is true on at least one of its listeners.
+fn summary_condition(kind: &str, listeners: &[ListenerContext], generation: i64) -> Condition {
+    let valid = listeners
+        .iter()
+        .filter(|listener| is_true(&listener.conditions, kind))
+        .count();
+    if valid == 0 {
+        let message = "no listener is valid; see their conditions";
+        return false_condition(kind, LISTENERS_NOT_VALID, message, generation);
+    }
+    if valid == listeners.len() {
+        return true_condition(kind, kind, "all listeners are valid", generation);
+    }
+    let reason = if kind == ACCEPTED { LISTENERS_NOT_VALID } else { kind };
+    true_condition(
+        kind,
+        reason,
+        "some listeners are invalid; see their conditions",
+        generation,
+    )
 }

@@ -6,6 +6,7 @@ pub mod differences;
 pub mod gateways;
 pub mod listener_sets;
 pub mod object;
+mod overrides;
 pub mod places;
 pub mod policies;
 pub(super) mod programmed;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::policy::status::PolicyStatus;
-use gateway_api::raw_object::{RawId, of_extension_key};
+use gateway_api::raw_object::{RawId, split_extension_key};
 use gateway_api::status::live::{LiveFleet, LiveFleets};
 use gateway_api::status::merge::DesiredStatus;
 use gateway_ir::build_report::XdsBuildReport;
@@ -64,15 +64,18 @@ pub type HeldFleets = BTreeMap<Arc<str>, String>;
 /// The live state of a Gateway's fleet. A failed Gateway's fleet may be under another key: without the class's
 /// EnvoyProxy, it is unknown whether Gateways are merged.
 pub(super) fn live_of<'l>(live: &'l LiveFleets, context: &GatewayContext) -> Option<&'l LiveFleet> {
-    let runs = |key: &str| live.get(key).filter(|fleet| fleet.service.is_some());
-    let otherwise = || {
-        let gateway = &context.gateway;
-        runs(&gateway.key().to_string()).or_else(|| runs(&gateway.spec.gateway_class_name))
-    };
-    let elsewhere = || context.failed.as_ref().and_then(|_| otherwise());
-    runs(&context.ir_key)
-        .or_else(elsewhere)
-        .or_else(|| live.get(&context.ir_key))
+    let with_service = |key: &str| live.get(key).filter(|fleet| fleet.service.is_some());
+    if let Some(fleet) = with_service(&context.ir_key) {
+        return Some(fleet);
+    }
+    if context.failed.is_some() {
+        let unmerged = with_service(&context.gateway.key().to_string());
+        let merged = with_service(&context.gateway.spec.gateway_class_name);
+        if let Some(fleet) = unmerged.or(merged) {
+            return Some(fleet);
+        }
+    }
+    live.get(&context.ir_key)
 }
 
 /// The statuses of all objects we are responsible for, by kind and then by name. Without `live`, the live state of
@@ -104,12 +107,13 @@ pub fn each_object_status<'a>(
         held: &NONE_HELD,
         served,
     };
-    // A policy that targets none of our objects gets no status in the cluster, but is listed here with an empty one.
-    let nowhere = |subject: &StatusSubject| {
-        matches!(subject.kind, StatusSubjectKind::Raw(_)).then(|| value(&PolicyStatus::default()))
-    };
     statuses.subjects().into_iter().filter_map(move |subject| {
-        let status = statuses.of(&subject).or_else(|| nowhere(&subject))?;
+        let status = match statuses.of(&subject) {
+            Some(status) => status,
+            // A policy that targets none of our objects gets no status in the cluster, but is listed with an empty one.
+            None if matches!(subject.kind, StatusSubjectKind::Raw(_)) => value(&PolicyStatus::default()),
+            None => return None,
+        };
         Some(object_status(resources, &subject, status))
     })
 }
@@ -120,7 +124,7 @@ impl Statuses<'_> {
         // Policies are subjects even if they have no decision.
         let Translation {
             classes,
-            fleets,
+            fleets: _,
             routes,
             policies: _,
             listeners: _,
@@ -128,25 +132,31 @@ impl Statuses<'_> {
             unclassed: _,
             wanted: _,
         } = self.translation;
-        let gateways = || fleets.values().flat_map(|fleet| &fleet.gateways);
         let mut subjects: Vec<StatusSubject> = Vec::new();
         let mut add = |kind, key| subjects.push(StatusSubject::new(kind, key));
-        classes
-            .values()
-            .for_each(|class| add(StatusSubjectKind::GatewayClass, class.class.key()));
-        named_envoy_proxies(classes.values(), gateways()).for_each(|key| add(StatusSubjectKind::EnvoyProxy, key));
-        gateways().for_each(|context| add(StatusSubjectKind::Gateway, context.gateway.key()));
-        let sets = self.resources.listener_sets().keys();
-        sets.for_each(|key| add(StatusSubjectKind::ListenerSet, key.clone()));
-        routes
-            .keys()
-            .for_each(|RouteId { kind, key }| add(StatusSubjectKind::Route(*kind), key.clone()));
-        self.resources
-            .backends()
-            .iter()
-            .for_each(|backend| add(StatusSubjectKind::Backend, backend.key()));
-        let raw_objects = self.resources.raw_objects().iter();
-        raw_objects.for_each(|object| add(StatusSubjectKind::Raw(object.id.kind), object.id.key.clone()));
+
+        for class in classes.values() {
+            add(StatusSubjectKind::GatewayClass, class.class.key());
+        }
+        for key in named_envoy_proxies(classes.values(), self.translation.gateway_contexts()) {
+            add(StatusSubjectKind::EnvoyProxy, key);
+        }
+        for context in self.translation.gateway_contexts() {
+            add(StatusSubjectKind::Gateway, context.gateway.key());
+        }
+        for key in self.resources.listener_sets().keys() {
+            add(StatusSubjectKind::ListenerSet, key.clone());
+        }
+        for RouteId { kind, key } in routes.keys() {
+            add(StatusSubjectKind::Route(*kind), key.clone());
+        }
+        for backend in self.resources.backends().iter() {
+            add(StatusSubjectKind::Backend, backend.key());
+        }
+        for object in self.resources.raw_objects().iter() {
+            add(StatusSubjectKind::Raw(object.id.kind), object.id.key.clone());
+        }
+
         subjects.sort_unstable();
         subjects.dedup();
         subjects
@@ -182,11 +192,11 @@ impl Statuses<'_> {
                 key: subject.key.clone(),
             })
         {
-            let failed = fragment
-                .parents
-                .iter()
-                .filter(|it| matches!(it.outcome, ParentOutcome::FailedGateway { .. }));
-            left_alone.extend(failed.map(|parent| value(&parent.parent)));
+            for parent in &fragment.parents {
+                if matches!(parent.outcome, ParentOutcome::FailedGateway { .. }) {
+                    left_alone.push(value(&parent.parent));
+                }
+            }
         }
         DesiredStatus {
             status: self.of(subject),
@@ -211,10 +221,10 @@ impl Statuses<'_> {
     }
 
     fn envoy_proxy(&self, key: &ObjectKey) -> Option<Value> {
-        let Translation { classes, fleets, .. } = self.translation;
-        let gateways = fleets.values().flat_map(|fleet| &fleet.gateways);
+        let classes = self.translation.classes.values();
         let found = self.resources.envoy_proxies().get(key);
-        envoy_proxy_status(key, found, classes.values(), gateways).map(|status| value(&status))
+        let status = envoy_proxy_status(key, found, classes, self.translation.gateway_contexts())?;
+        Some(value(&status))
     }
 
     fn gateway(&self, key: &ObjectKey) -> Option<Value> {
@@ -238,7 +248,10 @@ impl Statuses<'_> {
         let fragment = routes.get(&RouteId { kind, key: key.clone() })?;
         let mut status = route_status(fragment, listeners, &self.config.controller_name);
         refused_rules::add(&mut status, fragment, &self.served.refused);
-        (!status.parents.is_empty()).then(|| value(&status))
+        if status.parents.is_empty() {
+            return None;
+        }
+        Some(value(&status))
     }
 }
 
@@ -256,12 +269,15 @@ fn object_status(resources: &Resources, subject: &StatusSubject, status: Value) 
     }
     let mut api_version = names.api_version();
     let mut kind = Cow::Borrowed(names.kind);
+
     // An extension server's object carries its own kind and API version.
-    if let Some((_, own_kind, name)) = of_extension_key(key).filter(|_| names.versions.is_empty()) {
+    if names.versions.is_empty()
+        && let Some((_group, extension_kind, name)) = split_extension_key(key)
+    {
         let object = resources.raw_objects().get(names.kind, key);
-        let own_version = object.and_then(|object| object.spec.get("apiVersion")?.as_str());
-        own_version.unwrap_or_default().clone_into(&mut api_version);
-        kind = Cow::Owned(own_kind.to_owned());
+        let version = object.and_then(|object| object.spec.get("apiVersion")?.as_str());
+        version.unwrap_or_default().clone_into(&mut api_version);
+        kind = Cow::Owned(extension_kind.to_owned());
         metadata.insert("name", name.into());
     }
     ObjectStatus {

@@ -3,9 +3,9 @@
 use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::gateway_api::references::ParentReference;
-use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta};
+use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::raw_object::{PolicyTarget, RawKind, RawObject, TargetKind};
-use gateway_resources::Resources;
+use gateway_resources::{Kind, Resources};
 
 use crate::decision::{ParentDecision, ParentOutcome, RouteKind};
 use crate::engine::assembly::RouteId;
@@ -28,13 +28,13 @@ pub struct PolicyAncestors<'a> {
 impl PolicyAncestors<'_> {
     /// The Gateways, ListenerSets and classes of ours that a policy affects.
     pub fn of(&self, policy: &RawObject) -> Vec<ParentReference> {
-        let own = &policy.id.key.namespace;
+        let namespace = &policy.id.key.namespace;
         let mut found: Vec<ParentReference> = Vec::new();
         for target in &policy.targets {
             match target {
                 PolicyTarget::Named { kind, name, section } => {
                     let key = ObjectKey {
-                        namespace: own.clone(),
+                        namespace: namespace.clone(),
                         name: name.clone(),
                     };
                     self.add_ancestors(*kind, &key, section.as_deref(), &mut found);
@@ -46,16 +46,15 @@ impl PolicyAncestors<'_> {
                 }
             }
         }
-        let of_backends = decisions(self.translation, policy)
-            .filter(|it| policy.id.kind == RawKind::BackendTlsPolicy || it.is_about_backend && !it.is_partial);
-        found.extend(of_backends.map(|decision| decision.ancestor.clone()));
-        let mut each = Vec::with_capacity(found.len());
-        for reference in found {
-            if !each.contains(&reference) {
-                each.push(reference);
+
+        // A policy on a backend affects the Gateways whose routes use that backend.
+        let is_backend_tls = policy.id.kind == RawKind::BackendTlsPolicy;
+        for decision in decisions(self.translation, policy) {
+            if is_backend_tls || (decision.is_about_backend && !decision.is_partial) {
+                found.push(decision.ancestor.clone());
             }
         }
-        each
+        without_duplicates(found)
     }
 
     /// Adds the ancestors of one target.
@@ -66,83 +65,98 @@ impl PolicyAncestors<'_> {
         section: Option<&str>,
         found: &mut Vec<ParentReference>,
     ) {
-        let route = match kind {
+        match kind {
             TargetKind::Gateway => {
-                let gateway = self.translation.gateway(key);
-                found.extend(gateway.map(|gateway| gateway.parent().ancestor(section)));
-                return;
+                if let Some(gateway) = self.translation.gateway(key) {
+                    found.push(gateway.parent().ancestor(section));
+                }
             }
             TargetKind::ListenerSet => {
-                let gateway = self.resources.listener_sets().get(key).and_then(|set| set.gateway());
-                let gateway = gateway.and_then(|gateway| self.translation.gateway(&gateway));
-                found.extend(gateway.map(|_| Parent::listener_set(key.clone()).ancestor(section)));
-                return;
+                if let Some(set) = self.resources.listener_sets().get(key)
+                    && let Some(gateway) = set.gateway()
+                    && self.translation.gateway(&gateway).is_some()
+                {
+                    found.push(Parent::listener_set(key.clone()).ancestor(section));
+                }
             }
             TargetKind::GatewayClass => {
-                let class = self.translation.classes.get(&key.name);
-                found.extend(class.map(|class| ancestor(GatewayClass::KIND, &ObjectKey::cluster(&class.name), None)));
-                return;
+                if let Some(class) = self.translation.classes.get(&key.name) {
+                    found.push(ancestor(GatewayClass::KIND, &ObjectKey::cluster(&class.name), None));
+                }
             }
-            TargetKind::HttpRoute => RouteKind::Http,
-            TargetKind::TlsRoute => RouteKind::Tls,
-            TargetKind::TcpRoute => RouteKind::Tcp,
-            TargetKind::UdpRoute => RouteKind::Udp,
-            TargetKind::GrpcRoute => RouteKind::Grpc,
-            TargetKind::Service | TargetKind::ServiceImport | TargetKind::Backend => return,
-        };
-        let fragment = self.translation.routes.get(&RouteId {
-            kind: route,
-            key: key.clone(),
-        });
-        found.extend(
-            fragment
-                .into_iter()
-                .flat_map(|fragment| &fragment.parents)
-                .filter_map(parent_of),
-        );
+            TargetKind::HttpRoute => self.add_route_parents(RouteKind::Http, key, found),
+            TargetKind::TlsRoute => self.add_route_parents(RouteKind::Tls, key, found),
+            TargetKind::TcpRoute => self.add_route_parents(RouteKind::Tcp, key, found),
+            TargetKind::UdpRoute => self.add_route_parents(RouteKind::Udp, key, found),
+            TargetKind::GrpcRoute => self.add_route_parents(RouteKind::Grpc, key, found),
+            TargetKind::Service | TargetKind::ServiceImport | TargetKind::Backend => {}
+        }
+    }
+
+    /// Adds the Gateways and ListenerSets of ours that a route names as its parents.
+    fn add_route_parents(&self, kind: RouteKind, key: &ObjectKey, found: &mut Vec<ParentReference>) {
+        let id = RouteId { kind, key: key.clone() };
+        if let Some(fragment) = self.translation.routes.get(&id) {
+            found.extend(fragment.parents.iter().filter_map(parent_of));
+        }
     }
 
     /// The objects of `kind` that a policy selects by their labels.
     pub fn selected(&self, policy: &RawObject, kind: TargetKind) -> Vec<ObjectKey> {
+        let resources = self.resources;
+        match kind {
+            TargetKind::Gateway => self.selected_among(resources.gateways(), policy, kind),
+            TargetKind::GatewayClass if policy.id.kind == RawKind::Extension => {
+                self.selected_among(resources.gateway_classes(), policy, kind)
+            }
+            TargetKind::ListenerSet => self.selected_among(resources.listener_sets(), policy, kind),
+            TargetKind::HttpRoute => self.selected_among(resources.http_routes(), policy, kind),
+            TargetKind::GrpcRoute => self.selected_among(resources.grpc_routes(), policy, kind),
+            TargetKind::TlsRoute => self.selected_among(resources.tls_routes(), policy, kind),
+            TargetKind::TcpRoute => self.selected_among(resources.tcp_routes(), policy, kind),
+            TargetKind::UdpRoute => self.selected_among(resources.udp_routes(), policy, kind),
+            _ => Vec::new(),
+        }
+    }
+
+    /// The `objects`, which are of `kind`, that a policy is attached to.
+    fn selected_among<T: Object + PartialEq>(
+        &self,
+        objects: &Kind<T>,
+        policy: &RawObject,
+        kind: TargetKind,
+    ) -> Vec<ObjectKey> {
         // Selection depends on neither attachments nor configuration.
         let attachments = Attachments::default();
         let config = Config::default();
         let view = TrackedResources::new(self.resources, &attachments, &config);
-        let resources = self.resources;
-        let is_selected = |metadata: &ObjectMeta, key: &ObjectKey| {
-            let found = attached(
-                &view,
-                TargetObject {
-                    kind,
-                    key,
-                    labels: &metadata.labels,
-                },
-            );
-            found.iter().any(|it| it.policy.id == policy.id)
-        };
-        macro_rules! among {
-            ($table:ident) => {
-                resources
-                    .$table()
-                    .iter()
-                    .map(|it| (it.key(), it))
-                    .filter(|(key, it)| is_selected(&it.metadata, key))
-                    .map(|(key, _)| key)
-                    .collect()
+
+        let mut selected = Vec::new();
+        for object in objects.iter() {
+            let key = object.key();
+            let target = TargetObject {
+                kind,
+                key: &key,
+                labels: &object.metadata().labels,
             };
+            let is_selected = attached(&view, target).iter().any(|found| found.policy.id == policy.id);
+            if is_selected {
+                selected.push(key);
+            }
         }
-        match kind {
-            TargetKind::Gateway => among!(gateways),
-            TargetKind::GatewayClass if policy.id.kind == RawKind::Extension => among!(gateway_classes),
-            TargetKind::ListenerSet => among!(listener_sets),
-            TargetKind::HttpRoute => among!(http_routes),
-            TargetKind::GrpcRoute => among!(grpc_routes),
-            TargetKind::TlsRoute => among!(tls_routes),
-            TargetKind::TcpRoute => among!(tcp_routes),
-            TargetKind::UdpRoute => among!(udp_routes),
-            _ => Vec::new(),
+        selected
+    }
+}
+
+/// The first occurrence of each reference, in order.
+fn without_duplicates(references: Vec<ParentReference>) -> Vec<ParentReference> {
+    let mut distinct = Vec::with_capacity(references.len());
+    for reference in references {
+        if !distinct.contains(&reference) {
+            distinct.push(reference);
         }
     }
+    distinct
 }
 
 /// The Gateway or ListenerSet of ours that a parentRef of a route names.

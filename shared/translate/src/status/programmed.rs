@@ -24,8 +24,9 @@ pub(crate) fn add(
 ) {
     let nothing = LiveFleet::default();
     let fleet = fleet.unwrap_or(&nothing);
-    let requested = RequestedAddresses::by(context);
+    let requested = RequestedAddresses::from_gateway(context);
     status.addresses = addresses(fleet, &requested);
+
     let accepted = is_true(&status.conditions, "Accepted");
     let condition = match held {
         Some(held) if accepted => {
@@ -45,7 +46,7 @@ struct RequestedAddresses<'a> {
 }
 
 impl<'a> RequestedAddresses<'a> {
-    fn by(context: &'a GatewayContext) -> Self {
+    fn from_gateway(context: &'a GatewayContext) -> Self {
         let mut ips = Vec::new();
         let mut hostnames = Vec::new();
         for GatewaySpecAddress { r#type, value } in &context.gateway.spec.addresses {
@@ -70,88 +71,107 @@ fn addresses(fleet: &LiveFleet, requested: &RequestedAddresses<'_>) -> Vec<Gatew
     let Some(LiveService { addresses, fixed }) = &fleet.service else {
         return Vec::new();
     };
-    let address = |kind, value: &String| GatewayStatusAddress {
+    let status_address = |kind, value: &String| GatewayStatusAddress {
         r#type: Some(kind),
         value: value.clone(),
     };
     if !requested.is_empty() {
-        return fixed.iter().map(|ip| address(AddressType::IpAddress, ip)).collect();
+        return fixed
+            .iter()
+            .map(|ip| status_address(AddressType::IpAddress, ip))
+            .collect();
     }
-    let of = |wanted: fn(&LiveAddress) -> bool| addresses.iter().filter(move |address| wanted(address));
-    of(|address| matches!(address, LiveAddress::Ip(_)))
-        .chain(of(|address| matches!(address, LiveAddress::Hostname(_))))
-        .map(|it| match it {
-            LiveAddress::Ip(ip) => address(AddressType::IpAddress, ip),
-            LiveAddress::Hostname(name) => address(AddressType::Hostname, name),
-        })
-        .collect()
+
+    // IP addresses come before hostnames.
+    let mut ips = Vec::new();
+    let mut hostnames = Vec::new();
+    for address in addresses {
+        match address {
+            LiveAddress::Ip(ip) => ips.push(status_address(AddressType::IpAddress, ip)),
+            LiveAddress::Hostname(name) => hostnames.push(status_address(AddressType::Hostname, name)),
+        }
+    }
+    ips.extend(hostnames);
+    ips
 }
 
-/// The `Programmed` condition. `has` is the number of addresses the Gateway has.
+/// The `Programmed` condition.
 fn programmed(
     context: &GatewayContext,
     accepted: bool,
     fleet: &LiveFleet,
     requested: &RequestedAddresses<'_>,
-    has: usize,
+    address_count: usize,
     config: &Config,
 ) -> Condition {
     let generation = context.gateway.metadata.generation;
+    let rollout_failure = fleet.rollout.as_ref().map(|failure| with_field(failure, context));
+
+    if let Some((reason, mut message)) = why_not_programmed(accepted, fleet, requested, address_count, config) {
+        if let Some(cause) = fleet.problem.as_ref().or(rollout_failure.as_ref()) {
+            message = format!("{message}: {cause}");
+        }
+        return false_condition(PROGRAMMED, reason, message, generation);
+    }
+
+    let mut message = if config.infra_remotely_managed {
+        "The Gateway has an address, and its proxies are managed by a remote infrastructure provider".to_owned()
+    } else {
+        let LiveWorkload {
+            existing, available, ..
+        } = fleet.workload.unwrap_or_default();
+        format!("The Gateway has an address, and {available}/{existing} proxies are available")
+    };
+    if address_count > MAX_ADDRESSES {
+        message = format!("{message}; it has {address_count} addresses, of which the first {MAX_ADDRESSES} are shown");
+    }
+    if let Some(failure) = rollout_failure
+        && !config.infra_remotely_managed
+    {
+        message = format!("{message}; {failure}");
+    }
+    true_condition(PROGRAMMED, PROGRAMMED, message, generation)
+}
+
+/// The reason and the message for `Programmed=False`; `None` if the Gateway is programmed.
+fn why_not_programmed(
+    accepted: bool,
+    fleet: &LiveFleet,
+    requested: &RequestedAddresses<'_>,
+    address_count: usize,
+    config: &Config,
+) -> Option<(&'static str, String)> {
     let LiveFleet {
         service: _,
         workload,
         problem,
-        rollout,
+        rollout: _,
     } = fleet;
-    let rollout = rollout.as_ref().map(|failure| with_field(failure, context));
+    if !accepted {
+        let message = "The Gateway is not accepted, so its resources are not created or updated";
+        return Some(("Invalid", message.to_owned()));
+    }
+    // The agent sees no remote proxies, so an address alone doesn't show that they match the Gateway.
+    if config.infra_remotely_managed && problem.is_some() {
+        return Some(("NoResources", "The proxies may be missing or outdated".to_owned()));
+    }
+    if let Some(message) = unusable(fleet, requested) {
+        return Some(("AddressNotUsable", message));
+    }
+    if address_count == 0 {
+        return Some((
+            "AddressNotAssigned",
+            "The Service of the Gateway has no address yet".to_owned(),
+        ));
+    }
+
     let LiveWorkload {
         desired,
         existing,
         available,
     } = workload.unwrap_or_default();
-    let because = |message: String| match problem.as_ref().or(rollout.as_ref()) {
-        Some(problem) => format!("{message}: {problem}"),
-        None => message,
-    };
-    let not = |reason, message: String| false_condition(PROGRAMMED, reason, because(message), generation);
-    if !accepted {
-        return not(
-            "Invalid",
-            "The Gateway is not accepted, so its resources are not created or updated".to_owned(),
-        );
-    }
-    // The agent sees no remote proxies, so an address alone doesn't show that they match the Gateway.
-    if config.infra_remotely_managed && problem.is_some() {
-        return not("NoResources", "The proxies may be missing or outdated".to_owned());
-    }
-    if let Some(message) = unusable(fleet, requested) {
-        return not("AddressNotUsable", message);
-    }
-    if has == 0 {
-        return not(
-            "AddressNotAssigned",
-            "The Service of the Gateway has no address yet".to_owned(),
-        );
-    }
-    let more = if has > MAX_ADDRESSES {
-        format!("; it has {has} addresses, of which the first {MAX_ADDRESSES} are shown")
-    } else {
-        String::new()
-    };
-    if config.infra_remotely_managed {
-        let message = format!(
-            "The Gateway has an address, and its proxies are managed by a remote infrastructure provider{more}"
-        );
-        return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
-    }
-    if available > 0 {
-        let failure = rollout
-            .as_ref()
-            .map(|failure| format!("; {failure}"))
-            .unwrap_or_default();
-        let message =
-            format!("The Gateway has an address, and {available}/{existing} proxies are available{more}{failure}");
-        return true_condition(PROGRAMMED, PROGRAMMED, message, generation);
+    if config.infra_remotely_managed || available > 0 {
+        return None;
     }
     // Until a proxy is available, it is unknown whether the network routes a requested address to the proxies.
     let reason = if requested.is_empty() {
@@ -159,22 +179,21 @@ fn programmed(
     } else {
         "AddressNotUsable"
     };
-    not(
+    Some((
         reason,
         format!("No proxy is available yet ({desired} desired, {existing} existing)"),
-    )
+    ))
 }
 
 /// Describes `failure`, with the field of the Gateway's EnvoyProxy that causes it.
 fn with_field(failure: &RolloutFailure, context: &GatewayContext) -> String {
-    let manifest = context
-        .envoy_proxy
-        .as_ref()
-        .and_then(|proxy| serde_json::to_value(&**proxy).ok());
-    match manifest.and_then(|manifest| failure.field_in(&manifest)) {
-        Some(path) => format!("{failure}; see {path} of the EnvoyProxy"),
-        None => failure.to_string(),
+    if let Some(proxy) = context.envoy_proxy.as_deref()
+        && let Ok(manifest) = serde_json::to_value(proxy)
+        && let Some(path) = failure.field_in(&manifest)
+    {
+        return format!("{failure}; see {path} of the EnvoyProxy");
     }
+    failure.to_string()
 }
 
 /// Why an address that the Gateway asks for can't be used, if one can't.
@@ -184,23 +203,22 @@ fn unusable(fleet: &LiveFleet, requested: &RequestedAddresses<'_>) -> Option<Str
             "A Service can't be assigned a hostname, so {name:?} can't be used; request IP addresses"
         ));
     }
-    let LiveService { addresses: _, fixed } = match &fleet.service {
-        Some(service) => service,
-        None if requested.ips.is_empty() => return None,
-        None => {
-            return Some(format!(
-                "There is no Service yet that has the addresses {}",
-                requested.ips.join(", ")
-            ));
-        }
+    if requested.ips.is_empty() {
+        return None;
+    }
+    let Some(LiveService { addresses: _, fixed }) = &fleet.service else {
+        return Some(format!(
+            "There is no Service yet that has the addresses {}",
+            requested.ips.join(", ")
+        ));
     };
-    let missing: Vec<&str> = requested
-        .ips
-        .iter()
-        .copied()
-        .filter(|ip| !fixed.iter().any(|has| has == ip))
-        .collect();
-    (!missing.is_empty()).then(|| format!("The Service doesn't have the addresses {}", missing.join(", ")))
+
+    let mut missing = requested.ips.clone();
+    missing.retain(|ip| !fixed.iter().any(|assigned| assigned == ip));
+    if missing.is_empty() {
+        return None;
+    }
+    Some(format!("The Service doesn't have the addresses {}", missing.join(", ")))
 }
 
 #[cfg(test)]

@@ -30,27 +30,44 @@ pub(super) fn owner(rule: &RefusedRule) -> Option<RouteId> {
 
 /// Reports the route's `refused` rules under each parent that accepts the route.
 pub(super) fn add(status: &mut RouteStatus, fragment: &RouteFragment, refused: &[RefusedRule]) {
-    let own = refused
-        .iter()
-        .filter(|rule| owner(rule).is_some_and(|owner| owner.kind == fragment.kind && owner.key == fragment.key));
-    // A non-HTTP route is treated as a single rule.
-    let is_one = !matches!(fragment.kind, RouteKind::Http | RouteKind::Grpc);
-    let rule = |rule: &RefusedRule| if is_one { Some(0) } else { rule_of(&rule.route) };
-    let rules: BTreeMap<usize, &str> = own.filter_map(|it| Some((rule(it)?, &*it.message))).collect();
-    let Some(first) = rules.values().next() else { return };
-    let all = is_one || fragment.parents.iter().all(|parent| parent.rules == rules.len());
-    for conditions in status.parents.iter_mut().map(|parent| &mut parent.conditions) {
-        if !is_true(conditions, "Accepted") {
+    let messages = messages_by_rule(fragment, refused);
+    let Some(first_message) = messages.values().next() else {
+        return;
+    };
+
+    let all_refused = !fragment.kind.is_http() || fragment.parents.iter().all(|parent| parent.rules == messages.len());
+    let condition = if all_refused {
+        false_condition("Accepted", UNSUPPORTED_VALUE, *first_message, fragment.generation)
+    } else {
+        let rules: Vec<&usize> = messages.keys().collect();
+        let message = format!("Rules {rules:?} return 500. {first_message}");
+        true_condition("PartiallyInvalid", UNSUPPORTED_VALUE, message, fragment.generation)
+    };
+
+    for parent in &mut status.parents {
+        if is_true(&parent.conditions, "Accepted") {
+            set(&mut parent.conditions, condition.clone());
+        }
+    }
+}
+
+/// The messages of the `refused` rules that belong to the route, by rule index.
+fn messages_by_rule<'r>(fragment: &RouteFragment, refused: &'r [RefusedRule]) -> BTreeMap<usize, &'r str> {
+    let mut messages = BTreeMap::new();
+    for rule in refused {
+        let belongs_to_route = owner(rule).is_some_and(|id| id.kind == fragment.kind && id.key == fragment.key);
+        if !belongs_to_route {
             continue;
         }
-        set(
-            conditions,
-            if all {
-                false_condition("Accepted", UNSUPPORTED_VALUE, *first, fragment.generation)
-            } else {
-                let message = format!("Rules {:?} return 500. {first}", rules.keys().collect::<Vec<_>>());
-                true_condition("PartiallyInvalid", UNSUPPORTED_VALUE, message, fragment.generation)
-            },
-        );
+        // A non-HTTP route is treated as a single rule.
+        let index = if fragment.kind.is_http() {
+            rule_of(&rule.route)
+        } else {
+            Some(0)
+        };
+        if let Some(index) = index {
+            messages.insert(index, &*rule.message);
+        }
     }
+    messages
 }

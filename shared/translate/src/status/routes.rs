@@ -8,9 +8,12 @@ use gateway_api::gateway_api::route_status::{RouteParentStatus, RouteStatus};
 use gateway_api::kubernetes::condition::{Condition, ConditionStatus};
 use gateway_api::status::{false_condition, set, true_condition};
 
-use crate::decision::{FaultCondition, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment};
+use crate::decision::{
+    FaultCondition, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment,
+};
 use crate::engine::assembly::{ListenerSummary, RouteId};
 use crate::policies::attachment::decision::reason::NOT_INHERITED;
+use crate::policies::enforcement::FailClosedCause;
 
 /// The most parents a status can have (the CRDs' limit).
 const MAX_PARENTS: usize = 32;
@@ -26,215 +29,223 @@ pub fn route_status(
         kind: fragment.kind,
         key: fragment.key.clone(),
     };
-    let parents = fragment
-        .parents
-        .iter()
-        .filter_map(|parent| {
-            let conditions = conditions(fragment, parent, listeners, &owner)?;
-            Some(RouteParentStatus {
+    let mut parents = Vec::new();
+    for parent in &fragment.parents {
+        if matches!(parent.outcome, ParentOutcome::Ours { .. }) {
+            parents.push(RouteParentStatus {
                 parent_ref: parent.parent.clone(),
                 controller_name: controller_name.to_owned(),
-                conditions,
-            })
-        })
-        .collect();
+                conditions: conditions(parent, listeners, &owner, fragment.generation),
+            });
+        }
+    }
     RouteStatus {
         parents: truncate_parents(parents, fragment.generation),
     }
 }
 
-/// The conditions under one parent, if it is ours.
+/// The conditions of the route `owner` under one of our parents.
 fn conditions(
-    fragment: &RouteFragment,
     parent: &ParentDecision,
     listeners: &BTreeMap<Arc<str>, ListenerSummary>,
     owner: &RouteId,
-) -> Option<Vec<Condition>> {
-    let ParentOutcome::Ours {
-        listeners: decisions, ..
-    } = &parent.outcome
-    else {
-        return None;
-    };
-    let generation = fragment.generation;
-    let faults = FaultsByCondition::of(&parent.faults);
-    let mut conditions = Vec::new();
-    let refusal = attachment_failure(decisions.iter().map(|decision| &decision.outcome));
-    let rules_were_translated = !decisions
+    generation: i64,
+) -> Vec<Condition> {
+    // Few routes have more conditions than this.
+    let mut conditions = Vec::with_capacity(4);
+    conditions.push(accepted(parent, generation));
+
+    // With a wrong number of rules, none was translated, so nothing else is known.
+    let has_wrong_rule_count = parent
+        .listeners()
         .iter()
         .any(|decision| matches!(decision.outcome, ListenerOutcome::NotOneRule { .. }));
-    let all_dropped = !parent.dropped_rules.is_empty() && parent.dropped_rules.len() == parent.rules;
-    match refusal {
-        Some((reason, message)) => set(
-            &mut conditions,
-            false_condition("Accepted", reason, message, generation),
-        ),
-        None => match faults.get(FaultCondition::Accepted) {
-            Some((reason, message)) if all_dropped => {
-                set(
-                    &mut conditions,
-                    false_condition("Accepted", &reason, message, generation),
-                );
-            }
-            _ => set(
-                &mut conditions,
-                true_condition("Accepted", "Accepted", "The route is attached", generation),
-            ),
-        },
+    if has_wrong_rule_count {
+        return conditions;
     }
-    if !rules_were_translated {
-        return Some(conditions);
+
+    if !parent.drops_all_rules()
+        && let Some(faults) = summarize(&parent.faults, FaultCondition::Accepted)
+    {
+        let message = format!("Rules {:?} are dropped. {}", parent.dropped_rules, faults.message);
+        conditions.push(true_condition("PartiallyInvalid", &faults.reason, message, generation));
     }
-    if let Some((reason, message)) = faults.get(FaultCondition::Accepted).filter(|_| !all_dropped) {
-        let message = format!("Rules {:?} are dropped. {message}", parent.dropped_rules);
-        set(
-            &mut conditions,
-            true_condition("PartiallyInvalid", &reason, message, generation),
-        );
+    conditions.push(resolved_refs(parent, generation));
+    if let Some(faults) = summarize(&parent.faults, FaultCondition::BackendsAvailable) {
+        conditions.push(false_condition(
+            "BackendsAvailable",
+            &faults.reason,
+            faults.message,
+            generation,
+        ));
     }
-    match faults.get(FaultCondition::ResolvedRefs) {
-        Some((reason, message)) => set(
-            &mut conditions,
-            false_condition("ResolvedRefs", &reason, message, generation),
-        ),
-        None => {
-            let message = "All references of the route are resolved and permitted";
-            set(
-                &mut conditions,
-                true_condition("ResolvedRefs", "ResolvedRefs", message, generation),
-            );
-        }
+    if let Some(cause) = uninheritable_policy(parent) {
+        let message = format!("The route forwards nothing. {cause}");
+        conditions.push(false_condition("PoliciesEnforced", NOT_INHERITED, message, generation));
     }
-    if let Some((reason, message)) = faults.get(FaultCondition::BackendsAvailable) {
-        set(
-            &mut conditions,
-            false_condition("BackendsAvailable", &reason, message, generation),
-        );
-    }
-    // The policy is valid for other routes, so its own status doesn't report this.
-    let mut closings = decisions
-        .iter()
-        .flat_map(|decision| &decision.closed)
-        .map(|closed| &closed.because);
-    if let Some(closing) = closings.find(|it| it.fault.as_ref().is_some_and(|fault| fault.reason == NOT_INHERITED)) {
-        let message = format!("The route forwards nothing. {closing}");
-        set(
-            &mut conditions,
-            false_condition("PoliciesEnforced", NOT_INHERITED, message, generation),
-        );
-    }
-    if !parent.ineffective_priorities.is_empty() {
-        let sentence = |(rule, why)| {
-            format!("The priorities in rule {rule} have no effect: its backends need separate clusters, because {why}.")
-        };
-        let message = parent
-            .ineffective_priorities
-            .iter()
-            .map(sentence)
-            .collect::<Vec<_>>()
-            .join(" ");
-        set(
-            &mut conditions,
-            true_condition(
-                "BackendPriorityIneffective",
-                "BackendPriorityIneffective",
-                message,
-                generation,
-            ),
-        );
+    if let Some(message) = ineffective_priorities(parent) {
+        let kind = "BackendPriorityIneffective";
+        conditions.push(true_condition(kind, kind, message, generation));
     }
     if let Some(message) = overlaps(parent, listeners, owner) {
-        set(
-            &mut conditions,
-            true_condition("RouteRulesOverlap", "RouteRulesOverlap", message, generation),
-        );
+        let kind = "RouteRulesOverlap";
+        conditions.push(true_condition(kind, kind, message, generation));
     }
-    Some(conditions)
+    conditions
+}
+
+/// The `Accepted` condition: false if no listener accepts the route, or if all its rules are dropped.
+fn accepted(parent: &ParentDecision, generation: i64) -> Condition {
+    if let Some(failure) = attachment_failure(parent.listeners()) {
+        return false_condition("Accepted", failure.reason, failure.message, generation);
+    }
+    if parent.drops_all_rules()
+        && let Some(faults) = summarize(&parent.faults, FaultCondition::Accepted)
+    {
+        return false_condition("Accepted", &faults.reason, faults.message, generation);
+    }
+    true_condition("Accepted", "Accepted", "The route is attached", generation)
+}
+
+fn resolved_refs(parent: &ParentDecision, generation: i64) -> Condition {
+    match summarize(&parent.faults, FaultCondition::ResolvedRefs) {
+        Some(faults) => false_condition("ResolvedRefs", &faults.reason, faults.message, generation),
+        None => {
+            let message = "All references of the route are resolved and permitted";
+            true_condition("ResolvedRefs", "ResolvedRefs", message, generation)
+        }
+    }
+}
+
+/// The first policy that closes the route because the route can't inherit it. Such a policy is valid for other routes,
+/// so its own status doesn't report this.
+fn uninheritable_policy(parent: &ParentDecision) -> Option<&FailClosedCause> {
+    let closed_rules = parent.listeners().iter().flat_map(|decision| &decision.closed);
+    let mut causes = closed_rules.map(|rule| &rule.because);
+    causes.find(|cause| cause.fault.as_ref().is_some_and(|fault| fault.reason == NOT_INHERITED))
+}
+
+/// A message with one sentence for each rule whose backend priorities have no effect.
+fn ineffective_priorities(parent: &ParentDecision) -> Option<String> {
+    if parent.ineffective_priorities.is_empty() {
+        return None;
+    }
+    let mut sentences = Vec::new();
+    for (rule, cause) in &parent.ineffective_priorities {
+        sentences.push(format!(
+            "The priorities in rule {rule} have no effect: its backends need separate clusters, because {cause}."
+        ));
+    }
+    Some(sentences.join(" "))
+}
+
+/// Why a listener doesn't accept a route.
+struct AttachmentFailure {
+    /// If several listeners refuse the route, the first with the highest rank is reported.
+    rank: u8,
+    reason: &'static str,
+    message: String,
 }
 
 /// Why no listener accepts the route, if none does: the reason from the listener that came closest to accepting it.
-fn attachment_failure<'d>(outcomes: impl Iterator<Item = &'d ListenerOutcome>) -> Option<(&'static str, String)> {
-    let mut refusal: Option<(u8, &'static str, String)> = None;
-    for outcome in outcomes {
-        let (rank, reason, message) = match outcome {
-            // The route's own faults supply the reason.
+fn attachment_failure(decisions: &[ListenerDecision]) -> Option<AttachmentFailure> {
+    let mut closest: Option<AttachmentFailure> = None;
+    for decision in decisions {
+        // One listener that accepts the route is enough.
+        let failure = AttachmentFailure::from_outcome(&decision.outcome)?;
+        if closest.as_ref().is_none_or(|closest| failure.rank > closest.rank) {
+            closest = Some(failure);
+        }
+    }
+    closest.or_else(|| Some(AttachmentFailure::no_matching_parent("The Gateway has no listeners")))
+}
+
+impl AttachmentFailure {
+    /// `None` if the listener has no objection to the route.
+    fn from_outcome(outcome: &ListenerOutcome) -> Option<Self> {
+        let failure = match outcome {
+            // Without a usable rule, the route's own faults supply the reason.
             ListenerOutcome::Attached { .. } | ListenerOutcome::NoUsableRule => return None,
-            ListenerOutcome::NotOneRule { rules } => (
-                4,
-                "InvalidRule",
-                format!(
+            ListenerOutcome::NotOneRule { rules } => Self {
+                rank: 4,
+                reason: "InvalidRule",
+                message: format!(
                     "The route must have exactly one rule, but has {rules}: use a separate route and listener for \
                      each rule"
                 ),
-            ),
-            ListenerOutcome::NoHostname {
-                listener: _,
-                left_to: Some(closer),
-            } => (
-                3,
-                "NoMatchingListenerHostname",
-                format!(
-                    "Listener {closer} has a more specific hostname, so only that listener serves the route's hostnames"
-                ),
-            ),
-            ListenerOutcome::NoHostname {
-                listener,
-                left_to: None,
-            } => (
-                3,
-                "NoMatchingListenerHostname",
-                format!(
-                    "No hostname of the route matches the listener's hostname ({})",
-                    listener.as_deref().unwrap_or("any hostname that no other listener has")
-                ),
-            ),
-            ListenerOutcome::NamespaceNotAllowed { allowed } => (
-                2,
-                "NotAllowedByListeners",
-                format!(
-                    "The listener does not allow routes from this namespace: its allowedRoutes.namespaces is {allowed}"
-                ),
-            ),
-            ListenerOutcome::KindNotAllowed { allowed } => (
-                2,
-                "NotAllowedByListeners",
-                format!(
-                    "The listener does not allow routes of this kind; it allows {}",
-                    allowed.join(", ")
-                ),
-            ),
-            ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => (
-                1,
-                "NoMatchingParent",
-                "The Gateway has no listener with this sectionName and port".to_owned(),
-            ),
+            },
+            ListenerOutcome::NoHostname { listener, left_to } => Self {
+                rank: 3,
+                reason: "NoMatchingListenerHostname",
+                message: no_hostname_message(listener.as_deref(), left_to.as_deref()),
+            },
+            ListenerOutcome::NamespaceNotAllowed { allowed } => Self::not_allowed(format!(
+                "The listener does not allow routes from this namespace: its allowedRoutes.namespaces is {allowed}"
+            )),
+            ListenerOutcome::KindNotAllowed { allowed } => Self::not_allowed(format!(
+                "The listener does not allow routes of this kind; it allows {}",
+                allowed.join(", ")
+            )),
+            ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => {
+                Self::no_matching_parent("The Gateway has no listener with this sectionName and port")
+            }
         };
-        if refusal.as_ref().is_none_or(|(best, ..)| rank > *best) {
-            refusal = Some((rank, reason, message));
+        Some(failure)
+    }
+
+    const fn not_allowed(message: String) -> Self {
+        Self {
+            rank: 2,
+            reason: "NotAllowedByListeners",
+            message,
         }
     }
-    let none = || ("NoMatchingParent", "The Gateway has no listeners".to_owned());
-    Some(refusal.map_or_else(none, |(_, reason, message)| (reason, message)))
+
+    fn no_matching_parent(message: &str) -> Self {
+        Self {
+            rank: 1,
+            reason: "NoMatchingParent",
+            message: message.to_owned(),
+        }
+    }
 }
 
-/// Faults grouped by the condition that reports them: sorted, deduplicated reasons and all messages.
-struct FaultsByCondition<'f>(BTreeMap<FaultCondition, Vec<&'f RouteFault>>);
+/// Why a listener with `hostname` serves none of the route's hostnames. `left_to` is the listener that does.
+fn no_hostname_message(hostname: Option<&str>, left_to: Option<&str>) -> String {
+    if let Some(closer) = left_to {
+        return format!(
+            "Listener {closer} has a more specific hostname, so only that listener serves the route's hostnames"
+        );
+    }
+    let hostname = hostname.unwrap_or("any hostname that no other listener has");
+    format!("No hostname of the route matches the listener's hostname ({hostname})")
+}
 
-impl<'f> FaultsByCondition<'f> {
-    fn of(faults: &'f [RouteFault]) -> Self {
-        let mut by_condition: BTreeMap<_, Vec<_>> = BTreeMap::new();
-        for fault in faults {
-            by_condition.entry(fault.condition).or_default().push(fault);
+/// The faults that one condition reports.
+struct FaultSummary {
+    /// Their sorted and deduplicated reasons.
+    reason: String,
+    /// All their messages, one a line.
+    message: String,
+}
+
+/// The summary of the `faults` that `condition` reports; `None` if there are none.
+fn summarize(faults: &[RouteFault], condition: FaultCondition) -> Option<FaultSummary> {
+    let mut reasons = BTreeSet::new();
+    let mut messages = Vec::new();
+    for fault in faults {
+        if fault.condition == condition {
+            reasons.insert(fault.diagnostic.reason);
+            messages.push(fault.diagnostic.to_string());
         }
-        Self(by_condition)
     }
-
-    fn get(&self, condition: FaultCondition) -> Option<(String, String)> {
-        let faults = self.0.get(&condition)?;
-        let reasons: BTreeSet<&str> = faults.iter().map(|fault| fault.diagnostic.reason).collect();
-        let words: Vec<String> = faults.iter().map(|fault| fault.diagnostic.to_string()).collect();
-        Some((reasons.into_iter().collect::<Vec<_>>().join(","), words.join("\n")))
+    if messages.is_empty() {
+        return None;
     }
+    Some(FaultSummary {
+        reason: Vec::from_iter(reasons).join(","),
+        message: messages.join("\n"),
+    })
 }
 
 /// A message naming the other routes with identical matches on a listener of this parentRef.
@@ -245,20 +256,23 @@ fn overlaps(
 ) -> Option<String> {
     let mut others = BTreeSet::new();
     for (decision, _, routes) in parent.attachments() {
-        if let Some(summary) = listeners.get(&decision.ir_name) {
-            for route in routes {
-                others.extend(
-                    summary
-                        .conflicts(owner, route)
-                        .map(|other| format!("{} {}", other.kind.kind(), other.key)),
-                );
+        let Some(summary) = listeners.get(&decision.ir_name) else {
+            continue;
+        };
+        for route in routes {
+            for other in summary.conflicts(owner, route) {
+                others.insert(format!("{} {}", other.kind.kind(), other.key));
             }
         }
     }
-    (!others.is_empty()).then(|| {
-        let others = others.into_iter().collect::<Vec<_>>().join(", ");
-        format!("The route has the same matches as {others} for some requests: the oldest route takes precedence")
-    })
+    if others.is_empty() {
+        return None;
+    }
+
+    let others = Vec::from_iter(others).join(", ");
+    Some(format!(
+        "The route has the same matches as {others} for some requests: the oldest route takes precedence"
+    ))
 }
 
 /// Truncates the parents to the limit, keeping those with the worst conditions and marking the last as `Aggregated`.
@@ -321,7 +335,7 @@ mod tests {
     use gateway_api::kubernetes::metadata::ObjectKey;
 
     use super::*;
-    use crate::decision::{ListenerDecision, RouteKind};
+    use crate::decision::RouteKind;
     use crate::parent::Parent;
 
     fn parent(

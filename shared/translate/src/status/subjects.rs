@@ -41,12 +41,12 @@ impl StatusSubjectKind {
     /// All kinds with a name of their own.
     pub fn all() -> impl Iterator<Item = Self> {
         let routes = RouteKind::ALL.into_iter().map(Self::Route);
-        let before = [Self::GatewayClass, Self::EnvoyProxy, Self::Gateway, Self::ListenerSet]
+        let raw_kinds = RawKind::ALL.iter().copied().map(Self::Raw);
+        [Self::GatewayClass, Self::EnvoyProxy, Self::Gateway, Self::ListenerSet]
             .into_iter()
-            .chain(routes);
-        before
+            .chain(routes)
             .chain([Self::Backend])
-            .chain(RawKind::ALL.iter().copied().map(Self::Raw))
+            .chain(raw_kinds)
     }
 
     /// Its row in the table of kinds.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use gateway_api::diagnostic::Diagnostic;
 use gateway_api::raw_object::RawId;
 use gateway_resources::Resources;
 use serde_json::Value;
@@ -24,37 +25,43 @@ pub fn unenforced_policies(resources: &Resources, translation: &Translation) -> 
     if resources.raw_objects().is_empty() {
         return Vec::new();
     }
-    let mut found: BTreeMap<&RawId, Vec<String>> = BTreeMap::new();
+
+    let mut messages_by_policy: BTreeMap<&RawId, Vec<String>> = BTreeMap::new();
     let mut report = |policy, message: String| {
-        let messages: &mut Vec<String> = found.entry(policy).or_default();
+        let messages: &mut Vec<String> = messages_by_policy.entry(policy).or_default();
         if !messages.contains(&message) {
             messages.push(message);
         }
     };
-    let routes = || {
-        translation
-            .policies
-            .faulty_routes()
-            .filter_map(|id| translation.routes.get(id))
-    };
-    let of_fleets = translation.fleets.values().flat_map(|fleet| faults_of(&fleet.policies));
-    let of_routes = routes().flat_map(|fragment| fragment.policy_faults());
-    let of_listeners = routes().flat_map(|fragment| fragment.closing_policy_faults());
-    of_fleets
-        .chain(of_routes)
-        .chain(of_listeners)
-        .for_each(|(policy, fault)| report(policy, fault.to_string()));
-    let places = PolicyAncestors { resources, translation };
-    // Nearly all policies are fully enforced, so compute ancestors only for the rest.
-    let unfinished = resources
-        .raw_objects()
-        .iter()
-        .filter_map(|object| Some((object, not_enforced(object)?)));
-    for (object, message) in unfinished.filter(|(object, _)| !places.of(object).is_empty()) {
-        report(&object.id, message);
+
+    for (policy, fault) in policy_faults(translation) {
+        report(policy, fault.to_string());
     }
-    found
+
+    let ancestors = PolicyAncestors { resources, translation };
+    for object in resources.raw_objects().iter() {
+        // Nearly all policies are fully enforced, so compute ancestors only for the rest.
+        if let Some(message) = not_enforced(object)
+            && !ancestors.of(object).is_empty()
+        {
+            report(&object.id, message);
+        }
+    }
+
+    messages_by_policy
         .into_iter()
         .map(|(policy, messages)| (policy.clone(), messages.join("; ")))
         .collect()
+}
+
+/// The faults of all policies: those that fleets found, then those that routes found, then those that close rules.
+fn policy_faults(translation: &Translation) -> impl Iterator<Item = (&RawId, &Diagnostic)> {
+    let faulty_routes = || {
+        let ids = translation.policies.faulty_routes();
+        ids.filter_map(|id| translation.routes.get(id))
+    };
+    let at_fleets = translation.fleets.values().flat_map(|fleet| faults_of(&fleet.policies));
+    let at_routes = faulty_routes().flat_map(|fragment| fragment.policy_faults());
+    let at_closed_rules = faulty_routes().flat_map(|fragment| fragment.closing_policy_faults());
+    at_fleets.chain(at_routes).chain(at_closed_rules)
 }
