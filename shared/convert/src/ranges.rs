@@ -1,7 +1,7 @@
 //! Ranges of client addresses.
 
 use std::fmt;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
+use std::net::IpAddr;
 
 use gateway_ir::values::address_range::AddressRange;
 
@@ -15,34 +15,28 @@ pub(crate) struct Range {
 impl Range {
     /// Parses a range or a single address.
     fn parse(text: &str) -> Option<Self> {
-        let single = |address: IpAddr| AddressRange {
-            address,
-            length: if address.is_ipv4() { 32 } else { 128 },
+        let range = match text.parse() {
+            Ok(address) => AddressRange::single(address),
+            Err(_) => AddressRange::read(text)?,
         };
-        let AddressRange { address, length } = AddressRange::read(text).or_else(|| text.parse().ok().map(single))?;
         Some(Self {
-            first: network(address, length),
-            length,
+            first: range.network(),
+            length: range.length,
         })
     }
 
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
-        network(address, self.length) == self.first
+        let range = AddressRange {
+            address: self.first,
+            length: self.length,
+        };
+        range.contains(address)
     }
 }
 
 impl fmt::Display for Range {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}/{}", self.first, self.length)
-    }
-}
-
-/// `address` without the bits after the first `length`.
-fn network(address: IpAddr, length: u8) -> IpAddr {
-    let length = u32::from(length);
-    match address {
-        IpAddr::V4(v4) => Ipv4Addr::from_bits(v4.to_bits() & !u32::MAX.checked_shr(length).unwrap_or(0)).into(),
-        IpAddr::V6(v6) => Ipv6Addr::from_bits(v6.to_bits() & !u128::MAX.checked_shr(length).unwrap_or(0)).into(),
     }
 }
 
