@@ -57,10 +57,10 @@ test-krew: ## Install, run and uninstall the plugin with krew
 test: ## Run all tests that need no golden cases or cluster; gets their tools and, as root, missing Debian packages ([ONLY=cors])
 	@hack/check-tools.sh test
 	@hack/nextest.sh $(ONLY)
-	@echo "not run: golden cases (make score), generated files (make crds protos), tests that need root or a cluster (make test-root test-cluster)"
+	@echo "not run: golden cases (make score), generated files (make crds schemas protos), tests that need root or a cluster (make test-root test-cluster)"
 
 # gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
-OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-core gateway-shared
+OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-explain gateway-core gateway-shared
 .PHONY: test-fast test-root
 test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
 	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
@@ -70,6 +70,10 @@ test-root: ## Check, as root, that another user can't open a standalone agent's 
 
 crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
 	cargo test --locked --workspace --features gateway-api/crds --test crds
+
+.PHONY: schemas
+schemas: ## Check that the JSON schemas of the commands' output match the Rust types; BLESS=1 regenerates them
+	cargo test --locked --workspace --features gateway-explain/schemas --test schemas
 
 # The generator runs once, so optimizing these costs more than it saves.
 UNOPTIMIZED := prost-reflect prost-types regex-automata

@@ -19,7 +19,7 @@ make_as_root() {
 }
 
 case ${1:-} in
-  lint) make lint crds protos ;;
+  lint) make lint crds schemas protos ;;
   test)
     make test values feature-pairs VALUES="--count 200"
     make_as_root test-root ;;

@@ -1,6 +1,6 @@
 //! The whole result as one document, which `-o json` prints.
 
-use gateway_explain::reports::report::API_VERSION;
+use gateway_findings::report::API_VERSION;
 use serde::Serialize;
 use serde_json::Value;
 

@@ -1,4 +1,4 @@
-//! Re-exports the layers that both the agent and the plugin use: all of `gateway-shared` except `convert`.
+//! Re-exports the layers that both the agent and the plugin use: `gateway-shared` without what only the plugin uses.
 //!
 //! A crate is exported through its `aliases` module, which adds the earlier names of its renamed items.
 

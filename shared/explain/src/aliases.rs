@@ -19,6 +19,7 @@ pub mod inspect {
     pub use crate::inspect::*;
 
     pub mod admin {
+        pub use crate::inspect::admin::*;
 
         pub mod clusters {
             pub use crate::inspect::admin::clusters::*;
@@ -162,7 +163,6 @@ pub mod reports {
     }
 
     pub mod direct {
-        pub use crate::reports::direct::*;
 
         pub mod presence {
             pub use crate::reports::direct::presence::*;
@@ -184,17 +184,6 @@ pub mod reports {
             #[deprecated]
             #[doc(hidden)]
             pub type Unread = UnreadObjects;
-        }
-
-        pub mod translation {
-            pub use crate::reports::direct::translation::*;
-
-            #[deprecated]
-            #[doc(hidden)]
-            pub use self::decode_cluster_objects as decoded;
-            #[deprecated]
-            #[doc(hidden)]
-            pub use self::translate_cluster as translated;
         }
     }
 
@@ -443,14 +432,6 @@ pub mod trace {
     #[doc(hidden)]
     pub use self::AmbiguousGateway as Unclear;
 
-    pub mod direct {
-        pub use crate::trace::direct::*;
-
-        #[deprecated]
-        #[doc(hidden)]
-        pub use self::with_uncertainty as qualified;
-    }
-
     pub mod journey {
         pub use crate::trace::journey::*;
 
@@ -505,95 +486,5 @@ pub mod trace {
         #[deprecated]
         #[doc(hidden)]
         pub type Treatment = FilterStep;
-    }
-}
-
-#[doc(hidden)]
-impl inspect::admin::clusters::ClusterStatuses {
-    #[deprecated]
-    pub fn ailing(
-        &self,
-        judge: impl FnMut(
-            &str,
-            &str,
-            inspect::admin::clusters::EndpointCounters,
-        ) -> Option<reports::facts::evidence::EndpointFailure>,
-    ) -> Vec<reports::facts::evidence::FailingEndpoint> {
-        self.failing_endpoints(judge)
-    }
-
-    #[deprecated]
-    pub fn counted(&self) -> std::collections::BTreeMap<String, reports::facts::evidence::EndpointCount> {
-        self.endpoint_counts()
-    }
-}
-
-#[doc(hidden)]
-impl inspect::traffic::Traffic {
-    #[deprecated]
-    pub fn judge(&mut self, rows: &[reports::status::StatusRow]) {
-        self.add_states(rows)
-    }
-}
-
-#[doc(hidden)]
-impl reports::question::ExplainQuery {
-    #[deprecated]
-    pub fn among(self, kinds: &[gateway_api::envoy_gateway::extension::GroupVersionKind]) -> Result<Self, String> {
-        self.resolve_extension_kind(kinds)
-    }
-}
-
-#[doc(hidden)]
-impl<'a> reports::facts::ExplainContext<'a> {
-    #[deprecated]
-    pub fn naming(self, nameable: reports::facts::visibility::VisibleObjects) -> Self {
-        self.with_visibility(nameable)
-    }
-
-    #[deprecated]
-    pub const fn reading(&self) -> Option<&'a reports::direct::reading::ClusterRead> {
-        self.cluster_read()
-    }
-
-    #[deprecated]
-    pub fn unread(
-        &self,
-        kind: gateway_api::kinds::ObjectKind,
-        key: &gateway_api::kubernetes::metadata::ObjectKey,
-    ) -> Option<String> {
-        self.why_unread(kind, key)
-    }
-}
-
-#[doc(hidden)]
-impl reports::filter::Filter {
-    #[deprecated]
-    pub fn among(self, kinds: &[gateway_api::envoy_gateway::extension::GroupVersionKind]) -> Result<Self, String> {
-        self.resolve_extension_kinds(kinds)
-    }
-}
-
-#[doc(hidden)]
-impl reports::fix::Fix {
-    #[deprecated]
-    pub fn meaning(self, name: &str) -> Self {
-        self.did_you_mean(name)
-    }
-}
-
-#[doc(hidden)]
-impl trace::report::LiveResult {
-    #[deprecated]
-    pub fn is_well(&self) -> bool {
-        self.is_as_predicted()
-    }
-}
-
-#[doc(hidden)]
-impl trace::report::Trace {
-    #[deprecated]
-    pub fn is_well(&self) -> bool {
-        self.succeeds()
     }
 }

@@ -8,13 +8,13 @@ pub mod stand_ins;
 use std::collections::BTreeMap;
 
 use gateway_api::config::Config;
-use gateway_explain::assumed;
-use gateway_explain::reports::facts::ExplainContext;
-use gateway_explain::reports::facts::sources::Sources;
-use gateway_explain::trace::report::{RequirementKind, Trace};
-use gateway_explain::trace::request::Request;
+use gateway_evidence::assumed;
 use gateway_pipeline::{Cache, PipelineOutput};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
 use gateway_resources::{Resources, decode};
+use gateway_trace::report::{RequirementKind, Trace};
+use gateway_trace::request::Request;
 use serde::Serialize;
 
 use self::outcome::{KnownDifference, Outcome, Protections, TestRequest};
@@ -197,7 +197,7 @@ fn trace(context: &ExplainContext<'_>, probe: &Probe) -> Result<Trace, String> {
         .map(|(name, value)| format!("{name}: {value}"))
         .collect();
     let traced = Request::parse("GET", &request.url(), &headers, None)?.from(Some(request.client()));
-    gateway_explain::trace::predict(context, &traced, Some(gateway)).map_err(|_| "several Gateways match".to_owned())
+    gateway_trace::predict(context, &traced, Some(gateway)).map_err(|_| "several Gateways match".to_owned())
 }
 
 /// The `namespace/name` or `namespace/name:port` of each object in the names of the traced backends.

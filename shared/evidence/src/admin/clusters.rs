@@ -1,0 +1,330 @@
+//! Parses Envoy's `/clusters` output. It uses the text format, which Envoy writes three times as fast as JSON, and
+//! parses it as a stream: 5,000 clusters are 15 MB.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::live::{EndpointCount, EndpointFailure, FailingEndpoint};
+use crate::traffic_counts::Counts;
+
+/// What one Envoy counted for one endpoint.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct EndpointCounters {
+    /// Attempts to connect that failed.
+    pub refused: u64,
+    /// Connections that are open.
+    pub open: u64,
+    /// Requests that were sent on a connection.
+    pub requests: u64,
+    /// Requests that were answered, and not with a status of 500 or more.
+    pub good: u64,
+    /// Requests that got a status of 500 or more, timed out, or got no response.
+    pub bad: u64,
+}
+
+impl EndpointCounters {
+    /// What is wrong with the endpoint, as far as one sample shows.
+    pub const fn failure(self) -> Option<EndpointFailure> {
+        if self.refused > 0 && self.requests == 0 {
+            Some(EndpointFailure::Refuses {
+                attempts: self.refused,
+                seconds: None,
+            })
+        } else if self.refused > 0 && self.open == 0 {
+            Some(EndpointFailure::MayRefuse { attempts: self.refused })
+        } else if self.bad > 0 && self.good == 0 {
+            Some(EndpointFailure::Fails { requests: self.bad })
+        } else {
+            None
+        }
+    }
+}
+
+/// `/clusters`.
+#[derive(Default)]
+pub struct ClusterStatuses {
+    clusters: Vec<ClusterStatus>,
+}
+
+#[derive(Default)]
+struct ClusterStatus {
+    name: String,
+    added_via_api: bool,
+    hosts: Vec<HostStatus>,
+}
+
+#[derive(Default)]
+struct HostStatus {
+    address: String,
+    region: String,
+    counts: EndpointCounters,
+    /// Whether EDS reports it as healthy.
+    is_ready: bool,
+    /// The health flags that Envoy's own checks set, as text.
+    failed: Vec<String>,
+}
+
+impl ClusterStatuses {
+    /// Parses a line: `CLUSTER::FIELD::VALUE` or `CLUSTER::ADDRESS::FIELD::VALUE`.
+    pub fn read(&mut self, line: &str) {
+        if let Some(cluster) = self.clusters.last_mut()
+            && let Some(rest) = line
+                .strip_prefix(cluster.name.as_str())
+                .and_then(|rest| rest.strip_prefix("::"))
+        {
+            cluster.read(rest);
+        } else if let Some((name, _)) = line.split_once("::observability_name::") {
+            self.clusters.push(ClusterStatus {
+                name: name.to_owned(),
+                ..ClusterStatus::default()
+            });
+        }
+    }
+
+    /// How many endpoints each cluster has.
+    pub fn endpoint_counts(&self) -> BTreeMap<String, EndpointCount> {
+        self.clusters
+            .iter()
+            .map(|cluster| (cluster.name.clone(), cluster.endpoint_count()))
+            .collect()
+    }
+
+    /// The addresses of each cluster's healthy endpoints.
+    pub(super) fn healthy_addresses(&self) -> BTreeMap<String, Vec<String>> {
+        self.clusters
+            .iter()
+            .map(|cluster| (cluster.name.clone(), cluster.healthy_addresses()))
+            .collect()
+    }
+
+    /// How many requests the cluster `name` got.
+    pub fn requests(&self, name: &str) -> Option<u64> {
+        let cluster = self.clusters.iter().find(|cluster| cluster.name == name)?;
+        Some(cluster.hosts.iter().map(|host| host.counts.requests).sum())
+    }
+
+    /// How many requests the endpoints of each cluster answered without an error.
+    pub fn successes(&self) -> impl Iterator<Item = (&str, u64)> {
+        self.clusters
+            .iter()
+            .map(|cluster| (cluster.name.as_str(), cluster.successes()))
+    }
+
+    /// The endpoints of dynamic clusters as Envoy sees them, by cluster: region, address and, for those that get no
+    /// requests, the reason.
+    pub fn endpoints(self) -> BTreeMap<String, Vec<(String, String, String)>> {
+        let mut by_cluster = BTreeMap::new();
+        for cluster in self.clusters.into_iter().filter(|cluster| cluster.added_via_api) {
+            let mut endpoints = Vec::with_capacity(cluster.hosts.len());
+            for host in cluster.hosts {
+                let reason = host.why_unhealthy();
+                endpoints.push((host.region, host.address, reason));
+            }
+            by_cluster.insert(cluster.name, endpoints);
+        }
+        by_cluster
+    }
+
+    /// Request counts for the endpoints of `clusters`, by their EDS locality region.
+    pub fn regions(&self, clusters: &BTreeSet<String>) -> BTreeMap<String, BTreeMap<String, Counts>> {
+        self.clusters
+            .iter()
+            .filter(|cluster| clusters.contains(&cluster.name))
+            .map(|cluster| (cluster.name.clone(), cluster.counts_by_region()))
+            .collect()
+    }
+
+    /// The endpoints that are failing although EDS reports them as healthy, by cluster. `diagnose` diagnoses one from its
+    /// cluster, address and counters.
+    pub fn failing_endpoints(
+        &self,
+        mut diagnose: impl FnMut(&str, &str, EndpointCounters) -> Option<EndpointFailure>,
+    ) -> Vec<FailingEndpoint> {
+        let mut failing = Vec::new();
+        for cluster in &self.clusters {
+            for host in cluster.hosts.iter().filter(|host| host.is_ready) {
+                if let Some(what) = diagnose(&cluster.name, &host.address, host.counts) {
+                    failing.push(FailingEndpoint {
+                        cluster: cluster.name.clone(),
+                        address: host.address.clone(),
+                        used: host.is_healthy(),
+                        what,
+                    });
+                }
+            }
+        }
+        failing.sort_by(|a, b| a.cluster.cmp(&b.cluster));
+        failing
+    }
+
+    /// The addresses of the endpoints of the cluster `name`.
+    pub fn addresses(&self, name: &str) -> impl Iterator<Item = &str> {
+        let named = self.clusters.iter().filter(move |cluster| cluster.name == name);
+        named
+            .flat_map(|cluster| &cluster.hosts)
+            .map(|host| host.address.as_str())
+    }
+}
+
+impl ClusterStatus {
+    fn endpoint_count(&self) -> EndpointCount {
+        EndpointCount {
+            healthy: self.hosts.iter().filter(|host| host.is_healthy()).count(),
+            total: self.hosts.len(),
+        }
+    }
+
+    fn healthy_addresses(&self) -> Vec<String> {
+        self.hosts
+            .iter()
+            .filter(|host| host.is_healthy())
+            .map(|host| host.address.clone())
+            .collect()
+    }
+
+    fn successes(&self) -> u64 {
+        self.hosts.iter().map(|host| host.counts.good).sum()
+    }
+
+    fn counts_by_region(&self) -> BTreeMap<String, Counts> {
+        let mut regions: BTreeMap<String, Counts> = BTreeMap::new();
+        for host in &self.hosts {
+            let EndpointCounters {
+                refused,
+                open: _,
+                requests,
+                good: _,
+                bad,
+            } = host.counts;
+            // A request whose connection failed is only counted in `refused`.
+            let counts = Counts {
+                total: requests.saturating_add(refused),
+                failed: bad.saturating_add(refused),
+                ..Counts::default()
+            };
+            regions.entry(host.region.clone()).or_default().add(&counts);
+        }
+        regions
+    }
+
+    /// Parses a line after `CLUSTER::`.
+    fn read(&mut self, line: &str) {
+        self.added_via_api |= line == "added_via_api::true";
+        let Some((address, rest)) = split_field(line) else {
+            return;
+        };
+        let Some((field, value)) = split_field(rest) else {
+            return;
+        };
+        // This field starts a new host. The address can't be used for that: two backends may share an endpoint.
+        if field == "cx_active" {
+            self.hosts.push(HostStatus {
+                address: address.to_owned(),
+                ..HostStatus::default()
+            });
+        }
+        if let Some(host) = self.hosts.last_mut() {
+            host.read(field, value);
+        }
+    }
+}
+
+impl HostStatus {
+    fn read(&mut self, field: &str, value: &str) {
+        let add = |count: &mut u64| *count = count.saturating_add(value.parse().unwrap_or_default());
+        match field {
+            "cx_connect_fail" => add(&mut self.counts.refused),
+            "cx_active" => add(&mut self.counts.open),
+            "rq_total" => add(&mut self.counts.requests),
+            "rq_success" => add(&mut self.counts.good),
+            "rq_error" | "rq_timeout" => add(&mut self.counts.bad),
+            "region" => value.clone_into(&mut self.region),
+            "health_flags" => self.read_health_flags(value),
+            _ => {}
+        }
+    }
+
+    /// Parses `healthy`, or flags that each follow a slash: `/failed_active_hc/failed_outlier_check`.
+    fn read_health_flags(&mut self, flags: &str) {
+        self.is_ready = true;
+        for flag in flags.split('/').skip(1) {
+            match flag {
+                "failed_eds_health" | "eds_status_draining" => self.is_ready = false,
+                "degraded_eds_health" => {}
+                check => self
+                    .failed
+                    .push(check.replace("_hc", " health check").replace('_', " ")),
+            }
+        }
+    }
+
+    /// Why Envoy sends no requests to it; empty if it does.
+    fn why_unhealthy(&self) -> String {
+        if self.failed.is_empty() && !self.is_ready {
+            "not ready".to_owned()
+        } else {
+            self.failed.join(", ")
+        }
+    }
+
+    /// Whether Envoy would send requests to it.
+    const fn is_healthy(&self) -> bool {
+        self.is_ready && self.failed.is_empty()
+    }
+}
+
+/// Splits at the first `::` that isn't part of an IPv6 address.
+fn split_field(text: &str) -> Option<(&str, &str)> {
+    let bytes = text.as_bytes();
+    let mut at = if bytes.first() == Some(&b'[') {
+        text.find(']')?
+    } else {
+        0
+    };
+    while !matches!(bytes.get(at..)?, [b':', b':', ..]) {
+        at += 1;
+    }
+    Some((text.get(..at)?, text.get(at + 2..)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn host_is_healthy_unless_eds_or_a_health_check_flags_it() {
+        let hosts = [
+            ("10.0.0.1:80", "healthy", ""),
+            ("10.0.0.1:80", "/degraded_eds_health", ""),
+            ("[fd00::1]:80", "/failed_eds_health", "not ready"),
+            ("[::1]:80", "/eds_status_draining", "not ready"),
+            (
+                "/run/cart.sock",
+                "/failed_active_hc/failed_outlier_check",
+                "failed active health check, failed outlier check",
+            ),
+        ];
+        let mut statuses = ClusterStatuses::default();
+        for line in [
+            "a::observability_name::a",
+            "a::added_via_api::false",
+            "ab::observability_name::x",
+            "ab::added_via_api::true",
+        ] {
+            statuses.read(line);
+        }
+        for (address, flags, _) in hosts {
+            for field in [
+                "cx_active::0",
+                "rq_total::2",
+                &format!("health_flags::{flags}"),
+                "region::r::1",
+            ] {
+                statuses.read(&format!("ab::{address}::{field}"));
+            }
+        }
+        assert_eq!(statuses.endpoint_counts()["ab"], EndpointCount { healthy: 2, total: 5 });
+        assert_eq!((statuses.requests("a"), statuses.requests("ab")), (Some(0), Some(10)));
+        let expected = hosts.map(|(address, _, wrong)| ("r::1".to_owned(), address.to_owned(), wrong.to_owned()));
+        assert_eq!(statuses.endpoints(), [("ab".to_owned(), expected.to_vec())].into());
+    }
+}

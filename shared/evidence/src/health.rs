@@ -1,0 +1,243 @@
+//! The verdict on recent requests. It comes from counts alone, and every command judges traffic by it.
+
+use crate::cause::CauseEffect;
+use crate::requests::{MIN_STREAK, OutcomeGroup, RuleRequests, TrafficHealth};
+
+/// The share of requests, in percent, that is nearly all of them.
+pub const NEARLY_ALL_PERCENT: u64 = 80;
+
+/// The share of requests, in percent, from which failures are reported.
+pub const NOTABLE_PERCENT: u64 = 2;
+
+/// The number of failures in a row that are an outage, however many requests succeeded before. A shorter run
+/// has to outnumber those, since it may be one client that repeats one bad request.
+const OUTAGE_STREAK: u64 = 20;
+
+/// Whether `part` is at least `percent` of `whole`.
+pub const fn is_at_least_percent(part: u64, whole: u64, percent: u64) -> bool {
+    part.saturating_mul(100) >= whole.saturating_mul(percent)
+}
+
+/// Whether a `run` of equal results is very unlikely after the results before it. `alike` is the number of all such
+/// results, including the run, and `others` the number of the opposite ones.
+fn is_significant_streak(run: u64, alike: u64, others: u64) -> bool {
+    // The chance of one such result, estimated from the earlier ones by Laplace's rule of succession.
+    let before = alike.saturating_sub(run) as f64;
+    let chance = (before + 1.0) / (before + others as f64 + 2.0);
+    run >= MIN_STREAK as u64 && chance.powf(run as f64) < 0.001
+}
+
+impl RuleRequests {
+    /// How many recent requests show that the backend works.
+    pub fn answered(&self) -> u64 {
+        self.succeeded + self.with_effect(CauseEffect::Answer)
+    }
+
+    /// How many recent requests didn't succeed, for any reason.
+    pub fn unserved(&self) -> u64 {
+        self.total() - self.succeeded - self.with_effect(CauseEffect::Neutral)
+    }
+
+    /// The outcomes other than success that count in a verdict, the most frequent first.
+    pub fn judged_outcomes(&self) -> impl Iterator<Item = &OutcomeGroup> {
+        self.by_count()
+            .into_iter()
+            .filter(|group| group.cause().effect() != CauseEffect::Neutral)
+    }
+
+    /// A threshold of `count` requests, raised by the factor by which the log leaves out successes.
+    pub fn scaled(&self, count: u64) -> u64 {
+        count.saturating_mul(self.sampling.max(1))
+    }
+
+    /// The verdict on failures of the gateway or the backend. A run of equal results outweighs the requests before it
+    /// if those make it very unlikely, so the verdict follows an outage or a recovery, and stays steady while a share
+    /// of the requests fails.
+    pub fn health(&self) -> TrafficHealth {
+        let failed = self.failed();
+        let answered = self.answered();
+        if failed == 0 || is_significant_streak(self.successes_in_a_row, answered, failed) {
+            return TrafficHealth::Fine;
+        }
+        // A sampled log has too few of the successes to show what share a few failures are.
+        let is_sampled = self.sampling > 1;
+        if is_sampled && failed < MIN_STREAK as u64 {
+            let has_success = answered > 0 || self.successes_in_a_row > 0;
+            return if has_success {
+                TrafficHealth::Fine
+            } else {
+                TrafficHealth::Unknown
+            };
+        }
+
+        let run = self.failures_in_a_row();
+        let is_sudden = run >= self.scaled(MIN_STREAK as u64) && is_significant_streak(run, failed, answered);
+        let is_sudden_outage = is_sudden && run >= self.scaled(OUTAGE_STREAK).min(answered);
+        let is_nearly_all =
+            is_at_least_percent(failed, failed + answered, NEARLY_ALL_PERCENT) && self.successes_in_a_row == 0;
+        // A sample may have missed the successes among the failures, unless those are many.
+        let is_sure = !is_sampled || failed >= self.scaled(2 * MIN_STREAK as u64);
+
+        if is_sure && (is_nearly_all || is_sudden_outage) {
+            TrafficHealth::Failing
+        } else if is_sudden || is_at_least_percent(failed, failed + answered, NOTABLE_PERCENT) {
+            TrafficHealth::Degraded
+        } else {
+            TrafficHealth::Fine
+        }
+    }
+
+    /// Whether the failures are known to be enough for a warning or an error.
+    pub fn has_notable_failures(&self) -> bool {
+        matches!(self.health(), TrafficHealth::Degraded | TrafficHealth::Failing)
+    }
+
+    /// Whether a run of successes has ended the earlier outcomes.
+    pub fn has_recovered(&self) -> bool {
+        self.streak.succeeded && is_significant_streak(self.streak.length, self.succeeded, self.unserved())
+    }
+
+    /// Whether nearly none of many requests succeeds, whatever the cause.
+    pub fn serves_none(&self) -> bool {
+        let unserved = self.unserved();
+        let streak = self.streak;
+        let has_stopped = !streak.succeeded
+            && streak.length >= self.scaled(OUTAGE_STREAK)
+            && is_significant_streak(streak.length, unserved, self.succeeded);
+        unserved >= self.scaled(MIN_STREAK as u64)
+            && !self.has_recovered()
+            && (has_stopped || is_at_least_percent(unserved, unserved + self.succeeded, NEARLY_ALL_PERCENT))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::cause::Cause;
+    use crate::requests::{RequestOutcome, Streak};
+
+    /// The requests of `history`, oldest first: `x` failed, `4` got 404 from the backend, and `.` succeeded.
+    fn requests(history: &str) -> RuleRequests {
+        let ago = |wanted: &'static str| {
+            history
+                .chars()
+                .rev()
+                .zip(1..)
+                .filter(move |(mark, _)| wanted.contains(*mark))
+                .map(|(_, ago)| ago)
+        };
+        let run = |wanted: &str| history.chars().rev().take_while(|mark| wanted.contains(*mark)).count() as u64;
+        let responses = |mark, cause: Cause| OutcomeGroup {
+            outcome: RequestOutcome {
+                cause: Some(cause),
+                ..RequestOutcome::default()
+            },
+            failed: cause.is_failure(),
+            count: ago(mark).count() as u64,
+            ..OutcomeGroup::default()
+        };
+        RuleRequests {
+            succeeded: ago(".").count() as u64,
+            others: vec![responses("x", Cause::Application), responses("4", Cause::ClientError)],
+            last_success: ago(".4").next(),
+            last_failures: ago("x").take(2 * MIN_STREAK).collect(),
+            successes_in_a_row: run(".4"),
+            failures_since_success: run("x"),
+            streak: Streak {
+                succeeded: history.ends_with('.'),
+                length: run(".").max(run("x4")),
+                last: 1,
+            },
+            ..RuleRequests::default()
+        }
+    }
+
+    #[test]
+    fn health_follows_outages_and_recoveries_and_is_degraded_for_partial_failure() {
+        let good = ".".repeat(400);
+        for (history, health) in [
+            ("", TrafficHealth::Fine),
+            ("x", TrafficHealth::Failing),
+            (".xxxxxx", TrafficHealth::Failing),
+            ("......xxxxxx", TrafficHealth::Failing),
+            (&format!("{good}xxxxxx"), TrafficHealth::Degraded),
+            (&format!("{good}{}", "x".repeat(20)), TrafficHealth::Failing),
+            (&format!("{good}x."), TrafficHealth::Fine),
+            ("xxxxxx.", TrafficHealth::Degraded),
+            ("xxxxxx.....", TrafficHealth::Fine),
+            ("x...x...x..x......", TrafficHealth::Degraded),
+            ("x.x.xx.x..x.xxxxx", TrafficHealth::Degraded),
+            ("444444444x", TrafficHealth::Degraded),
+        ] {
+            assert_eq!(requests(history).health(), health, "{history}");
+        }
+    }
+
+    #[test]
+    fn a_rule_serves_none_if_nearly_all_of_many_requests_get_an_error() {
+        let good = ".".repeat(400);
+        let bad = "4".repeat(140);
+        for (history, serves_none) in [
+            ("4444", false),
+            ("44444", true),
+            ("4.4.4.4.4.", false),
+            (&format!("{bad}....."), false),
+            (&format!("{good}444444"), false),
+            (&format!("{good}{bad}"), true),
+        ] {
+            assert_eq!(requests(history).serves_none(), serves_none, "{history}");
+        }
+    }
+
+    #[test]
+    fn a_few_failures_are_no_outage_while_successes_are_sampled() {
+        let sampled = |history: &str| {
+            RuleRequests {
+                sampling: 10,
+                ..requests(history)
+            }
+            .health()
+        };
+        assert_eq!(sampled("x"), TrafficHealth::Unknown);
+        assert_eq!(
+            [sampled("xxxxxx"), sampled(&"x".repeat(100))],
+            [TrafficHealth::Degraded, TrafficHealth::Failing]
+        );
+    }
+
+    #[test]
+    fn a_few_failures_in_a_sampled_log_are_unknown_unless_a_success_is_seen() {
+        let sampled = |history: &str| RuleRequests {
+            sampling: 10,
+            ..requests(history)
+        };
+        assert_eq!(sampled("xxxx").health(), TrafficHealth::Unknown);
+        assert!(!sampled("xxxx").has_notable_failures());
+        for history in ["", ".x", "4x", "xxxx."] {
+            assert_eq!(sampled(history).health(), TrafficHealth::Fine, "{history}");
+        }
+        let with_counted_success = RuleRequests {
+            successes_in_a_row: 1,
+            ..sampled("xxxx")
+        };
+        assert_eq!(with_counted_success.health(), TrafficHealth::Fine);
+    }
+
+    #[test]
+    fn a_success_at_another_agent_ends_a_run_of_failures_and_an_outage() {
+        let outage = Some(OutcomeGroup {
+            last: 10,
+            ..OutcomeGroup::default()
+        });
+        let mut merged = RuleRequests {
+            last_failures: vec![10, 11, 12, 13, 14, 15],
+            outage,
+            ..requests("xxxxxx")
+        };
+        merged.merge(requests("."));
+        assert_eq!(
+            (merged.total(), merged.health(), merged.outage),
+            (7, TrafficHealth::Degraded, None)
+        );
+    }
+}

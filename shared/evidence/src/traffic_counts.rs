@@ -1,0 +1,72 @@
+//! How much traffic Envoy counted at one place, and how long it took.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+/// The counters of one place: requests for HTTP, connections for TCP and TLS, datagrams for UDP.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Counts {
+    /// How many were answered, with any status.
+    pub total: u64,
+    /// How many were answered with a status from 400 to 499.
+    pub refused: u64,
+    /// How many were answered with a status of 500 or more, or couldn't be forwarded.
+    pub failed: u64,
+    /// Latency histogram: counts by milliseconds (rounded down to two significant digits). Envoy flushes it every five
+    /// seconds.
+    pub times: BTreeMap<u64, u64>,
+}
+
+impl Counts {
+    /// Adds the counters of `other`.
+    pub fn add(&mut self, other: &Self) {
+        let Self {
+            total,
+            refused,
+            failed,
+            times,
+        } = other;
+        self.total = self.total.saturating_add(*total);
+        self.refused = self.refused.saturating_add(*refused);
+        self.failed = self.failed.saturating_add(*failed);
+        for (time, count) in times {
+            let sum = self.times.entry(*time).or_default();
+            *sum = sum.saturating_add(*count);
+        }
+    }
+
+    /// The increase since `earlier`. A lower total means that the counters were reset.
+    pub fn since(&self, earlier: &Self) -> Self {
+        if self.total < earlier.total {
+            return self.clone();
+        }
+
+        let mut times = BTreeMap::new();
+        for (&time, &count) in &self.times {
+            let before = earlier.times.get(&time).copied().unwrap_or_default();
+            if count > before {
+                times.insert(time, count - before);
+            }
+        }
+        Self {
+            total: self.total.saturating_sub(earlier.total),
+            refused: self.refused.saturating_sub(earlier.refused),
+            failed: self.failed.saturating_sub(earlier.failed),
+            times,
+        }
+    }
+
+    /// The latency at the percentile `percent`.
+    pub fn percentile(&self, percent: u64) -> Option<u64> {
+        let measured: u64 = self.times.values().sum();
+        let mut remaining = measured.saturating_mul(percent).div_ceil(100).max(1);
+        for (&time, &count) in &self.times {
+            if count >= remaining {
+                return Some(time);
+            }
+            remaining -= count;
+        }
+        None
+    }
+}

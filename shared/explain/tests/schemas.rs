@@ -1,0 +1,50 @@
+//! The JSON schemas in `docs/schema` match the types of the commands' output. `make schemas` runs this.
+#![expect(clippy::unwrap_used, reason = "a schema that can't be written fails the test")]
+
+use std::path::Path;
+
+use gateway_findings::installation_check::InstallationCheck;
+use gateway_findings::report::{Recording, Report};
+use gateway_graph::Graph;
+use gateway_inspect::journey::Journey;
+use gateway_inspect::levels::LogLevelList;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::traffic::Traffic;
+use gateway_preview::report::Preview;
+use gateway_reports::proxies::ProxyList;
+use gateway_reports::status::StatusList;
+use gateway_trace::report::Trace;
+use schemars::{JsonSchema, schema_for};
+
+/// Holds the schema of `T` to the file that documents it; `BLESS=1` writes it.
+fn assert_schema<T: JsonSchema>(name: &str) {
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("../../docs/schema")
+        .join(name);
+    let schema = serde_json::to_string_pretty(&schema_for!(T)).unwrap() + "\n";
+    if std::env::var_os("BLESS").is_some() {
+        std::fs::write(&path, &schema).unwrap();
+    }
+    let written = std::fs::read_to_string(&path).unwrap_or_default();
+    assert!(
+        written == schema,
+        "{} isn't what the types say; `BLESS=1 make schemas` writes it",
+        path.display()
+    );
+}
+
+#[test]
+fn documented_json_schemas_match_the_output_types() {
+    assert_schema::<Report>("explanation.json");
+    assert_schema::<StatusList>("status-list.json");
+    assert_schema::<Graph>("graph.json");
+    assert_schema::<ProxyList>("proxy-list.json");
+    assert_schema::<Journey>("journey.json");
+    assert_schema::<Trace>("trace.json");
+    assert_schema::<Traffic>("traffic.json");
+    assert_schema::<ResourceList>("resource-list.json");
+    assert_schema::<LogLevelList>("log-level-list.json");
+    assert_schema::<Preview>("preview.json");
+    assert_schema::<Recording>("recording.json");
+    assert_schema::<InstallationCheck>("installation-check.json");
+}

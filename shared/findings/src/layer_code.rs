@@ -1,0 +1,34 @@
+//! The codes for the results of a layer that decide an object's state and that no finding describes.
+
+use serde::{Deserialize, Serialize};
+
+/// A result of a layer that no finding describes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum LayerCode {
+    /// The verdict is unknown, because only files were read.
+    FilesOnly,
+    /// The verdict is unknown, because the object produces no configuration.
+    NoConfiguration,
+    /// No served object refers to the object.
+    Unused,
+    /// The verdict is `no`, but at least one parent accepts the Route.
+    PartlyAttached,
+    /// A code of a newer version.
+    #[serde(other)]
+    Other,
+}
+
+impl LayerCode {
+    /// The code of a layer from an agent or a support bundle that has no codes, by its summary and the labels of its
+    /// evidence. These are the texts of those releases, so they never change.
+    pub(crate) fn of_older_release<'l>(summary: &str, mut labels: impl Iterator<Item = &'l str>) -> Option<Self> {
+        match summary {
+            "unknown, because only files were read" => Some(Self::FilesOnly),
+            "unknown, because it produced no configuration" => Some(Self::NoConfiguration),
+            "no served object refers to it" => Some(Self::Unused),
+            _ => labels.any(|label| label == "attached").then_some(Self::PartlyAttached),
+        }
+    }
+}

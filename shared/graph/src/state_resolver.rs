@@ -1,0 +1,305 @@
+//! Derives each part's state from its `explain` layers, and gives it a display name.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+
+use gateway_api::gateway_api::gateway::listener::Listener;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Layer, LayerName, Report, ReportedObject};
+use gateway_findings::words;
+use gateway_reports::facts::{ExplainContext, items_at, value_at};
+use gateway_reports::layers;
+use gateway_reports::status::{ObjectState, StatusRow, row};
+use gateway_reports::subjects::listener;
+use gateway_reports::subjects::rule::{self, RuleBackendRef};
+use gateway_translate::decision::RouteFragment;
+use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+use gateway_translate::parent::{Parent, ParentKind};
+use serde_json::Value;
+
+use crate::part::{BackendTarget, GraphPart};
+use crate::selection::ReadableObjects;
+
+/// Computes the state of each part.
+pub(crate) struct StateResolver<'f> {
+    context: &'f ExplainContext<'f>,
+    readable: &'f ReadableObjects,
+    /// Cached reports: a rule's state is derived from its Route's report.
+    reports: RefCell<BTreeMap<(ExplainKind, ObjectKey), Rc<Report>>>,
+    /// The worst state of each backend across the rules that route to it.
+    backends: RefCell<BTreeMap<GraphPart, StatusRow>>,
+}
+
+impl<'f> StateResolver<'f> {
+    pub(crate) const fn new(context: &'f ExplainContext<'f>, readable: &'f ReadableObjects) -> Self {
+        Self {
+            context,
+            readable,
+            reports: RefCell::new(BTreeMap::new()),
+            backends: RefCell::new(BTreeMap::new()),
+        }
+    }
+
+    /// The state of a part, as `status` would report it.
+    pub(crate) fn row(&self, part: &GraphPart) -> StatusRow {
+        match part {
+            GraphPart::Object(kind, key) => self.object_row(*kind, key),
+            GraphPart::Listener(parent, name) => self.listener_row(parent, name),
+            GraphPart::Rule(id, index) => self.rule_row(id, *index),
+            GraphPart::Backend(BackendTarget { kind, key, port: _ }) => {
+                let known = self.backends.borrow().get(part).cloned();
+                known.unwrap_or_else(|| unreadable_row(&self.context.subject(kind, key)))
+            }
+            GraphPart::More { states, .. } => collapsed_row(states),
+        }
+    }
+
+    fn row_from_layers(&self, subject: ReportedObject, layers: &[Layer]) -> StatusRow {
+        row(subject, String::new(), layers, self.context.live.is_some())
+    }
+
+    fn object_row(&self, kind: ExplainKind, key: &ObjectKey) -> StatusRow {
+        let subject = self.context.subject_of(kind, key);
+        if !self.readable.has(kind, key) {
+            return unreadable_row(&subject);
+        }
+        self.row_from_layers(subject, &layers(self.context, kind, key))
+    }
+
+    fn rule_row(&self, id: &RouteId, index: usize) -> StatusRow {
+        let report = self.report(ExplainKind::Route(id.kind), &id.key);
+        let layers = match self.fragment(id) {
+            Some(route) => rule::layers(self.context, route, &route.parents, &report.layers, index),
+            None => Vec::new(),
+        };
+        self.row_from_layers(self.context.subject(id.kind.kind(), &id.key), &layers)
+    }
+
+    /// A part's display name, and a detail that distinguishes it from others.
+    pub(crate) fn display_name(&self, part: &GraphPart) -> (String, String) {
+        match part {
+            GraphPart::Object(kind, key) => {
+                let object = self.context.subject_of(*kind, key);
+                (object.key(), object.kind)
+            }
+            GraphPart::Listener(parent, name) => match self.listener_context(parent, name) {
+                Some((_gateway, listener)) => (name.clone(), describe_listener(&listener.listener)),
+                None => (name.clone(), String::new()),
+            },
+            GraphPart::Rule(id, index) => {
+                let manifest = self.context.route_manifest(id.kind, &id.key);
+                let rule = value_at(&manifest, &format!("spec.rules[{index}]")).unwrap_or(&Value::Null);
+                let name = match rule.get("name").and_then(Value::as_str) {
+                    Some(name) => name.to_owned(),
+                    None => format!("rule {index}"),
+                };
+                (name, describe_matches(rule))
+            }
+            GraphPart::Backend(BackendTarget { kind, key, port }) => match port {
+                Some(port) => (format!("{key}:{port}"), kind.clone()),
+                None => (key.to_string(), kind.clone()),
+            },
+            GraphPart::More { states, .. } => (format!("{} more", states.len()), String::new()),
+        }
+    }
+
+    /// The rules of an attached Route, each with its backends. This also records the state of those backends.
+    pub(crate) fn rules(&self, route: &GraphPart) -> Vec<(GraphPart, Vec<GraphPart>)> {
+        let GraphPart::Object(ExplainKind::Route(kind), key) = route else {
+            return Vec::new();
+        };
+        let id = RouteId {
+            kind: *kind,
+            key: key.clone(),
+        };
+        let Some(fragment) = self.fragment(&id) else {
+            return Vec::new();
+        };
+        let is_attached = fragment
+            .parents
+            .iter()
+            .any(|parent| parent.attachments().next().is_some());
+        if !is_attached {
+            return Vec::new();
+        }
+
+        let manifest = self.context.route_manifest(*kind, key);
+        let report = self.report(ExplainKind::Route(*kind), key);
+        let mut rules = Vec::new();
+        for (index, rule) in items_at(&manifest, "spec.rules").iter().enumerate() {
+            let mut backends = Vec::new();
+            for reference in RuleBackendRef::read_from_rule(rule, index, &key.namespace) {
+                backends.push(self.record_backend(fragment, &report.layers, &reference));
+            }
+            rules.push((GraphPart::Rule(id.clone(), index), backends));
+        }
+        rules
+    }
+
+    /// The part for one backend of `route`. Its state is recorded, unless another rule has shown a worse one.
+    fn record_backend(&self, route: &RouteFragment, route_layers: &[Layer], reference: &RuleBackendRef) -> GraphPart {
+        let RuleBackendRef { kind, key, port, .. } = reference;
+        let backend = GraphPart::Backend(BackendTarget {
+            kind: kind.clone(),
+            key: key.clone(),
+            port: *port,
+        });
+        let layers = rule::backend_layers(self.context, route, route_layers, reference);
+        let backend_row = self.row_from_layers(self.context.subject(kind, key), &layers);
+
+        let mut worst_rows = self.backends.borrow_mut();
+        if worst_rows
+            .get(&backend)
+            .is_none_or(|worst| backend_row.state < worst.state)
+        {
+            worst_rows.insert(backend.clone(), backend_row);
+        }
+        backend
+    }
+
+    fn fragment(&self, id: &RouteId) -> Option<&'f RouteFragment> {
+        self.context.outcome.translation.routes.get(id).map(|route| &**route)
+    }
+
+    fn report(&self, kind: ExplainKind, key: &ObjectKey) -> Rc<Report> {
+        let id = (kind, key.clone());
+        if let Some(known) = self.reports.borrow().get(&id) {
+            return Rc::clone(known);
+        }
+        let report = Rc::new(Report::new(
+            self.context.subject_of(kind, key),
+            layers(self.context, kind, key),
+            true,
+        ));
+        self.reports.borrow_mut().insert(id, Rc::clone(&report));
+        report
+    }
+
+    fn listener_row(&self, parent: &Parent, name: &str) -> StatusRow {
+        let kind = match parent.kind {
+            ParentKind::Gateway => ExplainKind::Gateway,
+            ParentKind::ListenerSet => ExplainKind::ListenerSet,
+        };
+        let subject = self.context.subject_of(kind, &parent.key);
+        if !self.readable.has(kind, &parent.key) || self.context.why_unread(kind.row(), &parent.key).is_some() {
+            return unreadable_row(&subject);
+        }
+
+        let Some((gateway, found)) = self.listener_context(parent, name) else {
+            let missing = Layer::no(
+                LayerName::Attachment,
+                format!("there is no listener {name}"),
+                Vec::new(),
+            );
+            return row(subject, String::new(), &[missing], true);
+        };
+        self.row_from_layers(subject, &listener::layers(self.context, gateway, found))
+    }
+
+    fn listener_context(&self, parent: &Parent, name: &str) -> Option<(&'f GatewayContext, &'f ListenerContext)> {
+        let outcome = self.context.outcome;
+        let gateway = match parent.kind {
+            ParentKind::Gateway => parent.key.clone(),
+            ParentKind::ListenerSet => outcome.resources.listener_sets().get(&parent.key)?.gateway()?,
+        };
+        let gateway_context = outcome.translation.gateway(&gateway)?;
+        let found = gateway_context
+            .listeners_of(parent)
+            .iter()
+            .find(|listener| listener.listener.name == name)?;
+        Some((gateway_context, found))
+    }
+}
+
+/// The row for an object that the caller may not read and that is only known from references to it.
+fn unreadable_row(subject: &ReportedObject) -> StatusRow {
+    let layer = Layer::unknown(LayerName::Attachment, &format!("you may not read {subject}"));
+    row(subject.clone(), String::new(), &[layer], false)
+}
+
+/// The row for a group of collapsed parts, with the worst of their states.
+fn collapsed_row(states: &[ObjectState]) -> StatusRow {
+    const LABELS: [(ObjectState, &str); 6] = [
+        (ObjectState::Broken, "broken"),
+        (ObjectState::Warning, "with a warning"),
+        (ObjectState::Unknown, "unknown"),
+        (ObjectState::Valid, "valid"),
+        (ObjectState::Serving, "serving"),
+        (ObjectState::Foreign, "of other controllers"),
+    ];
+    let mut counts = Vec::new();
+    for (labeled_state, label) in LABELS {
+        let count = states.iter().filter(|state| **state == labeled_state).count();
+        if count > 0 {
+            counts.push(format!("{count} {label}"));
+        }
+    }
+
+    let no_object = ReportedObject {
+        kind: String::new(),
+        namespace: String::new(),
+        name: String::new(),
+        generation: None,
+        origin: None,
+    };
+    StatusRow {
+        object: no_object,
+        parent: String::new(),
+        state: states.iter().min().copied().unwrap_or(ObjectState::Unknown),
+        layer: None,
+        why: counts.join(", "),
+        code: None,
+    }
+}
+
+/// `HTTPS 443 shop.example.com`.
+fn describe_listener(listener: &Listener) -> String {
+    match &listener.hostname {
+        Some(hostname) => format!("{} {} {hostname}", listener.protocol, listener.port),
+        None => format!("{} {}", listener.protocol, listener.port),
+    }
+}
+
+/// A one-line summary of a rule's matches: `PathPrefix /cart, GET or 2 others`.
+fn describe_matches(rule: &Value) -> String {
+    match items_at(rule, "matches") {
+        [] => "everything".to_owned(),
+        [only] => describe_match(only),
+        [first, others @ ..] => format!("{} or {}", describe_match(first), words::count(others.len(), "other")),
+    }
+}
+
+/// A summary of one match: `PathPrefix /cart, GET, 2 headers`.
+fn describe_match(entry: &Value) -> String {
+    let string_at = |pointer: &str| entry.pointer(pointer).and_then(Value::as_str);
+    let mut conditions = Vec::new();
+    if let Some(path) = string_at("/path/value") {
+        let match_type = string_at("/path/type").unwrap_or("PathPrefix");
+        conditions.push(format!("{match_type} {path}"));
+    }
+    if let Some(method) = string_at("/method") {
+        conditions.push(method.to_owned());
+    }
+    // A GRPCRoute matches a method of a service.
+    match (string_at("/method/service"), string_at("/method/method")) {
+        (Some(service), Some(method)) => conditions.push(format!("{service}/{method}")),
+        (Some(name), None) | (None, Some(name)) => conditions.push(name.to_owned()),
+        (None, None) => {}
+    }
+    for (field, noun) in [("headers", "header"), ("queryParams", "parameter")] {
+        let number = items_at(entry, field).len();
+        if number > 0 {
+            conditions.push(words::count(number, noun));
+        }
+    }
+
+    conditions.retain(|condition| !condition.is_empty());
+    if conditions.is_empty() {
+        "everything".to_owned()
+    } else {
+        conditions.join(", ")
+    }
+}

@@ -1,0 +1,19 @@
+//! Reports on proxies for people and scripts: their resources, their statistics, the objects that their names refer to,
+//! and when a change reached them.
+
+#[macro_use(serde_object)]
+extern crate gateway_api;
+#[macro_use(output_struct)]
+extern crate gateway_findings;
+#[macro_use]
+extern crate macro_rules_attribute;
+
+mod aliases;
+pub mod journey;
+pub mod levels;
+pub mod parts;
+pub mod representation;
+pub mod resources;
+pub mod serving;
+pub mod stat_names;
+pub mod traffic;

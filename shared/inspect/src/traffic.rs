@@ -1,0 +1,437 @@
+//! Traffic statistics: the proxies' counters since they started, and the difference between two samples.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_evidence::traffic_counts::Counts;
+use gateway_findings::report::{API_VERSION, LayerName, ReportedObject};
+use gateway_reports::status::{ObjectState, StatusRow};
+use serde::{Deserialize, Serialize};
+
+/// The proxies' counters since each started. Two samples make a [`Traffic`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sample {
+    /// One for each proxy that should have statistics.
+    pub proxies: Vec<ProxySample>,
+    /// What was omitted because the caller may not read it, one sentence each.
+    pub hidden: Vec<String>,
+}
+
+impl Sample {
+    /// How many proxies have statistics.
+    pub fn counting(&self) -> usize {
+        self.proxies.iter().filter(|proxy| proxy.unknown.is_none()).count()
+    }
+}
+
+/// What one proxy counted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProxySample {
+    /// Its name.
+    pub proxy: String,
+    /// When it was queried, in milliseconds since 1970.
+    pub at: u64,
+    /// Why its statistics are unavailable.
+    pub unknown: Option<String>,
+    /// Its statistics.
+    pub series: Vec<Series>,
+}
+
+impl ProxySample {
+    /// Adds to `places` what this proxy has counted since `earlier`.
+    fn add_increase<'s>(&'s self, earlier: &Self, places: &mut BTreeMap<&'s TrafficPoint, (Unit, Counts)>) {
+        let mut earlier_counts = BTreeMap::new();
+        for series in &earlier.series {
+            earlier_counts.insert((&series.place, &series.route), &series.counts);
+        }
+
+        for Series { place, route, counts } in &self.series {
+            let unit = Unit::of(route.as_ref().unwrap_or(&place.object));
+            let (_, total) = places.entry(place).or_insert_with(|| (unit, Counts::default()));
+            match earlier_counts.get(&(place, route)) {
+                Some(earlier) => total.add(&counts.since(earlier)),
+                // A series missing from the earlier sample had no traffic yet.
+                None => total.add(counts),
+            }
+        }
+    }
+}
+
+/// The counters of one place. Each pair of place and Route occurs once.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Series {
+    /// The place.
+    pub place: TrafficPoint,
+    /// The Route through which a backend was reached; `None` if the place isn't a backend, or several Routes share the
+    /// counters.
+    pub route: Option<ReportedObject>,
+    /// The counters.
+    pub counts: Counts,
+}
+
+/// Where traffic passes: a port of a Gateway, a Route, or a port of a backend.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Place"))]
+pub struct TrafficPoint {
+    /// The object.
+    pub object: ReportedObject,
+    /// Its port, by number or name; absent for a Route.
+    pub port: Option<String>,
+}
+
+/// Traffic over an interval.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, Default, PartialEq)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Traffic {
+    /// [`API_VERSION`].
+    pub api_version: String,
+    /// `Traffic`.
+    pub kind: String,
+    /// The length of the interval, in milliseconds.
+    pub milliseconds: u64,
+    /// Incoming traffic, by Gateway port. Responses that Envoy generates itself are only counted here.
+    pub gateways: Vec<Flow>,
+    /// Forwarded traffic, by Route.
+    pub routes: Vec<Flow>,
+    /// Forwarded traffic, by backend port.
+    pub backends: Vec<Flow>,
+    /// Proxies without statistics, whose traffic isn't included.
+    pub unknown: Vec<UnresponsiveProxy>,
+    /// What was omitted because the caller may not read it, one sentence each.
+    pub hidden: Vec<String>,
+}
+
+/// Traffic at one place.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Flow {
+    /// The place.
+    #[serde(flatten)]
+    pub place: TrafficPoint,
+    /// What is counted.
+    pub unit: Unit,
+    /// How many there were.
+    pub count: u64,
+    /// The rate per second.
+    pub per_second: f64,
+    /// How many were answered with a status from 400 to 499.
+    pub client_errors: u64,
+    /// How many were answered with a status of 500 or more, or couldn't be forwarded.
+    pub errors: u64,
+    /// Response latency; absent if not known (yet), since Envoy flushes histograms every five seconds.
+    pub latency: Option<Latency>,
+    /// The state of a Gateway or Route, as `status` shows it.
+    pub state: Option<ObjectState>,
+    /// Why it isn't serving as it should, with the finding's code.
+    pub why: Option<String>,
+}
+
+/// What is counted at a place.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum Unit {
+    /// Requests.
+    #[default]
+    Requests,
+    /// Connections.
+    Connections,
+    /// Datagrams.
+    Datagrams,
+}
+
+impl Unit {
+    /// The unit for a Route's kind; requests for any other object.
+    pub fn of(object: &ReportedObject) -> Self {
+        match object.kind.as_str() {
+            "TCPRoute" | "TLSRoute" => Self::Connections,
+            "UDPRoute" => Self::Datagrams,
+            _ => Self::Requests,
+        }
+    }
+}
+
+/// Response latency percentiles, in milliseconds.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct Latency {
+    /// The median.
+    pub p50: u64,
+    /// The 90th percentile.
+    pub p90: u64,
+    /// The 99th percentile.
+    pub p99: u64,
+}
+
+/// A proxy for which no data is available.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[cfg_attr(feature = "schemas", schemars(rename = "Silent"))]
+pub struct UnresponsiveProxy {
+    /// Its name.
+    pub proxy: String,
+    /// Why.
+    pub why: String,
+}
+
+impl Traffic {
+    /// The traffic between two samples, summed over all proxies. A proxy that is in only one sample isn't counted yet.
+    pub fn between(earlier: &Sample, later: &Sample) -> Self {
+        let mut traffic = Self {
+            api_version: API_VERSION.to_owned(),
+            kind: "Traffic".to_owned(),
+            hidden: later.hidden.clone(),
+            ..Self::default()
+        };
+
+        let mut places = BTreeMap::new();
+        for sample in &later.proxies {
+            let before = earlier
+                .proxies
+                .iter()
+                .find(|before| before.proxy == sample.proxy && before.unknown.is_none());
+            match (&sample.unknown, before) {
+                (Some(why), _) => traffic.add_unknown(&sample.proxy, why),
+                (None, None) => traffic.add_unknown(&sample.proxy, "no earlier sample yet"),
+                (None, Some(before)) => {
+                    traffic.milliseconds = traffic.milliseconds.max(sample.at.saturating_sub(before.at));
+                    sample.add_increase(before, &mut places);
+                }
+            }
+        }
+
+        for (place, (unit, counts)) in places {
+            traffic.add_flow(place.clone(), unit, &counts);
+        }
+        traffic
+    }
+
+    fn add_unknown(&mut self, proxy: &str, why: &str) {
+        self.unknown.push(UnresponsiveProxy {
+            proxy: proxy.to_owned(),
+            why: why.to_owned(),
+        });
+    }
+
+    /// Adds the flow at `place` to the list for its kind of object.
+    fn add_flow(&mut self, place: TrafficPoint, unit: Unit, counts: &Counts) {
+        let flows = match place.object.kind.as_str() {
+            "Gateway" => &mut self.gateways,
+            kind if kind.ends_with("Route") => &mut self.routes,
+            _ => &mut self.backends,
+        };
+        flows.push(Flow::new(place, unit, counts, self.milliseconds));
+    }
+
+    /// Gives each Gateway and Route the worst state of its `rows`. One whose traffic has a problem is listed even if
+    /// nothing of it was counted, as when every handshake fails.
+    pub fn add_states(&mut self, rows: &[StatusRow]) {
+        let worst = worst_rows(rows);
+
+        let counted: BTreeSet<_> = self
+            .flows()
+            .map(|flow| ObjectIdentity::from(&flow.place.object))
+            .collect();
+        for (identity, row) in &worst {
+            let has_traffic_problem = row.layer == Some(LayerName::Warming) && row.state <= ObjectState::Warning;
+            if has_traffic_problem && !counted.contains(identity) {
+                let object = ReportedObject {
+                    generation: None,
+                    ..row.object.clone()
+                };
+                let place = TrafficPoint { object, port: None };
+                self.add_flow(place, Unit::of(&row.object), &Counts::default());
+            }
+        }
+
+        for flow in self.gateways.iter_mut().chain(&mut self.routes) {
+            if let Some(row) = worst.get(&ObjectIdentity::from(&flow.place.object)) {
+                flow.state = Some(row.state);
+                flow.why = why_not_serving(row);
+            }
+        }
+    }
+
+    /// Every flow: of Gateways, then of Routes, then of backends.
+    pub fn flows(&self) -> impl Iterator<Item = &Flow> {
+        self.gateways.iter().chain(&self.routes).chain(&self.backends)
+    }
+}
+
+/// An object, whatever its generation and origin.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectIdentity {
+    kind: String,
+    namespace: String,
+    name: String,
+}
+
+impl From<&ReportedObject> for ObjectIdentity {
+    fn from(object: &ReportedObject) -> Self {
+        Self {
+            kind: object.kind.clone(),
+            namespace: object.namespace.clone(),
+            name: object.name.clone(),
+        }
+    }
+}
+
+/// The first row with the worst state, for each Gateway and Route. A worse state is a smaller one.
+fn worst_rows(rows: &[StatusRow]) -> BTreeMap<ObjectIdentity, &StatusRow> {
+    let mut worst_rows = BTreeMap::new();
+    for row in rows {
+        if row.object.kind == "Gateway" || row.object.kind.ends_with("Route") {
+            let worst = worst_rows.entry(ObjectIdentity::from(&row.object)).or_insert(row);
+            if row.state < worst.state {
+                *worst = row;
+            }
+        }
+    }
+    worst_rows
+}
+
+/// The reason of `row` with its finding's code, if its state is unknown or worse.
+fn why_not_serving(row: &StatusRow) -> Option<String> {
+    if row.state > ObjectState::Unknown {
+        return None;
+    }
+    match &row.code {
+        Some(code) => Some(format!("{} ({code})", row.why)),
+        None => Some(row.why.clone()),
+    }
+}
+
+impl Flow {
+    fn new(place: TrafficPoint, unit: Unit, counts: &Counts, milliseconds: u64) -> Self {
+        let latency = match (counts.percentile(50), counts.percentile(90), counts.percentile(99)) {
+            (Some(p50), Some(p90), Some(p99)) => Some(Latency { p50, p90, p99 }),
+            _ => None,
+        };
+        Self {
+            place,
+            unit,
+            count: counts.total,
+            // Rounded to a tenth: more precision would be noise.
+            per_second: (counts.total as f64 * 10_000.0 / milliseconds.max(1) as f64).round() / 10.0,
+            client_errors: counts.refused,
+            errors: counts.failed,
+            latency,
+            state: None,
+            why: None,
+        }
+    }
+}
+
+impl std::fmt::Display for TrafficPoint {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        match &self.port {
+            Some(port) => write!(f, "{}:{port}", self.object),
+            None => self.object.fmt(f),
+        }
+    }
+}
+
+/// Formats a share as `2.1 %`; one below a tenth of a percent is shown as `< 0.1 %`, not as zero.
+pub fn share(part: u64, whole: u64) -> String {
+    let permille = part.saturating_mul(1000) / whole.max(part).max(1);
+    if permille == 0 {
+        "< 0.1 %".to_owned()
+    } else {
+        format!("{}.{} %", permille / 10, permille % 10)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn subject(kind: &str, name: &str) -> ReportedObject {
+        ReportedObject {
+            kind: kind.to_owned(),
+            namespace: "shop".to_owned(),
+            name: name.to_owned(),
+            generation: None,
+            origin: None,
+        }
+    }
+
+    fn series(total: u64, failed: u64, times: &[(u64, u64)]) -> Series {
+        let counts = Counts {
+            total,
+            refused: 0,
+            failed,
+            times: times.iter().copied().collect(),
+        };
+        Series {
+            place: TrafficPoint {
+                object: subject("HTTPRoute", "cart"),
+                port: None,
+            },
+            route: None,
+            counts,
+        }
+    }
+
+    fn proxy_sample(proxy: &str, at: u64, series: Vec<Series>) -> ProxySample {
+        ProxySample {
+            proxy: proxy.to_owned(),
+            at,
+            unknown: None,
+            series,
+        }
+    }
+
+    fn sample(proxies: Vec<ProxySample>) -> Sample {
+        Sample {
+            proxies,
+            hidden: Vec::new(),
+        }
+    }
+
+    #[test]
+    fn traffic_sums_all_proxies_and_handles_a_counter_reset() {
+        let earlier = sample(vec![
+            proxy_sample("a", 1_000, vec![series(100, 0, &[(5, 100)])]),
+            proxy_sample("b", 1_000, vec![series(900, 7, &[(5, 900)])]),
+        ]);
+        let later = sample(vec![
+            proxy_sample("a", 6_000, vec![series(190, 0, &[(5, 190)])]),
+            // This one has restarted.
+            proxy_sample("b", 6_000, vec![series(10, 5, &[(5, 9), (120, 1)])]),
+        ]);
+        let traffic = Traffic::between(&earlier, &later);
+        let flow = traffic.routes.first().unwrap();
+        assert_eq!((flow.count, flow.errors, flow.per_second), (100, 5, 20.0));
+        // One of a hundred took longer.
+        assert_eq!(flow.latency, Some(Latency { p50: 5, p90: 5, p99: 5 }));
+        assert_eq!((traffic.milliseconds, traffic.unknown.len()), (5_000, 0));
+    }
+
+    #[test]
+    fn new_or_unresponsive_proxy_is_listed_as_unknown_and_not_counted() {
+        let silent = ProxySample {
+            unknown: Some("it didn't answer".to_owned()),
+            ..proxy_sample("c", 6_000, Vec::new())
+        };
+        let later = sample(vec![proxy_sample("b", 6_000, vec![series(1_000, 0, &[])]), silent]);
+        let traffic = Traffic::between(&sample(Vec::new()), &later);
+        assert!(traffic.routes.is_empty());
+        let reasons: Vec<&str> = traffic.unknown.iter().map(|proxy| proxy.why.as_str()).collect();
+        assert_eq!(reasons, ["no earlier sample yet", "it didn't answer"]);
+    }
+
+    #[test]
+    fn latency_percentiles_are_read_from_the_histogram() {
+        let counts = series(100, 0, &[(1, 50), (10, 45), (900, 5)]).counts;
+        assert_eq!(
+            [50, 90, 99].map(|percent| counts.percentile(percent)),
+            [Some(1), Some(10), Some(900)]
+        );
+        assert_eq!(Counts::default().percentile(50), None);
+    }
+}

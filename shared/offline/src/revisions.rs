@@ -1,0 +1,162 @@
+//! Compares two revisions of the files for one cluster. Unlike manifests that are applied, a revision also removes objects.
+
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_evidence::assumed;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_preview::report::{AppliedObject, ChangeKind, CheckedCluster, Preview};
+use gateway_preview::{
+    WITHOUT_EXTENSION_SERVERS, findings, overlay, requests, resource_changes, statuses, with_assumed_fetches,
+};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::{Sources, Unknowns};
+use gateway_resources::Resources;
+use gateway_translate::decision::{ParentOutcome, RouteFragment};
+
+/// One revision of the files for a cluster.
+#[derive(Clone, Debug, Default)]
+pub struct Revision {
+    /// The objects in the files.
+    pub objects: Vec<AnyObject>,
+    /// The objects that stand in for those that something in the files will create.
+    pub stand_ins: Vec<AnyObject>,
+    /// What the files don't show.
+    pub unknowns: Unknowns,
+    /// The control plane's settings.
+    pub config: Config,
+}
+
+impl Revision {
+    /// Its translation, and its objects.
+    fn translate(&self, now: Option<Timestamp>, assumptions: &mut Vec<String>) -> (PipelineOutput, Vec<AppliedObject>) {
+        let Self {
+            objects,
+            stand_ins,
+            unknowns: _,
+            config,
+        } = self;
+
+        let mut empty_cluster = Resources::default();
+        if let Some(now) = now {
+            empty_cluster.set_now(now);
+        }
+        assumed::assume_oidc_hmac_secret(&mut empty_cluster, objects.iter(), &config.controller_namespace);
+        let overlay::Overlay {
+            mut resources,
+            applied,
+            assumed: assumed_pods,
+        } = overlay::apply_manifests(&empty_cluster, objects);
+
+        let services_without_pods = assumed::assume_ready_endpoints(&mut resources);
+        if services_without_pods > 0 || !assumed_pods.is_empty() {
+            assumptions.push(assumed::READY_PODS.to_owned());
+        }
+        assumed::add_stand_ins(&mut resources, stand_ins);
+        if !config.extension_servers.is_empty() {
+            assumptions.push(WITHOUT_EXTENSION_SERVERS.to_owned());
+        }
+
+        let translate = |resources: &Resources| pipeline::run(resources, config, &mut pipeline::Cache::default());
+        let mut output = translate(&resources);
+        if let Some(with_responses) = with_assumed_fetches(&output, assumptions) {
+            output = translate(&with_responses);
+        }
+        (output, applied)
+    }
+
+    fn sources(&self) -> Sources {
+        Sources {
+            unknowns: self.unknowns.clone(),
+            ..Sources::default()
+        }
+    }
+}
+
+/// What changes from `before` to `after` at the time `now`. `name` is that of the cluster.
+pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Timestamp>) -> Preview {
+    let mut assumed = Vec::new();
+    let (old, old_objects) = before.translate(now, &mut Vec::new());
+    let (new, new_objects) = after.translate(now, &mut assumed);
+    let old_sources = before.sources();
+    let new_sources = after.sources();
+    let current = ExplainContext::new(&old, &old_sources, None);
+    let proposed = ExplainContext::new(&new, &new_sources, None);
+
+    let (mut requests, untried) = requests::changes(&current, &proposed);
+    for request in &mut requests {
+        name.clone_into(&mut request.cluster);
+    }
+    Preview {
+        objects: object_changes(&old.resources, old_objects, &new.resources, new_objects),
+        findings: findings::compare_findings(&current, &proposed, &requests),
+        statuses: statuses::changes(&current, &proposed, &after.config),
+        resources: resource_changes::changes(&old, &new),
+        requests,
+        untried,
+        assumed,
+        checked: vec![checked(name, &new)],
+        ..Preview::new()
+    }
+}
+
+/// How each object of the new revision changes, followed by the objects that only the old one has.
+fn object_changes(
+    old: &Resources,
+    old_objects: Vec<AppliedObject>,
+    new: &Resources,
+    new_objects: Vec<AppliedObject>,
+) -> Vec<AppliedObject> {
+    let mut changes = Vec::new();
+    for applied in new_objects {
+        match (find_object(old, &applied), find_object(new, &applied)) {
+            (Some(old), Some(new)) => changes.push(overlay::describe_change(Some(&old), &new, new.row(), &new.key())),
+            _ => changes.push(applied),
+        }
+    }
+    for mut applied in old_objects {
+        if find_object(new, &applied).is_none() {
+            applied.change = ChangeKind::Removed;
+            changes.push(applied);
+        }
+    }
+    changes
+}
+
+fn find_object(resources: &Resources, applied: &AppliedObject) -> Option<AnyObject> {
+    let object = &applied.object;
+    resources.get(&object.kind, &ObjectKey::new(&object.namespace, &object.name))
+}
+
+/// Counts what was checked of the cluster `name`.
+fn checked(name: &str, output: &PipelineOutput) -> CheckedCluster {
+    let gateways = output.resources.gateways();
+    let foreign_gateways = gateways
+        .iter()
+        .filter(|gateway| is_foreign_class(output, &gateway.spec.gateway_class_name))
+        .count();
+    let routes = output.translation.routes.values();
+    CheckedCluster {
+        name: name.to_owned(),
+        gateways: gateways.iter().count() - foreign_gateways,
+        routes: routes.filter(|route| !is_foreign_route(output, route)).count(),
+        foreign_gateways,
+    }
+}
+
+/// Whether the GatewayClass `name` exists, and belongs to another controller.
+fn is_foreign_class(output: &PipelineOutput, name: &str) -> bool {
+    let Some(class) = output.resources.gateway_classes().get(&ObjectKey::cluster(name)) else {
+        return false;
+    };
+    *class.spec.controller_name != *output.config.controller_name
+}
+
+/// Whether `route` has parents, and all of them belong to other controllers.
+fn is_foreign_route(output: &PipelineOutput, route: &RouteFragment) -> bool {
+    let all_are_foreign = route.parents.iter().all(|parent| match &parent.outcome {
+        ParentOutcome::ForeignClass { class, .. } => is_foreign_class(output, class),
+        _ => false,
+    });
+    !route.parents.is_empty() && all_are_foreign
+}

@@ -1,0 +1,254 @@
+//! Compares who can reach what before and after a change, so that a fix that opens something can be refused.
+//!
+//! Sample requests would miss regular expressions and connections, so this compares all matches of all Routes. Matches
+//! that may overlap are taken to overlap.
+
+mod overlap;
+mod protection;
+mod served;
+
+use std::collections::BTreeMap;
+
+use gateway_findings::report::ReportedObject;
+use gateway_pipeline::PipelineOutput;
+use gateway_translate::decision::{ListenerOutcome, ParentOutcome};
+use gateway_translate::routes::reason::REF_NOT_PERMITTED;
+use serde::{Deserialize, Serialize};
+
+use self::overlap::matches_overlap;
+pub use self::protection::Protection;
+use self::served::{ServedMatch, ServedMatches};
+
+/// What a change does to the requests of one match of a Route.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, PartialEq)]
+pub struct AccessChange {
+    /// What happens to the requests.
+    pub effect: AccessEffect,
+    /// The Route; absent if the caller may not get it.
+    pub route: Option<ReportedObject>,
+    /// A description of the requests.
+    pub requests: String,
+    /// The Gateway, ListenerSet, policies and backends that handle the requests.
+    pub through: Vec<ReportedObject>,
+    /// What the requests lose if they are [`AccessEffect::Unprotected`], and else what they need afterwards.
+    pub protections: Vec<Protection>,
+}
+
+/// What happens to requests.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub enum AccessEffect {
+    /// They lose a protection.
+    Unprotected,
+    /// Another Route gets them.
+    Taken,
+    /// They are served, and weren't allowed or matched before.
+    Reachable,
+    /// They are served as their Route asks, which an invalid object prevented before.
+    Repaired,
+    /// They are handled differently, or no longer at all.
+    #[serde(other)]
+    Changed,
+}
+
+/// All changes from `before` to `after`, the worst first.
+pub fn changes(before: &PipelineOutput, after: &PipelineOutput) -> Vec<AccessChange> {
+    let old = ServedMatches::from_output(before);
+    let new = ServedMatches::from_output(after);
+
+    let mut found = Vec::new();
+    for current in new.iter() {
+        match old.same_as(current) {
+            Some(previous) => compare(before, previous, current, &mut found),
+            None => check_added(before, &old, &new, current, &mut found),
+        }
+    }
+    for previous in old.iter().filter(|previous| new.same_as(previous).is_none()) {
+        check_removed(&old, &new, previous, &mut found);
+    }
+    sorted_without_repeats(found)
+}
+
+/// `changes`, the worst first, and each once.
+fn sorted_without_repeats(changes: Vec<AccessChange>) -> Vec<AccessChange> {
+    let mut distinct = BTreeMap::new();
+    for change in changes {
+        // One entry is enough to show that a Route changes, whichever of its requests do.
+        let requests = match change.effect {
+            AccessEffect::Changed => String::new(),
+            _ => change.requests.clone(),
+        };
+        let key = (change.effect, change.route.clone(), change.through.clone(), requests);
+        distinct.entry(key).or_insert(change);
+    }
+    distinct.into_values().collect()
+}
+
+fn change(effect: AccessEffect, served: &ServedMatch<'_>, protections: Vec<Protection>) -> AccessChange {
+    AccessChange {
+        effect,
+        route: Some(served.route_object()),
+        requests: served.describe(),
+        through: served.through(),
+        protections,
+    }
+}
+
+/// Records what the requests of `previous` lose if `current` gets them.
+fn check_protections(previous: &ServedMatch<'_>, current: &ServedMatch<'_>, found: &mut Vec<AccessChange>) {
+    let lost = protection::lost(previous, current);
+    if !lost.is_empty() {
+        found.push(change(AccessEffect::Unprotected, current, lost));
+    }
+}
+
+/// Compares a match that is served before and after.
+fn compare(
+    before: &PipelineOutput,
+    previous: &ServedMatch<'_>,
+    current: &ServedMatch<'_>,
+    found: &mut Vec<AccessChange>,
+) {
+    check_protections(previous, current, found);
+    if previous.is_handled_like(current) {
+        return;
+    }
+    let stops_failing = previous.fails() && !current.fails();
+    let effect = if !stops_failing {
+        AccessEffect::Changed
+    } else if lacked_a_grant(before, previous) {
+        AccessEffect::Reachable
+    } else {
+        AccessEffect::Repaired
+    };
+    let mut change = change(effect, current, protection::required(current));
+    for object in previous.through() {
+        if !change.through.contains(&object) {
+            change.through.push(object);
+        }
+    }
+    found.push(change);
+}
+
+/// Checks a match that is only served afterwards.
+fn check_added(
+    before: &PipelineOutput,
+    old: &ServedMatches<'_>,
+    new: &ServedMatches<'_>,
+    added: &ServedMatch<'_>,
+    found: &mut Vec<AccessChange>,
+) {
+    let effect = if added.fails() {
+        AccessEffect::Changed
+    } else if had_invalid_parent(before, old, added) {
+        AccessEffect::Repaired
+    } else {
+        AccessEffect::Reachable
+    };
+    found.push(change(effect, added, protection::required(added)));
+
+    for previous in old.covering(added) {
+        if !takes_requests(old, new, added, previous) {
+            continue;
+        }
+        if matches_overlap(previous, added) {
+            check_protections(previous, added, found);
+        }
+        if !previous.is_of_same_route(added) {
+            found.push(change(AccessEffect::Taken, previous, Vec::new()));
+        }
+    }
+
+    // A second way to the same rule must be protected like one that exists.
+    let existing_ways = old
+        .in_route_of(added)
+        .filter(|way| way.forwards() && matches_overlap(way, added));
+    if let Some(closest) = existing_ways.min_by_key(|way| protection::lost(way, added).len()) {
+        check_protections(closest, added, found);
+    }
+}
+
+/// Whether `added` takes requests from `previous`, whose hostname is the same or wider.
+fn takes_requests(
+    old: &ServedMatches<'_>,
+    new: &ServedMatches<'_>,
+    added: &ServedMatch<'_>,
+    previous: &ServedMatch<'_>,
+) -> bool {
+    if previous.hostname == added.hostname {
+        let comes_first = new.same_as(previous).is_none_or(|kept| added.rank < kept.rank);
+        return comes_first && matches_overlap(previous, added);
+    }
+    // The first match for a hostname hides all matches of the wider hostnames.
+    !old.has_hostname_of(added) || matches_overlap(previous, added)
+}
+
+/// Checks a match that is no longer served. Its requests go to the matches that it has hidden.
+fn check_removed(
+    old: &ServedMatches<'_>,
+    new: &ServedMatches<'_>,
+    removed: &ServedMatch<'_>,
+    found: &mut Vec<AccessChange>,
+) {
+    found.push(change(AccessEffect::Changed, removed, Vec::new()));
+    for next in new.covering(removed) {
+        if !matches_overlap(removed, next) {
+            continue;
+        }
+        // A match that took precedence already had these requests.
+        let came_first =
+            next.hostname == removed.hostname && old.same_as(next).is_some_and(|previous| previous.rank < removed.rank);
+        if came_first {
+            continue;
+        }
+        check_protections(removed, next, found);
+        if !next.is_of_same_route(removed) {
+            found.push(change(AccessEffect::Changed, next, Vec::new()));
+        }
+    }
+}
+
+/// Whether the Route of `served` has a reference that no ReferenceGrant permitted.
+fn lacked_a_grant(before: &PipelineOutput, served: &ServedMatch<'_>) -> bool {
+    let Some(route) = before.translation.routes.get(served.id) else {
+        return false;
+    };
+    let mut faults = route.parents.iter().flat_map(|parent| &parent.faults);
+    faults.any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED)
+}
+
+/// Whether an error of the Gateway or the listener kept `added` from being served, rather than a rule that excludes its
+/// Route.
+fn had_invalid_parent(before: &PipelineOutput, old: &ServedMatches<'_>, added: &ServedMatch<'_>) -> bool {
+    let Some(route) = before.translation.routes.get(added.id) else {
+        return false;
+    };
+    let Some(parent) = route
+        .parents
+        .iter()
+        .find(|decision| decision.parent == added.parent.parent)
+    else {
+        return false;
+    };
+    let listeners = match &parent.outcome {
+        ParentOutcome::Ours { listeners, .. } => listeners,
+        ParentOutcome::ForeignClass { .. } | ParentOutcome::FailedGateway { .. } => return true,
+        ParentOutcome::ForeignKind | ParentOutcome::NoSuchGateway { .. } | ParentOutcome::UnattachedSet { .. } => {
+            return false;
+        }
+    };
+
+    let Some(listener) = listeners
+        .iter()
+        .find(|decision| decision.listener == added.decision.listener)
+    else {
+        return false;
+    };
+    match &listener.outcome {
+        ListenerOutcome::Attached { listener_ready, .. } => !listener_ready,
+        // With the wrong protocol or kinds, the only listener of a Route serves nothing.
+        ListenerOutcome::KindNotAllowed { .. } => old.in_route_of(added).next().is_none(),
+        _ => false,
+    }
+}

@@ -1,0 +1,123 @@
+//! Previews the effect of applying manifests: findings, changes to statuses and proxy resources, and requests that
+//! would get a different response. Both states are translated by the same code that serves.
+
+#[macro_use(serde_object)]
+extern crate gateway_api;
+#[macro_use(output_struct)]
+extern crate gateway_findings;
+#[macro_use]
+extern crate macro_rules_attribute;
+
+pub mod access;
+pub mod findings;
+pub mod overlay;
+pub mod report;
+pub mod requests;
+pub mod resource_changes;
+pub mod same_mistake;
+pub mod statuses;
+
+use std::sync::Arc;
+
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_resources::Resources;
+
+use self::overlay::Overlay;
+use self::report::Preview;
+
+/// What a preview assumes if there are extension servers.
+pub const WITHOUT_EXTENSION_SERVERS: &str =
+    "extension servers don't modify new resources (they aren't called for a preview)";
+
+/// Previews applying `objects` on top of `before`. Suggestions only name `nameable` objects.
+///
+/// Things that take time to appear are assumed to succeed, and are listed as assumptions: the pods of a new Service, or
+/// the response of an issuer that hasn't been queried yet.
+pub fn preview(before: &Resources, objects: &[AnyObject], config: &Config, nameable: &VisibleObjects) -> Preview {
+    preview_with(pipeline::Cache::default(), before, objects, config, nameable)
+}
+
+/// Like `preview`, with the `cache` of earlier translations with `config`: only changes since the last of them are
+/// translated.
+pub fn preview_with(
+    cache: pipeline::Cache,
+    before: &Resources,
+    objects: &[AnyObject],
+    config: &Config,
+    nameable: &VisibleObjects,
+) -> Preview {
+    preview_from(cache, before, objects, config, nameable, &Sources::default())
+}
+
+/// Like `preview_with`, for objects `before` that were read from `sources`.
+pub fn preview_from(
+    mut cache: pipeline::Cache,
+    before: &Resources,
+    objects: &[AnyObject],
+    config: &Config,
+    nameable: &VisibleObjects,
+    sources: &Sources,
+) -> Preview {
+    let Overlay {
+        resources,
+        applied,
+        mut assumed,
+    } = overlay::apply_manifests(before, objects);
+    let has_servers = !config.extension_servers.is_empty();
+    if has_servers {
+        assumed.push(WITHOUT_EXTENSION_SERVERS.to_owned());
+    }
+
+    // Both translations share the cache, so what doesn't change is the same object in both. With extension servers,
+    // the cache is reset, since output that waits for a server would stay stale.
+    let mut translate = |resources: &Resources| {
+        if has_servers {
+            cache = pipeline::Cache::default();
+        }
+        pipeline::run(resources, config, &mut cache)
+    };
+    let current = translate(before);
+    let mut proposed = translate(&resources);
+    if let Some(with_responses) = with_assumed_fetches(&proposed, &mut assumed) {
+        proposed = translate(&with_responses);
+    }
+
+    let current = ExplainContext::new(&current, sources, None).with_visibility(nameable.clone());
+    let proposed = ExplainContext::new(&proposed, sources, None).with_visibility(nameable.clone());
+    let (requests, untried) = requests::changes(&current, &proposed);
+    Preview {
+        objects: applied,
+        findings: findings::compare_findings(&current, &proposed, &requests),
+        statuses: statuses::changes(&current, &proposed, config),
+        resources: resource_changes::changes(current.outcome, proposed.outcome),
+        requests,
+        untried,
+        access: Some(access::changes(current.outcome, proposed.outcome)),
+        assumed,
+        ..Preview::new()
+    }
+}
+
+/// The input resources with assumed responses for all pending external fetches; `None` if there are none.
+pub fn with_assumed_fetches(outcome: &PipelineOutput, assumed: &mut Vec<String>) -> Option<Resources> {
+    let mut resources = outcome.resources.clone();
+    let externals = resources.externals();
+    let wanted = &outcome.translation.wanted;
+    let unfetched = externals.missing_urls(wanted);
+    if unfetched.is_empty() {
+        return None;
+    }
+    for url in &unfetched {
+        assumed.push(format!("{url} responds when the agent fetches it"));
+    }
+    resources.set_externals(Arc::new(externals.clone().with_placeholders_for(wanted)));
+    Some(resources)
+}
+
+#[cfg(test)]
+mod tests;

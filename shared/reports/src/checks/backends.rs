@@ -1,0 +1,129 @@
+//! Backends that are valid but can't do their job: those without endpoints, and those that need to share a cluster.
+
+use std::collections::BTreeSet;
+
+use gateway_api::backend::{Backend, BackendType};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_findings::catalogue::{BACKEND_INVALID, SPLIT_BACKENDS};
+use gateway_findings::report::Finding;
+use gateway_ir::destination::DestinationSetting;
+use gateway_ir::route::http::HttpRoute;
+use gateway_resources::references::referenced_by_value;
+use gateway_translate::decision::{ParentDecision, RouteFragment};
+use gateway_translate::routes::filters::backend_priority::{is_ineffective, why_separate};
+use gateway_translate::routes::reason::REF_NOT_PERMITTED;
+use serde_json::Value;
+
+use crate::facts::{ExplainContext, items_at};
+use crate::traffic::rule::ServedRule;
+
+/// The finding for a fallback, session persistence or hashing in a rule whose backends have separate clusters.
+pub(super) fn split_cluster_finding(rule: &ServedRule<'_>) -> Option<Finding> {
+    if rule.ir.destination.is_none() || !rule.ir.needs_cluster_per_setting() {
+        return None;
+    }
+    let (field, effect) = if is_ineffective(rule.ir) {
+        (
+            "backendRefs",
+            "the fallback backend gets requests even when the other backends are healthy",
+        )
+    } else if rule.ir.session_persistence.is_some() && backends_with_endpoints(rule.ir).count() > 1 {
+        ("sessionPersistence", "sessions don't stay with one backend")
+    } else if is_hash_ignored(rule.ir) {
+        (
+            "backendRefs",
+            "consistent hashing doesn't keep a client with one backend",
+        )
+    } else {
+        return None;
+    };
+
+    let (why, fix) = why_separate(rule.ir);
+    let cause = format!("{effect}: the backends need separate Envoy clusters, because {why}");
+    let finding = SPLIT_BACKENDS.found(rule.subject(), cause);
+    Some(finding.at(rule.path(field)).fix(fix))
+}
+
+fn backends_with_endpoints(route: &HttpRoute) -> impl Iterator<Item = &DestinationSetting> {
+    let settings = route.destination.iter().flat_map(|destination| &destination.settings);
+    settings.filter(|setting| !setting.endpoints.is_empty())
+}
+
+/// Whether the route hashes requests, but its backends rewrite the path differently or have their own ExternalAuth
+/// filters. Envoy then picks one at random.
+fn is_hash_ignored(route: &HttpRoute) -> bool {
+    let balancer = route
+        .traffic
+        .as_ref()
+        .and_then(|traffic| traffic.cluster.load_balancer.as_ref());
+    let uses_hashing = balancer.is_some_and(|balancer| balancer.consistent_hash.is_some());
+    if !uses_hashing {
+        return false;
+    }
+
+    let mut path_rewrites =
+        backends_with_endpoints(route).map(|setting| setting.filters.as_ref()?.url_rewrite.as_ref()?.path.as_ref());
+    let Some(first) = path_rewrites.next() else {
+        return false;
+    };
+    path_rewrites.any(|other| other != first || route.has_backend_with_external_auth())
+}
+
+/// The findings for the Backends without endpoints that `route` sends traffic to.
+pub(super) fn empty_backend_findings(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
+    let backends = context.outcome.resources.backends();
+    // A Backend that the route may not refer to isn't the route's to report.
+    let is_refused = parent
+        .faults
+        .iter()
+        .any(|fault| fault.diagnostic.reason == REF_NOT_PERMITTED);
+    if is_refused || !context.outcome.config.backend_enabled || !backends.iter().any(|backend| is_empty(backend)) {
+        return Vec::new();
+    }
+
+    let mut findings = Vec::new();
+    for key in backends_with_traffic(context, route) {
+        if let Some(backend) = backends.get(&key) {
+            findings.extend(without_endpoints(context, backend));
+        }
+    }
+    findings
+}
+
+/// The Backends that the rules of `route` refer to with a weight other than 0.
+fn backends_with_traffic(context: &ExplainContext<'_>, route: &RouteFragment) -> BTreeSet<ObjectKey> {
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let mut keys = BTreeSet::new();
+    for rule in items_at(&manifest, "spec.rules") {
+        for reference in items_at(rule, "backendRefs") {
+            if reference.get("weight").and_then(Value::as_i64) != Some(0) {
+                keys.extend(referenced_by_value(
+                    reference,
+                    &route.key.namespace,
+                    ObjectKind::Backend,
+                ));
+            }
+        }
+    }
+    keys
+}
+
+/// The finding for a Backend of type Endpoints that has none.
+pub(crate) fn without_endpoints(context: &ExplainContext<'_>, backend: &Backend) -> Option<Finding> {
+    if !is_empty(backend) {
+        return None;
+    }
+    let cause = "the Backend has no endpoints, so traffic to it fails";
+    let fix = "add `endpoints`, or set `type` to KubernetesService or DynamicResolver";
+    let finding = BACKEND_INVALID.found(context.subject(Backend::KIND, &backend.key()), cause);
+    Some(finding.at("spec.endpoints").fix(fix))
+}
+
+fn is_empty(backend: &Backend) -> bool {
+    matches!(backend.spec.r#type, None | Some(BackendType::Endpoints)) && backend.spec.endpoints.is_empty()
+}

@@ -1,0 +1,146 @@
+//! Ways around the authentication or authorization of a rule that Envoy can't close: an open rule leads to the same
+//! backend, and takes requests that the backend may treat as the protected ones.
+
+mod other_ports;
+mod path_spellings;
+
+use gateway_findings::report::Finding;
+use gateway_ir::destination::RouteDestination;
+use gateway_ir::listener::http::HttpListener;
+use gateway_ir::metadata::ResourceMetadata;
+use gateway_ir::protection::CertificateRequirement;
+use gateway_ir::route::http::HttpRoute;
+use gateway_translate::decision::{ParentDecision, RouteFragment};
+
+use super::paths::{forwards, has_conditions, literal_path, matches_path, routes_of_host};
+use crate::facts::ExplainContext;
+use crate::traffic::rule::ServedRule;
+
+/// The findings for the protected rules of `route` under `parent`, in the fleet `ir_key`.
+pub(super) fn findings(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+    ir_key: &str,
+) -> Vec<Finding> {
+    let Some(xds) = context.outcome.translation.xds.get(ir_key) else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for rule in ServedRule::at_parent(context, route, parent) {
+        for finding in rule_findings(&rule, ir_key, &xds.http) {
+            if !findings.contains(&finding) {
+                findings.push(finding);
+            }
+        }
+    }
+    findings
+}
+
+/// The findings for one rule, given all HTTP `listeners` of its fleet.
+fn rule_findings(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]) -> Vec<Finding> {
+    let Some(listener) = listeners
+        .iter()
+        .find(|listener| listener.core.name == *rule.listener.ir_name)
+    else {
+        return Vec::new();
+    };
+    let requires_credentials = rule.ir.requires_credentials();
+    if !requires_credentials && !listener.requires_client_certificate() {
+        return Vec::new();
+    }
+
+    let mut findings = Vec::new();
+    if requires_credentials {
+        let open = open_routes(rule, ir_key, listener, &rule.ir.hostname);
+        findings.extend(path_spellings::finding(rule, listener, &open));
+    }
+
+    // Another port is safe if it asks for a client certificate too. Only a verified one replaces credentials.
+    let sufficient_certificate = if requires_credentials {
+        CertificateRequirement::Verified
+    } else {
+        listener.certificate_requirement()
+    };
+    let is_open = |other: &HttpListener, hostname: &str| {
+        let has_open_route = is_first_route_open(rule, ir_key, other, hostname)?;
+        Some(has_open_route && other.certificate_requirement() < sufficient_certificate)
+    };
+    findings.extend(other_ports::finding(rule, listener, listeners, is_open));
+    findings
+}
+
+/// The routes with `hostname` at `listener` that reach a backend of `rule` without credentials.
+fn open_routes<'f>(rule: &ServedRule<'f>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Vec<&'f HttpRoute> {
+    let mut routes = routes_of_host(rule.context, ir_key, &listener.core.name, hostname);
+    routes.retain(|route| is_open_way_to(route, rule.ir));
+    routes
+}
+
+/// Whether the route that takes the path of `rule` at another listener is open; `None` if no route has `hostname`.
+fn is_first_route_open(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Option<bool> {
+    let routes = routes_of_host(rule.context, ir_key, &listener.core.name, hostname);
+    if routes.is_empty() {
+        return None;
+    }
+    let first = routes.into_iter().find(|route| takes_requests_of(route, rule.ir));
+    Some(first.is_some_and(|route| is_open_way_to(route, rule.ir)))
+}
+
+/// Whether `route` matches the requests that `protected` matches.
+fn takes_requests_of(route: &HttpRoute, protected: &HttpRoute) -> bool {
+    let path = literal_path(protected).unwrap_or("/");
+    let covers_path = route.path_match == protected.path_match || matches_path(route, path) == Some(true);
+    let has_same_conditions = route.header_matches == protected.header_matches
+        && route.query_param_matches == protected.query_param_matches
+        && route.cookie_matches == protected.cookie_matches;
+    covers_path && (has_same_conditions || !has_conditions(route))
+}
+
+/// Whether `route` sends requests without credentials to a backend of `protected`.
+fn is_open_way_to(route: &HttpRoute, protected: &HttpRoute) -> bool {
+    // An extension may authenticate requests.
+    if route.requires_credentials() || route.envoy_extensions.is_some() || !route.extension_refs.is_empty() {
+        return false;
+    }
+    if !forwards(route) || protected.redirect.is_some() {
+        return false;
+    }
+    match (&route.destination, &protected.destination) {
+        (Some(destination), Some(other)) => share_a_backend(destination, other),
+        _ => false,
+    }
+}
+
+fn share_a_backend(first: &RouteDestination, second: &RouteDestination) -> bool {
+    for cluster in &first.backend_cluster_refs {
+        if second
+            .backend_cluster_refs
+            .iter()
+            .any(|other| other.name == cluster.name)
+        {
+            return true;
+        }
+    }
+    for backend in backends(first) {
+        if backends(second).any(|other| is_same_backend(backend, other)) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The objects behind the backends of `destination`.
+fn backends(destination: &RouteDestination) -> impl Iterator<Item = &ResourceMetadata> {
+    destination
+        .settings
+        .iter()
+        .filter_map(|setting| setting.metadata.as_deref())
+}
+
+fn is_same_backend(first: &ResourceMetadata, second: &ResourceMetadata) -> bool {
+    first.kind == second.kind
+        && first.namespace == second.namespace
+        && first.name == second.name
+        && first.section_name == second.section_name
+}

@@ -1,0 +1,97 @@
+//! Certificates that aren't valid for the hostnames that they are presented for.
+
+use gateway_api::gateway_api::gateway::listener::ProtocolType;
+use gateway_evidence::certificate::{covers, in_pem};
+use gateway_findings::catalogue::CERTIFICATE_FOR_ANOTHER_NAME;
+use gateway_findings::report::Finding;
+use gateway_findings::words::list;
+use gateway_translate::decision::ParentDecision;
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+
+use crate::facts::ExplainContext;
+
+/// Whether `listener` terminates TLS, for HTTP or for TCP.
+pub(super) fn terminates_tls(listener: &ListenerContext) -> bool {
+    listener.listener.protocol == ProtocolType::Https || listener.terminates_tls()
+}
+
+/// The names of the listener's certificates; `None` if it presents none, or one can't be read.
+fn certificate_names(context: &ExplainContext<'_>, listener: &ListenerContext) -> Option<Vec<String>> {
+    if !listener.ready || !terminates_tls(listener) {
+        return None;
+    }
+    let mut names = Vec::new();
+    for (_secret, chain) in context.certificates_of(listener) {
+        let leaf = in_pem(chain?).into_iter().next()?;
+        names.extend(leaf.names);
+    }
+    if names.is_empty() { None } else { Some(names) }
+}
+
+/// The finding for a listener whose certificates, which are for `names`, aren't valid for `hostname`.
+fn mismatch_finding(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+    names: &[String],
+    hostname: &str,
+) -> Option<Finding> {
+    if names.iter().any(|name| covers(name, hostname)) {
+        return None;
+    }
+    let siblings = gateway.listeners_of(&listener.parent);
+    let index = siblings
+        .iter()
+        .position(|sibling| sibling.ir_name == listener.ir_name)?;
+
+    let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
+    let cause = format!(
+        "the certificate of listener {} is for {}, so clients reject it for {hostname}",
+        listener.listener.name,
+        list(names, "and")
+    );
+    let finding = CERTIFICATE_FOR_ANOTHER_NAME
+        .found(parent, cause)
+        .at(format!("spec.listeners[{index}].tls.certificateRefs"))
+        .fix(format!("use a certificate for {hostname}, or correct the hostname"));
+    Some(finding)
+}
+
+/// The finding for a listener whose certificates don't fit its own hostname.
+pub(crate) fn listener_finding(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> Option<Finding> {
+    let hostname = listener.listener.hostname.as_deref()?;
+    let names = certificate_names(context, listener)?;
+    mismatch_finding(context, gateway, listener, &names, hostname)
+}
+
+/// A finding for each listener whose certificates don't fit a hostname of the Route.
+pub(super) fn route_findings(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (decision, _, routes) in parent.attachments() {
+        let Some(listener) = gateway.listener(&decision.ir_name) else {
+            continue;
+        };
+        let Some(names) = certificate_names(context, listener) else {
+            continue;
+        };
+
+        // Only the first mismatch is reported, and the listener's own hostname comes first.
+        let listener_hostname = listener.listener.hostname.as_deref();
+        let route_hostnames = routes.iter().map(|route| &*route.hostname);
+        for hostname in listener_hostname.into_iter().chain(route_hostnames) {
+            if let Some(finding) = mismatch_finding(context, gateway, listener, &names, hostname) {
+                findings.push(finding);
+                break;
+            }
+        }
+    }
+    findings
+}

@@ -1,0 +1,57 @@
+//! Client certificates that a ClientTrafficPolicy calls optional, and that Envoy requires anyway.
+
+use gateway_api::raw_object::RawObject;
+use gateway_findings::catalogue::CERTIFICATE_NOT_OPTIONAL;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject};
+use serde_json::Value;
+
+use crate::facts::value_at;
+
+/// The fields of `clientValidation` with which Envoy rejects clients that have no certificate.
+const FIELDS_REQUIRING_CERTIFICATE: [&str; 3] = ["subjectAltNames", "certificateHashes", "spkiHashes"];
+
+/// A finding for each field of `policy` that contradicts mode `VerifyIfGiven`.
+pub(super) fn not_optional(subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
+    let Some(validation) = value_at(&policy.spec, "tls.clientValidation") else {
+        return Vec::new();
+    };
+    let mode = validation.get("mode").and_then(Value::as_str);
+    let is_optional = validation.get("optional").and_then(Value::as_bool);
+    let optional_setting = match (mode, is_optional) {
+        (Some("VerifyIfGiven"), _) => "mode: VerifyIfGiven",
+        (None, Some(true)) => "optional: true",
+        _ => return Vec::new(),
+    };
+
+    let mut findings = Vec::new();
+    for field in FIELDS_REQUIRING_CERTIFICATE {
+        if validation.get(field).is_some_and(has_entries) {
+            findings.push(contradiction_finding(subject, optional_setting, field));
+        }
+    }
+    findings
+}
+
+/// The finding for a `field` that requires a certificate despite `optional_setting`.
+fn contradiction_finding(subject: &ReportedObject, optional_setting: &str, field: &str) -> Finding {
+    let path = format!("spec.tls.clientValidation.{field}");
+    let cause =
+        format!("Envoy rejects clients without a certificate despite `{optional_setting}`, because {field} is set");
+    let require_certificate = Fix::set(subject, "spec.tls.clientValidation.mode", "RequireAndVerify");
+    let remove_field = Fix::remove(subject, &path).with("to accept clients without a certificate");
+    CERTIFICATE_NOT_OPTIONAL
+        .found(subject.clone(), cause)
+        .at(path)
+        .fix(require_certificate)
+        .fix(remove_field)
+}
+
+/// Whether `value` is a list with entries, or has one.
+fn has_entries(value: &Value) -> bool {
+    match value {
+        Value::Array(entries) => !entries.is_empty(),
+        Value::Object(lists) => lists.values().any(has_entries),
+        _ => false,
+    }
+}

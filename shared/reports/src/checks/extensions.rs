@@ -1,0 +1,111 @@
+//! Settings of EnvoyProxies and EnvoyExtensionPolicies that are ignored or deprecated, or that newer CRDs reject.
+
+use gateway_api::envoy_proxy::EnvoyProxySpec;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::raw_object::RawObject;
+use gateway_findings::catalogue::{
+    EXTENSION_VALUE_OUTDATED, FindingType, PROXY_FIELD_DEPRECATED, PROXY_SETTING_IGNORED,
+};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_translate::fleets::envoy_proxy::{self, INVALID_FIELD};
+use gateway_translate::fleets::fleet::GatewayContext;
+use serde_json::Value;
+
+use crate::facts::{ExplainContext, items_at};
+
+/// The limits in the CRDs of Envoy Gateway 1.10.
+const MAX_SOURCE_RANGES: usize = 64;
+const MAX_WASM_NAME_LENGTH: usize = 253;
+
+/// The findings for the effective EnvoyProxy of a Gateway.
+pub(crate) fn envoy_proxy_findings(context: &ExplainContext<'_>, gateway: &GatewayContext) -> Vec<Finding> {
+    let Some(proxy) = &gateway.envoy_proxy else {
+        return Vec::new();
+    };
+    let finding = |definition, path, cause: &str| proxy_field_finding(context, gateway, definition, path, cause);
+
+    let mut findings = Vec::new();
+    for warning in &gateway.envoy_proxy_warnings {
+        if warning.reason == INVALID_FIELD {
+            findings.push(finding(
+                PROXY_SETTING_IGNORED,
+                warning.path.to_string(),
+                &warning.message,
+            ));
+        }
+    }
+    for field in envoy_proxy::deprecated(&proxy.spec) {
+        findings.push(finding(PROXY_FIELD_DEPRECATED, field.path.to_string(), &field.message));
+    }
+    for (path, cause) in outdated_values(&proxy.spec) {
+        findings.push(finding(EXTENSION_VALUE_OUTDATED, path, &cause));
+    }
+    findings
+}
+
+/// The finding for the field `path` of the effective EnvoyProxy. It is on the Gateway, unless that has its own EnvoyProxy.
+fn proxy_field_finding(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    definition: FindingType,
+    path: String,
+    cause: &str,
+) -> Finding {
+    let finding = match &gateway.own_envoy_proxy {
+        Some(key) => {
+            let object = context.subject("EnvoyProxy", key);
+            definition.found(object, format!("{path}: {cause}")).at(path)
+        }
+        None => {
+            let object = context.subject("Gateway", &gateway.gateway.key());
+            definition.found(object, format!("{path} of its EnvoyProxy: {cause}"))
+        }
+    };
+    finding.fix(definition.fix)
+}
+
+/// The path of each value that Envoy Gateway 1.10 rejects, and why.
+fn outdated_values(spec: &EnvoyProxySpec) -> Vec<(String, String)> {
+    let mut found = Vec::new();
+    for (index, module) in spec.dynamic_modules.iter().enumerate() {
+        if let Some(local) = &module.source.local
+            && !local.path.starts_with('/')
+        {
+            let cause = format!(
+                "{:?} is relative, and Envoy Gateway 1.10 requires an absolute path",
+                local.path
+            );
+            found.push((format!("spec.dynamicModules[{index}].source.local.path"), cause));
+        }
+    }
+
+    if let Some(provider) = &spec.provider
+        && let Some(kubernetes) = &provider.kubernetes
+        && let Some(service) = &kubernetes.envoy_service
+    {
+        let ranges = service.load_balancer_source_ranges.len();
+        if ranges > MAX_SOURCE_RANGES {
+            let path = "spec.provider.kubernetes.envoyService.loadBalancerSourceRanges";
+            let cause = format!("has {ranges} entries, and Envoy Gateway 1.10 allows {MAX_SOURCE_RANGES}");
+            found.push((path.to_owned(), cause));
+        }
+    }
+    found
+}
+
+/// A finding for each Wasm module of an EnvoyExtensionPolicy whose name is too long for Envoy Gateway 1.10.
+pub(super) fn long_wasm_names(subject: &ReportedObject, policy: &RawObject) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (index, module) in items_at(&policy.spec, "wasm").iter().enumerate() {
+        let name = module.get("name").and_then(Value::as_str).unwrap_or_default();
+        if name.chars().count() <= MAX_WASM_NAME_LENGTH {
+            continue;
+        }
+        let path = format!("spec.wasm[{index}].name");
+        let cause =
+            format!("{path} is longer than the {MAX_WASM_NAME_LENGTH} characters that Envoy Gateway 1.10 allows");
+        let finding = EXTENSION_VALUE_OUTDATED.found(subject.clone(), cause);
+        findings.push(finding.at(path).fix("shorten the name"));
+    }
+    findings
+}

@@ -1,0 +1,151 @@
+//! Filters and policies that a direct response, a redirect or a later filter of the rule keeps from taking effect.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
+use gateway_findings::catalogue::UNREACHABLE_SETTING;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject};
+use serde_json::Value;
+
+use super::paths::forwards;
+use crate::facts::{items_at, list_items, value_at};
+use crate::traffic::rule::ServedRule;
+
+const FILTER_KIND: &str = "HTTPRouteFilter";
+
+/// A finding for each filter of the rule that Envoy doesn't apply.
+pub(super) fn unused(rule: &ServedRule<'_>) -> Vec<Finding> {
+    [hidden_by_response(rule), replaced_credentials(rule)].concat()
+}
+
+/// A finding for each `credentialInjection` but the last, since a rule injects only its last credential.
+fn replaced_credentials(rule: &ServedRule<'_>) -> Vec<Finding> {
+    if rule.ir.credential_injection.is_none() {
+        return Vec::new();
+    }
+    let Some(filters) = rule.field("filters") else {
+        return Vec::new();
+    };
+    let mut injecting = Vec::new();
+    for (index, filter) in list_items(&filters.value).iter().enumerate() {
+        if route_filter_has(rule, filter, "spec.credentialInjection") {
+            injecting.push((index, filter));
+        }
+    }
+    let Some((last_index, last_filter)) = injecting.pop() else {
+        return Vec::new();
+    };
+
+    let mut findings = Vec::new();
+    for (index, filter) in injecting {
+        if filter == last_filter {
+            continue;
+        }
+        let cause = format!(
+            "`credentialInjection` has no effect: a rule injects only its last credential, that of filters[{last_index}]"
+        );
+        let finding = UNREACHABLE_SETTING
+            .found(filters.object.clone(), cause)
+            .at(format!("{}[{index}]", filters.path))
+            .fix("keep one `credentialInjection` for each rule");
+        findings.push(finding);
+    }
+    findings
+}
+
+/// The finding for a rate limit on a Route that forwards nothing. A policy that also covers other traffic works as meant.
+pub(super) fn rate_limit(rule: &ServedRule<'_>) -> Option<Finding> {
+    let is_limited = rule
+        .ir
+        .traffic
+        .as_ref()
+        .is_some_and(|traffic| traffic.rate_limit.is_some());
+    if !is_limited || forwards(rule.ir) || has_rule_with_backends(rule) {
+        return None;
+    }
+    let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
+    if !targets_only_the_route(rule, &setting.object) {
+        return None;
+    }
+
+    let cause = "the rate limit has no effect: redirects and direct responses aren't rate limited";
+    let fix = "remove `rateLimit`, or send the response from a backend";
+    Some(
+        UNREACHABLE_SETTING
+            .found(setting.object, cause)
+            .at(setting.path)
+            .fix(fix),
+    )
+}
+
+/// Whether any rule of the same Route as `rule` has backends.
+fn has_rule_with_backends(rule: &ServedRule<'_>) -> bool {
+    let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
+    let rules = items_at(&manifest, "spec.rules");
+    rules.iter().any(|written| !items_at(written, "backendRefs").is_empty())
+}
+
+/// Whether the BackendTrafficPolicy `policy` has a single target, which is the Route of `rule`.
+fn targets_only_the_route(rule: &ServedRule<'_>, policy: &ReportedObject) -> bool {
+    let Some(targets) = rule.setting(BackendTrafficPolicy, "spec.targetRefs") else {
+        return false;
+    };
+    let [only_target] = list_items(&targets.value) else {
+        return false;
+    };
+    targets.object == *policy
+        && only_target
+            .get("kind")
+            .is_some_and(|kind| kind == rule.route.kind.kind())
+}
+
+/// The filters that would change the response, if it weren't a direct response.
+fn hidden_by_response(rule: &ServedRule<'_>) -> Vec<Finding> {
+    if rule.ir.direct_response.is_none() {
+        return Vec::new();
+    }
+    let Some(field) = rule.field("filters") else {
+        return Vec::new();
+    };
+    let filters = list_items(&field.value);
+    let is_direct_response = |filter: &Value| route_filter_has(rule, filter, "spec.directResponse");
+    let Some(response_index) = filters.iter().position(is_direct_response) else {
+        return Vec::new();
+    };
+
+    let mut findings = Vec::new();
+    for (index, filter) in filters.iter().enumerate() {
+        let path = format!("{}[{index}]", field.path);
+        let (name, fix) = match filter.get("type").and_then(Value::as_str) {
+            Some("RequestRedirect") => {
+                let remove = Fix::remove(&field.object, &path).with("to keep the direct response");
+                ("redirect", remove)
+            }
+            Some("CORS") if index > response_index => {
+                ("CORS filter", "move the CORS filter before the direct response".into())
+            }
+            _ => continue,
+        };
+        let cause = format!("the {name} has no effect: Envoy sends the direct response of filters[{response_index}]");
+        findings.push(UNREACHABLE_SETTING.found(field.object.clone(), cause).at(path).fix(fix));
+    }
+    findings
+}
+
+/// Whether `filter` refers to an HTTPRouteFilter that has `field`.
+fn route_filter_has(rule: &ServedRule<'_>, filter: &Value, field: &str) -> bool {
+    let Some(manifest) = route_filter_manifest(rule, filter) else {
+        return false;
+    };
+    value_at(&manifest, field).is_some_and(Value::is_object)
+}
+
+/// The manifest of the HTTPRouteFilter that `filter` refers to, if it refers to one.
+fn route_filter_manifest(rule: &ServedRule<'_>, filter: &Value) -> Option<Value> {
+    let reference = filter.get("extensionRef")?;
+    if reference.get("kind")?.as_str()? != FILTER_KIND {
+        return None;
+    }
+    let key = ObjectKey::new(&rule.route.key.namespace, reference.get("name")?.as_str()?);
+    rule.context.outcome.resources.get(FILTER_KIND, &key)?.manifest().ok()
+}

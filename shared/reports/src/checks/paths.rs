@@ -1,0 +1,189 @@
+//! Path matches: which route takes a path, and values that look like patterns and aren't.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_api::raw_object::RawKind;
+use gateway_findings::catalogue::{LITERAL_STAR, OIDC_PATH_NOT_MATCHED};
+use gateway_findings::fix::Fix;
+use gateway_findings::report::Finding;
+use gateway_ir::listener::http::HttpListener;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::string_match::has_path_prefix;
+use serde_json::Value;
+
+use crate::facts::{ExplainContext, list_items};
+use crate::traffic::rule::{ServedRule, Setting};
+
+/// The route that takes a request without special headers.
+pub(super) enum PathLookup<'f> {
+    Route(&'f HttpRoute),
+    None,
+    /// It depends on more than the path.
+    Unknown,
+}
+
+/// The paths of an OIDC policy that Envoy doesn't match as they are written.
+pub(super) fn unmatched_oidc_paths(rule: &ServedRule<'_>) -> Vec<Finding> {
+    let Some(oidc) = rule.ir.security.as_ref().and_then(|security| security.oidc.as_deref()) else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    if oidc.redirect_path.contains("%REQ(")
+        && let Some(setting) = rule.setting(RawKind::SecurityPolicy, "spec.oidc.redirectURL")
+    {
+        let cause = format!("logins fail: no request has the path {}", oidc.redirect_path);
+        findings.push(oidc_path_finding(setting, cause));
+    }
+    findings.extend(unmatched_logout_path(rule, &oidc.logout_path));
+    findings
+}
+
+/// The finding for a logout `path` that no request can have, or that differs from the one in the policy.
+fn unmatched_logout_path(rule: &ServedRule<'_>, path: &str) -> Option<Finding> {
+    let setting = rule.setting(RawKind::SecurityPolicy, "spec.oidc.logoutPath")?;
+    let cause = if !path.starts_with('/') || path.contains(['?', '#']) {
+        format!("users can't log out: no request has the path {path}")
+    } else if setting.value.as_str() != Some(path) {
+        format!("every request for {path} ends the session, with any query")
+    } else {
+        return None;
+    };
+    Some(oidc_path_finding(setting, cause))
+}
+
+fn oidc_path_finding(setting: Setting, cause: String) -> Finding {
+    OIDC_PATH_NOT_MATCHED
+        .found(setting.object, cause)
+        .at(setting.path)
+        .fix(OIDC_PATH_NOT_MATCHED.fix)
+}
+
+/// The HTTP listener `ir_name` in the IR of the fleet `ir_key`.
+pub(super) fn http_listener<'f>(context: &ExplainContext<'f>, ir_key: &str, ir_name: &str) -> Option<&'f HttpListener> {
+    let xds = context.outcome.translation.xds.get(ir_key)?;
+    xds.http.iter().find(|listener| listener.core.name == ir_name)
+}
+
+/// The routes with `hostname` at the listener `ir_name`, in order of precedence.
+pub(super) fn routes_of_host<'f>(
+    context: &ExplainContext<'f>,
+    ir_key: &str,
+    ir_name: &str,
+    hostname: &str,
+) -> Vec<&'f HttpRoute> {
+    let Some(listener) = http_listener(context, ir_key, ir_name) else {
+        return Vec::new();
+    };
+    let mut cache = context.routes_by_host.borrow_mut();
+    let indexes_by_host = cache
+        .entry(ir_name.to_owned())
+        .or_insert_with(|| route_indexes_by_host(listener));
+    let Some(indexes) = indexes_by_host.get(hostname) else {
+        return Vec::new();
+    };
+    let routes = indexes.iter().filter_map(|index| listener.routes.get(*index));
+    routes.map(|route| &**route).collect()
+}
+
+fn route_indexes_by_host(listener: &HttpListener) -> BTreeMap<Arc<str>, Vec<usize>> {
+    let mut by_host: BTreeMap<Arc<str>, Vec<usize>> = BTreeMap::new();
+    for (index, route) in listener.routes.iter().enumerate() {
+        by_host.entry(Arc::clone(&route.hostname)).or_default().push(index);
+    }
+    by_host
+}
+
+/// The route for `path` among those with `hostname` at the listener `ir_name`.
+pub(super) fn route_for_path<'f>(
+    context: &ExplainContext<'f>,
+    ir_key: &str,
+    ir_name: &str,
+    hostname: &str,
+    path: &str,
+) -> PathLookup<'f> {
+    for route in routes_of_host(context, ir_key, ir_name, hostname) {
+        match matches_path(route, path) {
+            Some(false) => {}
+            Some(true) if !has_conditions(route) => return PathLookup::Route(route),
+            Some(true) | None => return PathLookup::Unknown,
+        }
+    }
+    PathLookup::None
+}
+
+/// The exact path or the prefix that `route` matches: `/` if it matches every path, and `None` for a regular expression.
+pub(super) fn literal_path(route: &HttpRoute) -> Option<&str> {
+    match &route.path_match {
+        Some(path) => path.exact.as_deref().or(path.prefix.as_deref()),
+        None => Some("/"),
+    }
+}
+
+/// The domains of virtual hosts that match `hostname`, in Envoy's order of precedence.
+pub(super) fn matching_domains(hostname: &str) -> Vec<String> {
+    let mut domains = vec![hostname.to_owned()];
+    let mut rest = hostname;
+    while let Some((_, suffix)) = rest.split_once('.') {
+        domains.push(format!("*.{suffix}"));
+        rest = suffix;
+    }
+    domains.push("*".to_owned());
+    domains
+}
+
+/// Whether `route` sends requests to backends, instead of responding itself.
+pub(super) fn forwards(route: &HttpRoute) -> bool {
+    route.direct_response.is_none() && route.redirect.is_none()
+}
+
+/// Whether the path match of `route` takes `path`; `None` for a regular expression.
+pub(super) fn matches_path(route: &HttpRoute, path: &str) -> Option<bool> {
+    let Some(wanted) = &route.path_match else {
+        return Some(true);
+    };
+    if let Some(exact) = &wanted.exact {
+        return Some(exact == path);
+    }
+    Some(has_path_prefix(path, wanted.prefix.as_deref()?))
+}
+
+/// Whether `route` matches on more than the path.
+pub(super) fn has_conditions(route: &HttpRoute) -> bool {
+    !(route.header_matches.is_empty() && route.query_param_matches.is_empty() && route.cookie_matches.is_empty())
+}
+
+/// The finding for a `*` in a prefix or exact path.
+pub(super) fn literal_star(rule: &ServedRule<'_>) -> Option<Finding> {
+    let path_match = rule.ir.path_match.as_ref()?;
+    let value = path_match.prefix.as_deref().or(path_match.exact.as_deref())?;
+    if !value.contains('*') {
+        return None;
+    }
+    let field = field_of_path_value(rule, value)?;
+
+    // Only a prefix that ends with the `*` has an obvious correction.
+    let without_star = value.trim_end_matches(['*', '.', '/']);
+    let fix = if path_match.prefix.is_none() || without_star.contains('*') {
+        LITERAL_STAR.fix.into()
+    } else if without_star.is_empty() {
+        Fix::set(&rule.subject(), &field, "/")
+    } else {
+        Fix::set(&rule.subject(), &field, without_star)
+    };
+
+    let cause = format!("the `*` in {value} isn't a wildcard: it only matches a literal `*` in the URL");
+    Some(LITERAL_STAR.found(rule.subject(), cause).at(field).fix(fix))
+}
+
+/// The field among the rule's matches that has the path `value`, ignoring trailing slashes.
+fn field_of_path_value(rule: &ServedRule<'_>, value: &str) -> Option<String> {
+    let matches = rule.field("matches")?;
+    for (index, entry) in list_items(&matches.value).iter().enumerate() {
+        let written = entry.pointer("/path/value").and_then(Value::as_str);
+        if written.is_some_and(|written| written.trim_end_matches('/') == value.trim_end_matches('/')) {
+            return Some(format!("{}[{index}].path.value", matches.path));
+        }
+    }
+    None
+}

@@ -1,0 +1,179 @@
+//! Redirects that lead back to themselves, or to where nothing responds.
+
+use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_findings::catalogue::USELESS_REDIRECT;
+use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::report::Finding;
+use gateway_ir::route::redirect::Redirect;
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+
+use super::paths::{PathLookup, has_conditions, literal_path, route_for_path};
+use crate::facts::list_items;
+use crate::traffic::rule::ServedRule;
+
+fn scheme_of(listener: &ListenerContext) -> &'static str {
+    if listener.listener.protocol == ProtocolType::Http {
+        "http"
+    } else {
+        "https"
+    }
+}
+
+/// The finding for the redirect of `rule`, if it stays on the same host and can't work.
+pub(super) fn finding(rule: &ServedRule<'_>, gateway: &GatewayContext) -> Option<Finding> {
+    let redirect = rule.ir.redirect.as_deref()?;
+    let Redirect {
+        scheme,
+        hostname,
+        path: _,
+        port,
+        status_code: _,
+    } = redirect;
+    if hostname
+        .as_deref()
+        .is_some_and(|hostname| *hostname != *rule.ir.hostname)
+    {
+        return None;
+    }
+    let filter = redirect_filter(rule)?;
+    let listener = gateway.listener(&rule.listener.ir_name)?;
+
+    let default_port = match scheme.as_deref() {
+        Some("https") => 443,
+        Some(_) => 80,
+        None => listener.listener.port,
+    };
+    let target_port = port.and_then(|port| i32::try_from(port).ok()).unwrap_or(default_port);
+    let target_scheme = scheme.as_deref().unwrap_or_else(|| scheme_of(listener));
+
+    let check = RedirectCheck {
+        rule,
+        gateway,
+        listener,
+        filter,
+    };
+    if target_port == listener.listener.port && target_scheme == scheme_of(listener) {
+        check.at_same_listener(redirect)
+    } else {
+        check.at_other_listener(target_scheme, target_port)
+    }
+}
+
+/// A rule's `requestRedirect` as its Route has it.
+struct RedirectFilter {
+    /// Its field path.
+    field: String,
+    has_scheme: bool,
+}
+
+fn redirect_filter(rule: &ServedRule<'_>) -> Option<RedirectFilter> {
+    let filters = rule.field("filters")?;
+    for (index, filter) in list_items(&filters.value).iter().enumerate() {
+        if let Some(redirect) = filter.get("requestRedirect") {
+            return Some(RedirectFilter {
+                field: format!("{}[{index}].requestRedirect", filters.path),
+                has_scheme: redirect.get("scheme").is_some(),
+            });
+        }
+    }
+    None
+}
+
+/// Checks the target of one redirect that stays on its host.
+struct RedirectCheck<'c, 'f> {
+    rule: &'c ServedRule<'f>,
+    gateway: &'c GatewayContext,
+    /// The listener that the request arrives at.
+    listener: &'c ListenerContext,
+    filter: RedirectFilter,
+}
+
+impl RedirectCheck<'_, '_> {
+    /// The finding for a redirect to a `scheme` and `port` that no listener serves.
+    fn at_other_listener(&self, scheme: &str, port: i32) -> Option<Finding> {
+        // A condition on a header suggests that a load balancer terminates TLS.
+        if has_conditions(self.rule.ir) || self.is_served(scheme, port) {
+            return None;
+        }
+
+        let port_field = format!("{}.port", self.filter.field);
+        let mut port_fixes = Vec::new();
+        for other in &self.gateway.listeners {
+            let is_http = matches!(other.listener.protocol, ProtocolType::Http | ProtocolType::Https);
+            if is_http && scheme_of(other) == scheme && other.ir_name != self.listener.ir_name {
+                port_fixes.push(Fix::set(&self.rule.subject(), &port_field, other.listener.port));
+            }
+        }
+
+        let cause = format!("the redirect leads to {scheme} on port {port}, and no Gateway has such a listener");
+        let add_listener = format!(
+            "add an {} listener, and set `{port_field}` to its port",
+            scheme.to_uppercase()
+        );
+        Some(
+            self.finding(cause)
+                .fixes(candidates::one_of(port_fixes))
+                .fix(add_listener),
+        )
+    }
+
+    /// Whether any listener serves `scheme` on `port`. Another Gateway may serve the same host there.
+    fn is_served(&self, scheme: &str, port: i32) -> bool {
+        let is_plain_http = scheme == "http";
+        let serves =
+            |listener: &Listener| listener.port == port && (listener.protocol == ProtocolType::Http) == is_plain_http;
+
+        let gateways = self.rule.context.outcome.resources.gateways();
+        gateways.iter().flat_map(|gateway| &gateway.spec.listeners).any(serves)
+            || self.gateway.listeners.iter().any(|other| serves(&other.listener))
+    }
+
+    /// The finding for a redirect that leads back to its own rule, or to a path without a route.
+    fn at_same_listener(&self, redirect: &Redirect) -> Option<Finding> {
+        let route = self.rule.ir;
+        let matched_path = literal_path(route)?;
+        let full_path = redirect.path.as_ref().and_then(|path| path.full_replace.as_deref());
+        let new_prefix = redirect
+            .path
+            .as_ref()
+            .and_then(|path| path.prefix_match_replace.as_deref());
+        let new_path = full_path.or(new_prefix);
+        let target = new_path.unwrap_or(matched_path).split('?').next()?;
+
+        let ir_key = &self.gateway.ir_key;
+        match route_for_path(
+            self.rule.context,
+            ir_key,
+            &self.listener.ir_name,
+            &route.hostname,
+            target,
+        ) {
+            PathLookup::Route(next) if next.name == route.name => Some(self.loop_finding(target, new_path.is_some())),
+            PathLookup::None if full_path.is_some() => {
+                let cause = format!("the redirect leads to {target}, which no Route matches");
+                let fix = format!("correct the path, or add a rule for {target}");
+                Some(self.finding(cause).fix(fix))
+            }
+            PathLookup::Route(_) | PathLookup::None | PathLookup::Unknown => None,
+        }
+    }
+
+    fn loop_finding(&self, target: &str, changes_path: bool) -> Finding {
+        let cause = format!(
+            "the redirect loops: on listener {}, {target} is redirected by the same rule again",
+            self.listener.listener.name
+        );
+        let fix = if self.filter.has_scheme && !changes_path {
+            "attach the Route to the other listener only, with `sectionName` in its parentRef".to_owned()
+        } else {
+            format!("narrow the rule's match (`type: Exact`), or add a rule that serves {target}")
+        };
+        self.finding(cause).fix(fix)
+    }
+
+    fn finding(&self, cause: String) -> Finding {
+        USELESS_REDIRECT
+            .found(self.rule.subject(), cause)
+            .at(&self.filter.field)
+    }
+}

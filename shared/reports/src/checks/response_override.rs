@@ -1,0 +1,202 @@
+//! Redirects of a `responseOverride` that Envoy can't follow. It follows them itself, with the routes of the request's
+//! connection, as a GET request with the headers that its filters left.
+
+use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
+use gateway_findings::catalogue::USELESS_REDIRECT;
+use gateway_findings::report::Finding;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::redirect::Redirect;
+use gateway_ir::security::api_key_auth::{ApiKeyAuth, ExtractFrom};
+use gateway_ir::security::oidc::Oidc;
+
+use super::paths::{has_conditions, http_listener, matches_path, matching_domains, routes_of_host};
+use crate::traffic::rule::ServedRule;
+
+/// A finding for each redirect in the rule's `responseOverride` that Envoy can't follow.
+pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+    let Some(overrides) = rule
+        .ir
+        .traffic
+        .as_ref()
+        .and_then(|traffic| traffic.response_override.as_ref())
+    else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for (index, entry) in overrides.rules.iter().enumerate() {
+        if let Some(redirect) = &entry.redirect {
+            findings.extend(finding(rule, ir_key, index, redirect));
+        }
+    }
+    findings
+}
+
+/// Why Envoy can't follow a redirect.
+#[derive(Clone, Copy)]
+enum Obstacle {
+    NoRoute,
+    NoRouteForGet,
+    ApiKeyRemoved,
+    SessionRemoved,
+}
+
+impl Obstacle {
+    /// The end of the finding's cause.
+    fn describe(self, target: &str) -> String {
+        match self {
+            Self::NoRoute => format!("no route there matches {target}: clients get the original response"),
+            Self::NoRouteForGet => format!("sends a GET request, but the routes for {target} match only other methods"),
+            Self::ApiKeyRemoved => {
+                format!("`apiKeyAuth.sanitize` has removed the API key that {target} requires: authentication fails")
+            }
+            Self::SessionRemoved => {
+                format!("the OIDC filter has removed the session cookies that {target} requires: authentication fails")
+            }
+        }
+    }
+
+    fn fix(self, target: &str) -> String {
+        match self {
+            Self::NoRoute => format!("attach a Route for {target} to that listener"),
+            Self::NoRouteForGet => format!("add a match for {target} with `method: GET`"),
+            Self::ApiKeyRemoved => format!("serve {target} from a rule without `apiKeyAuth`, or turn off `sanitize`"),
+            Self::SessionRemoved => format!("serve {target} from a rule without `oidc`"),
+        }
+    }
+}
+
+/// The finding for the `redirect` of the override at `index`.
+fn finding(rule: &ServedRule<'_>, ir_key: &str, index: usize, redirect: &Redirect) -> Option<Finding> {
+    let Redirect {
+        scheme: _,
+        hostname,
+        path,
+        port: _,
+        status_code: _,
+    } = redirect;
+    let hostname = hostname.as_deref();
+    let path_and_query = path.as_ref().and_then(|path| path.full_replace.as_deref());
+    let path = path_and_query.and_then(|path| path.split('?').next());
+    let has_query = path != path_and_query;
+
+    let routes = routes_of_target(rule, ir_key, hostname.unwrap_or(&rule.ir.hostname))?;
+    let obstacle = find_obstacle(rule.ir, routes, path, has_query)?;
+    let field = format!("spec.responseOverride[{index}].redirect");
+    let setting = rule.setting(BackendTrafficPolicy, &field)?;
+
+    // The request's own hostname isn't shown: it may belong to another namespace than the policy.
+    let mut target = format!("{}{}", hostname.unwrap_or_default(), path.unwrap_or_default());
+    if target.is_empty() {
+        target.push_str("the target");
+    }
+    let cause = format!(
+        "Envoy follows the redirect itself, inside listener {}, and {}",
+        rule.listener.listener,
+        obstacle.describe(&target)
+    );
+    let finding = USELESS_REDIRECT.found(setting.object, cause).at(setting.path);
+    Some(finding.fix(obstacle.fix(&target)).fix(
+        "to redirect the client instead, replace `redirect` with a `response` that has `statusCode: 302` and sets the \
+         header Location",
+    ))
+}
+
+/// What keeps a request that passed `origin` from being served by one of `routes`. `path` is the redirect's path, if it
+/// sets one.
+fn find_obstacle(
+    origin: &HttpRoute,
+    mut routes: Vec<&HttpRoute>,
+    path: Option<&str>,
+    has_query: bool,
+) -> Option<Obstacle> {
+    if let Some(path) = path {
+        routes.retain(|route| matches_path(route, path) != Some(false));
+    }
+    if routes.is_empty() {
+        return Some(Obstacle::NoRoute);
+    }
+    routes.retain(|route| takes_get(route));
+    if routes.is_empty() {
+        return Some(Obstacle::NoRouteForGet);
+    }
+
+    // The request never gets past the first route that certainly matches it.
+    if let Some(path) = path
+        && let Some(last) = routes
+            .iter()
+            .position(|route| matches_path(route, path).is_some() && !has_conditions(route))
+    {
+        routes.truncate(last + 1);
+    }
+    // The redirect's own query may supply an API key.
+    if !has_query && routes.iter().all(|target| needs_removed_key(origin, target)) {
+        return Some(Obstacle::ApiKeyRemoved);
+    }
+    if routes.iter().all(|target| needs_removed_session(origin, target)) {
+        return Some(Obstacle::SessionRemoved);
+    }
+    None
+}
+
+fn takes_get(route: &HttpRoute) -> bool {
+    let method_matches = route.header_matches.iter().filter(|header| header.name == ":method");
+    method_matches
+        .filter_map(|header| header.exact.as_deref())
+        .all(|method| method == "GET")
+}
+
+/// Whether both routes have one OIDC login. Its filter removes the session's signature from a request that it accepts.
+fn needs_removed_session(origin: &HttpRoute, target: &HttpRoute) -> bool {
+    let (Some(origin), Some(target)) = (oidc(origin), oidc(target)) else {
+        return false;
+    };
+    origin.name == target.name && !target.pass_through_auth_header
+}
+
+fn oidc(route: &HttpRoute) -> Option<&Oidc> {
+    route.security.as_ref()?.oidc.as_deref()
+}
+
+/// Whether `target` requires an API key, and `origin` removes it from every place where `target` looks for it.
+fn needs_removed_key(origin: &HttpRoute, target: &HttpRoute) -> bool {
+    let (Some(origin), Some(target)) = (api_key_auth(origin), api_key_auth(target)) else {
+        return false;
+    };
+    origin.sanitize == Some(true)
+        && reads_all_names_of(origin, target, |source| &source.headers)
+        && reads_all_names_of(origin, target, |source| &source.params)
+        && reads_all_names_of(origin, target, |source| &source.cookies)
+}
+
+fn api_key_auth(route: &HttpRoute) -> Option<&ApiKeyAuth> {
+    route.security.as_ref()?.api_key_auth.as_deref()
+}
+
+/// Whether `origin` reads a key from every header, parameter or cookie that `target` reads. `names` selects which.
+fn reads_all_names_of(origin: &ApiKeyAuth, target: &ApiKeyAuth, names: fn(&ExtractFrom) -> &Vec<String>) -> bool {
+    let is_read_by_origin = |name: &String| origin.extract_from.iter().any(|source| names(source).contains(name));
+    target.extract_from.iter().flat_map(names).all(is_read_by_origin)
+}
+
+/// The routes that Envoy searches for `host`, in order of precedence.
+fn routes_of_target<'f>(rule: &ServedRule<'f>, ir_key: &str, host: &str) -> Option<Vec<&'f HttpRoute>> {
+    let xds = rule.context.outcome.translation.xds.get(ir_key)?;
+    let entered = http_listener(rule.context, ir_key, &rule.listener.ir_name)?;
+
+    // Envoy only searches the most specific virtual host.
+    for domain in matching_domains(host) {
+        let mut routes = Vec::new();
+        for listener in &xds.http {
+            // The plain HTTP listeners of a port share their routes.
+            let shares_routes =
+                entered.tls.is_none() && listener.tls.is_none() && listener.core.port == entered.core.port;
+            if shares_routes || listener.core.name == entered.core.name {
+                routes.extend(routes_of_host(rule.context, ir_key, &listener.core.name, &domain));
+            }
+        }
+        if !routes.is_empty() {
+            return Some(routes);
+        }
+    }
+    Some(Vec::new())
+}

@@ -1,0 +1,283 @@
+//! SecurityPolicies that no client can satisfy: references that lead nowhere, and credentials that can't be sent.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::RawKind::SecurityPolicy;
+use gateway_findings::catalogue::{
+    CALLBACK_NOT_ROUTED, ISSUER_WITHOUT_TLS, NO_END_SESSION_ENDPOINT, PREFLIGHT_NOT_ROUTED, UNKNOWN_PROVIDER,
+    UNUSABLE_SECRET_VALUE,
+};
+use gateway_findings::fix::{self, Fix, candidates};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::security::SecurityFeatures;
+use serde_json::{Value, json};
+
+use super::paths::{PathLookup, literal_path, route_for_path, routes_of_host};
+use crate::facts::list_items;
+use crate::traffic::rule::{ServedRule, Setting};
+
+/// The findings for the SecurityPolicy that applies to `rule`.
+pub(super) fn findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
+    let Some(security) = rule.ir.security.as_deref() else {
+        return Vec::new();
+    };
+    let mut findings = unknown_providers(rule, security);
+    findings.extend(unrouted_oidc_callback(rule, ir_key, security));
+    findings.extend(issuer_without_tls(rule, security));
+    findings.extend(logout_redirect(rule, security));
+    findings.extend(unrouted_preflight(rule, ir_key, security));
+    findings.extend(unusable_secret_values(rule, security));
+    findings
+}
+
+/// A finding for each authorization rule that names a JWT provider that doesn't exist.
+fn unknown_providers(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
+    let Some(authorization) = &security.authorization else {
+        return Vec::new();
+    };
+    let providers = security.jwt.iter().flat_map(|jwt| &jwt.providers);
+    let known: Vec<&str> = providers.map(|provider| provider.name.as_str()).collect();
+
+    let mut findings = Vec::new();
+    for (index, authorization_rule) in authorization.rules.iter().enumerate() {
+        let Some(jwt) = &authorization_rule.principal.jwt else {
+            continue;
+        };
+        let name = jwt.provider.as_str();
+        if known.contains(&name) {
+            continue;
+        }
+        let field = format!("spec.authorization.rules[{index}].principal.jwt.provider");
+        if let Some(setting) = rule.setting(SecurityPolicy, &field) {
+            findings.push(unknown_provider_finding(setting, name, &known));
+        }
+    }
+    findings
+}
+
+/// The finding for a `setting` that names the provider `name`, which isn't among the `known` ones.
+fn unknown_provider_finding(setting: Setting, name: &str, known: &[&str]) -> Finding {
+    let set_provider = |provider: &str| Fix::set(&setting.object, &setting.path, provider);
+    let mut suggested = candidates::similar_names(name, known.iter().copied());
+    let mut fixes = if suggested.is_empty() || known.len() == 1 {
+        // Suggest every provider, the nearest name first.
+        suggested = known.to_vec();
+        suggested.sort_by_key(|provider| candidates::distance(name, provider));
+        candidates::one_of(suggested.iter().copied().map(set_provider))
+    } else {
+        candidates::for_misspelled(name, suggested.iter().copied(), set_provider)
+    };
+
+    let mut cause = format!("there is no JWT provider {name}, so the rule never matches");
+    if suggested.is_empty() {
+        fixes.push(UNKNOWN_PROVIDER.fix.into());
+    } else {
+        cause = format!("{cause}; did you mean {}?", list(suggested, "or"));
+    }
+    UNKNOWN_PROVIDER
+        .found(setting.object, cause)
+        .at(setting.path)
+        .fixes(fixes)
+}
+
+/// The finding for an OIDC callback that reaches no route with the OIDC filter.
+fn unrouted_oidc_callback(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
+    let oidc = security.oidc.as_deref()?;
+    let host = &*rule.ir.hostname;
+    let path = oidc.redirect_path.as_str();
+    let callback_host = host_of_url(&oidc.redirect_url)?;
+    // A host that starts with `%` is a variable, which Envoy takes from the request.
+    if !callback_host.starts_with('%') && callback_host != host {
+        return None;
+    }
+
+    let has_oidc = |route: &HttpRoute| route.security.as_ref().is_some_and(|security| security.oidc.is_some());
+    let problem = match route_for_path(rule.context, ir_key, &rule.listener.ir_name, host, path) {
+        PathLookup::None => "no route matches",
+        PathLookup::Route(route) if route.redirect.is_none() && !has_oidc(route) => {
+            "a route without this policy matches"
+        }
+        PathLookup::Route(_) | PathLookup::Unknown => return None,
+    };
+
+    let setting = rule
+        .setting(SecurityPolicy, "spec.oidc.redirectURL")
+        .or_else(|| rule.setting(SecurityPolicy, "spec.oidc"))?;
+    let cause =
+        format!("logins fail: the provider sends browsers to the callback {path} (`redirectURL`), which {problem}");
+    let add_match = fix::append(&rule.path("matches"), json!({"path": {"type": "Exact", "value": path}}));
+    let finding = CALLBACK_NOT_ROUTED
+        .found(setting.object, cause)
+        .at(setting.path)
+        .fix(Fix::patch(&rule.subject(), vec![add_match]))
+        .fix("set `redirectURL` to a path that a Route with this policy matches");
+    Some(finding)
+}
+
+/// The text between the scheme of `url` and its port or path.
+fn host_of_url(url: &str) -> Option<&str> {
+    let (_scheme, rest) = url.split_once("://")?;
+    rest.split(['/', ':']).next()
+}
+
+fn issuer_without_tls(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Finding> {
+    security.oidc.as_ref()?;
+    let setting = rule.setting(SecurityPolicy, "spec.oidc.provider.issuer")?;
+    let issuer = setting.value.as_str()?;
+    if !issuer.to_ascii_lowercase().starts_with("http://") {
+        return None;
+    }
+    let cause = format!("the OIDC issuer {issuer} doesn't use HTTPS");
+    let finding = ISSUER_WITHOUT_TLS.found(setting.object, cause);
+    Some(finding.at(setting.path).fix(ISSUER_WITHOUT_TLS.fix))
+}
+
+/// The finding for a `postLogoutRedirect` with a provider that has no endpoint for logging out.
+fn logout_redirect(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Option<Finding> {
+    let oidc = security.oidc.as_deref()?;
+    let has_redirect = oidc
+        .post_logout_redirect
+        .as_ref()
+        .is_some_and(|redirect| redirect.uri.is_some());
+    if !has_redirect || oidc.provider.end_session_endpoint.is_some() {
+        return None;
+    }
+    let setting = rule.setting(SecurityPolicy, "spec.oidc.postLogoutRedirect")?;
+    let cause = "`postLogoutRedirect` has no effect: the provider has no `endSessionEndpoint`";
+    let finding = NO_END_SESSION_ENDPOINT.found(setting.object, cause);
+    Some(finding.at(setting.path).fix(NO_END_SESSION_ENDPOINT.fix))
+}
+
+/// The finding for CORS on a rule that matches one method only. The CORS filter only sees a preflight request on a
+/// route that matches it.
+fn unrouted_preflight(rule: &ServedRule<'_>, ir_key: &str, security: &SecurityFeatures) -> Option<Finding> {
+    security.cors.as_ref()?;
+    let method_match = rule.ir.header_matches.iter().find(|header| header.name == ":method")?;
+    let method = method_match.exact.as_deref()?;
+    let routes = routes_of_host(rule.context, ir_key, &rule.listener.ir_name, &rule.ir.hostname);
+    if routes.iter().any(|route| answers_preflight_for(route, rule.ir)) {
+        return None;
+    }
+
+    let setting = rule.setting(SecurityPolicy, "spec.cors")?;
+    let matches = rule.field("matches")?;
+    let cause = format!(
+        "browsers can't call {} from another origin: its rule {} matches {method} only, so the preflight (OPTIONS) gets no CORS headers",
+        rule.subject(),
+        rule.index
+    );
+    let finding = PREFLIGHT_NOT_ROUTED
+        .found(setting.object, cause)
+        .at(setting.path)
+        .fixes(options_matches_fix(&matches, method))
+        .fix(PREFLIGHT_NOT_ROUTED.fix);
+    Some(finding)
+}
+
+/// Whether `route` has CORS and matches the preflight requests for the path of `called`.
+fn answers_preflight_for(route: &HttpRoute, called: &HttpRoute) -> bool {
+    let matches_options = route
+        .header_matches
+        .iter()
+        .all(|header| header.name == ":method" && header.exact.as_deref() == Some("OPTIONS"));
+
+    let called_path = literal_path(called).unwrap_or("/");
+    let prefix = match &route.path_match {
+        Some(path) => path.prefix.as_deref(),
+        None => Some("/"),
+    };
+    let covers_path =
+        route.path_match == called.path_match || prefix.is_some_and(|prefix| called_path.starts_with(prefix));
+
+    let has_cors = route.cors.is_some() || route.security.as_ref().is_some_and(|security| security.cors.is_some());
+    matches_options && covers_path && has_cors
+}
+
+/// The fix that adds a match for OPTIONS beside each of a rule's `matches` for `method`.
+fn options_matches_fix(matches: &Setting, method: &str) -> Option<Fix> {
+    let mut operations = Vec::new();
+    for entry in list_items(&matches.value) {
+        if entry.get("method").and_then(Value::as_str) != Some(method) {
+            continue;
+        }
+        let options_match = match entry.get("path") {
+            Some(path) => json!({"path": path, "method": "OPTIONS"}),
+            None => json!({"method": "OPTIONS"}),
+        };
+        operations.push(fix::append(&matches.path, options_match));
+    }
+    if operations.is_empty() {
+        return None;
+    }
+    Some(Fix::patch(&matches.object, operations))
+}
+
+/// Why a value can't be matched by what a client or Envoy sends.
+fn whitespace_problem(value: &[u8]) -> Option<&'static str> {
+    match value {
+        [.., b'\n' | b'\r'] => Some("ends with a line break"),
+        _ if value.iter().any(u8::is_ascii_control) => Some("contains a line break or another control character"),
+        [b' ', ..] | [.., b' '] => Some("begins or ends with a space"),
+        _ => None,
+    }
+}
+
+/// The findings for API keys and OIDC client credentials that contain stray whitespace.
+fn unusable_secret_values(rule: &ServedRule<'_>, security: &SecurityFeatures) -> Vec<Finding> {
+    let mut findings = Vec::new();
+
+    let mut credentials = security.api_key_auth.iter().flat_map(|auth| &auth.credentials);
+    let has_unusable_key = credentials.any(|credential| whitespace_problem(credential.key.as_slice()).is_some());
+    if has_unusable_key && let Some(references) = rule.setting(SecurityPolicy, "spec.apiKeyAuth.credentialRefs") {
+        for (index, reference) in list_items(&references.value).iter().enumerate() {
+            let path = format!("{}[{index}]", references.path);
+            findings.extend(secret_value_finding(rule, &references.object, path, reference, None));
+        }
+    }
+
+    if let Some(oidc) = &security.oidc {
+        if whitespace_problem(oidc.client_secret.as_slice()).is_some() {
+            findings.extend(oidc_secret_finding(rule, "spec.oidc.clientSecret", "client-secret"));
+        }
+        if whitespace_problem(oidc.client_id.as_bytes()).is_some() {
+            findings.extend(oidc_secret_finding(rule, "spec.oidc.clientIDRef", "client-id"));
+        }
+    }
+    findings
+}
+
+/// The finding for the value `key` of the Secret that the policy's `field` refers to.
+fn oidc_secret_finding(rule: &ServedRule<'_>, field: &str, key: &str) -> Option<Finding> {
+    let setting = rule.setting(SecurityPolicy, field)?;
+    secret_value_finding(rule, &setting.object, setting.path, &setting.value, Some(key))
+}
+
+/// The finding for the first unusable value of the Secret that `reference` names. If `only_name` is given, only that
+/// value is checked.
+fn secret_value_finding(
+    rule: &ServedRule<'_>,
+    policy: &ReportedObject,
+    path: String,
+    reference: &Value,
+    only_name: Option<&str>,
+) -> Option<Finding> {
+    let namespace = reference
+        .get("namespace")
+        .and_then(Value::as_str)
+        .unwrap_or(&policy.namespace);
+    let key = ObjectKey::new(namespace, reference.get("name")?.as_str()?);
+    let secret = rule.context.outcome.resources.secrets().get(&key)?;
+
+    for name in secret.data.keys().chain(secret.string_data.keys()) {
+        if only_name.is_some_and(|only| only != name) {
+            continue;
+        }
+        if let Some(problem) = secret.value(name).and_then(whitespace_problem) {
+            let cause = format!("the value `{name}` of Secret {key} {problem}, so authentication with it fails");
+            let finding = UNUSABLE_SECRET_VALUE.found(policy.clone(), cause);
+            return Some(finding.at(path).fix(UNUSABLE_SECRET_VALUE.fix));
+        }
+    }
+    None
+}

@@ -1,0 +1,134 @@
+//! An index of the references between a fleet's xDS resources, built by decoding them.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
+use envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType as ListenerFilterConfig;
+use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, Listener};
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
+use envoy_types::pb::envoy::extensions::filters::network::tcp_proxy::v3::TcpProxy;
+use envoy_types::pb::envoy::extensions::filters::network::tcp_proxy::v3::tcp_proxy::ClusterSpecifier;
+use envoy_types::pb::envoy::extensions::filters::udp::udp_proxy::v3::udp_proxy_config::RouteSpecifier as UdpRouteSpecifier;
+use envoy_types::pb::envoy::extensions::filters::udp::udp_proxy::v3::{Route as UdpRoute, UdpProxyConfig};
+use envoy_types::pb::google::protobuf::Any;
+use envoy_types::pb::xds::r#type::matcher::v3::matcher::MatcherType;
+use envoy_types::pb::xds::r#type::matcher::v3::matcher::on_match::OnMatch;
+use gateway_xds::table::route_configuration::hosts;
+use gateway_xds::table::{ResourceType, XdsResources};
+use prost::Message as _;
+use rustc_hash::FxHashMap;
+
+/// An index of the references between a table's resources.
+#[derive(Debug, Default)]
+pub(crate) struct XdsIndex {
+    /// By route configuration: the listener that uses it.
+    pub(super) listeners: BTreeMap<String, String>,
+    /// By cluster: the listeners that send connections or datagrams straight to it.
+    pub(super) proxied: BTreeMap<String, BTreeSet<String>>,
+    /// By route: its route configuration and virtual host.
+    pub(super) hosts: FxHashMap<String, (String, String)>,
+}
+
+impl XdsIndex {
+    /// Whether `cluster` gets connections or datagrams rather than HTTP requests.
+    pub(crate) fn is_proxied(&self, cluster: &str) -> bool {
+        self.proxied.contains_key(cluster)
+    }
+
+    /// The index of `table`.
+    pub(crate) fn new(table: &XdsResources) -> Self {
+        let mut index = Self::default();
+        for resource in table.of(ResourceType::Listener).iter() {
+            if let Ok(listener) = Listener::decode(resource.body.as_ref()) {
+                index.add_listener(&resource.name, &listener);
+            }
+        }
+        for resource in table.of(ResourceType::Route).iter() {
+            for host in hosts(&resource.body) {
+                for route in host.route_names() {
+                    let place = (resource.name.to_string(), host.name().to_owned());
+                    index.hosts.insert(route.to_owned(), place);
+                }
+            }
+        }
+        index
+    }
+
+    /// Records the route configurations and the clusters that the listener `name` refers to.
+    fn add_listener(&mut self, name: &str, listener: &Listener) {
+        let mut clusters = Vec::new();
+        for filter in &listener.listener_filters {
+            if let Some(ListenerFilterConfig::TypedConfig(config)) = &filter.config_type {
+                clusters.extend(udp_clusters(config));
+            }
+        }
+        for chain in listener.filter_chains.iter().chain(&listener.default_filter_chain) {
+            clusters.extend(chain.filters.iter().flat_map(tcp_clusters));
+            for configuration in route_configurations(chain) {
+                self.listeners.insert(configuration, name.to_owned());
+            }
+        }
+
+        for cluster in clusters {
+            self.proxied.entry(cluster).or_default().insert(name.to_owned());
+        }
+    }
+}
+
+/// The clusters that a filter sends connections to.
+pub fn tcp_clusters(filter: &Filter) -> Vec<String> {
+    let Some(ConfigType::TypedConfig(config)) = &filter.config_type else {
+        return Vec::new();
+    };
+    if !config.type_url.ends_with(".TcpProxy") {
+        return Vec::new();
+    }
+    let Ok(proxy) = TcpProxy::decode(config.value.as_slice()) else {
+        return Vec::new();
+    };
+    match proxy.cluster_specifier {
+        Some(ClusterSpecifier::Cluster(name)) => vec![name],
+        Some(ClusterSpecifier::WeightedClusters(weighted)) => {
+            weighted.clusters.into_iter().map(|cluster| cluster.name).collect()
+        }
+        None => Vec::new(),
+    }
+}
+
+/// The cluster that a listener filter sends datagrams to.
+pub fn udp_clusters(config: &Any) -> Option<String> {
+    if !config.type_url.ends_with(".UdpProxyConfig") {
+        return None;
+    }
+    let proxy = UdpProxyConfig::decode(config.value.as_slice()).ok()?;
+    let UdpRouteSpecifier::Matcher(matcher) = proxy.route_specifier? else {
+        return None;
+    };
+    // A UDP listener has a single route. With authorization rules, every entry of the list leads to it.
+    let forward = match matcher.matcher_type {
+        Some(MatcherType::MatcherList(list)) => list.matchers.into_iter().next()?.on_match?,
+        _ => *matcher.on_no_match?,
+    };
+    let OnMatch::Action(action) = forward.on_match? else {
+        return None;
+    };
+    let route = UdpRoute::decode(action.typed_config?.value.as_slice()).ok()?;
+    Some(route.cluster)
+}
+
+/// The route configurations that a filter chain requests over RDS.
+pub fn route_configurations(chain: &FilterChain) -> impl Iterator<Item = String> {
+    chain.filters.iter().filter_map(|filter| {
+        let Some(ConfigType::TypedConfig(config)) = &filter.config_type else {
+            return None;
+        };
+        let manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
+        match manager.route_specifier? {
+            RouteSpecifier::Rds(rds) if config.type_url.ends_with(".HttpConnectionManager") => {
+                Some(rds.route_config_name)
+            }
+            _ => None,
+        }
+    })
+}

@@ -1,0 +1,424 @@
+//! All inputs to an answer: the last translation, the source locations of objects, and live state.
+
+pub mod evidence_scope;
+pub mod extension_uses;
+pub mod index;
+pub mod localities;
+mod origins;
+pub mod provenance;
+pub mod socket_address;
+pub mod sources;
+pub mod stale;
+pub mod traffic;
+pub mod usage;
+pub mod visibility;
+
+use std::cell::{OnceCell, RefCell};
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{Object, ObjectKey, ObjectMeta, manifest};
+use gateway_api::raw_object::{RawObject, split_extension_key};
+use gateway_evidence::live::{AdminFacts, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts};
+use gateway_evidence::requests::{RuleId, WINDOW_SECONDS};
+use gateway_findings::fix::pointer;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, ReportedObject};
+use gateway_pipeline::PipelineOutput;
+use gateway_translate::decision::RouteKind;
+use gateway_translate::fleets::fleet::ListenerContext;
+use gateway_xds::table::XdsResources;
+use serde::Serialize;
+use serde_json::Value;
+
+use self::extension_uses::{ExtensionUseIndex, ExtensionUses};
+use self::index::XdsIndex;
+use self::origins::Sources;
+use self::usage::Usage;
+use self::visibility::VisibleObjects;
+use crate::direct::reading::ClusterRead;
+
+type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
+
+/// The inputs that answers are built from.
+pub struct ExplainContext<'a> {
+    /// The last translation.
+    pub outcome: &'a PipelineOutput,
+    /// The source locations of objects.
+    pub sources: &'a Sources,
+    /// Live state from a running agent; `None` when no agent was queried.
+    pub live: Option<&'a LiveEvidence>,
+    /// The resource index of each fleet, by IR key. Filled lazily.
+    indexes: RefCell<BTreeMap<Arc<str>, Rc<XdsIndex>>>,
+    /// The usage of objects, by kind. Filled lazily.
+    usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
+    /// Where extension resources are used. Computed on first use.
+    extension_uses: OnceCell<ExtensionUseIndex>,
+    /// The findings about traffic. Computed on first use.
+    pub(crate) symptoms: OnceCell<traffic::RuleFindings>,
+    /// The traffic of listeners. Computed on first use.
+    pub(crate) listener_traffic: OnceCell<Vec<traffic::ListenerTraffic>>,
+    /// The clusters of the services that each policy names, by fleet. Computed on first use.
+    pub(crate) policy_services: OnceCell<traffic::PolicyClusters>,
+    /// The findings of each policy that depend on the rules it applies to. Computed on first use.
+    pub(crate) policy_findings: OnceCell<BTreeMap<ReportedObject, Vec<Finding>>>,
+    /// By listener: the indexes of its routes for each hostname. Filled on first use.
+    pub(crate) routes_by_host: RefCell<BTreeMap<String, RoutesByHost>>,
+    /// By proxy: what blocks its start, and the fix. Filled on first use.
+    pub(crate) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
+    /// Which objects suggestions may name.
+    visible: VisibleObjects,
+}
+
+/// Why delivery and warming are unknown without an agent.
+pub const NO_AGENT: &str = "only files were read";
+
+impl<'a> ExplainContext<'a> {
+    /// The context of a translation and its files, and optionally of a running agent.
+    pub const fn new(outcome: &'a PipelineOutput, sources: &'a Sources, live: Option<&'a LiveEvidence>) -> Self {
+        Self {
+            outcome,
+            sources,
+            live,
+            indexes: RefCell::new(BTreeMap::new()),
+            usages: RefCell::new(BTreeMap::new()),
+            extension_uses: OnceCell::new(),
+            symptoms: OnceCell::new(),
+            listener_traffic: OnceCell::new(),
+            policy_services: OnceCell::new(),
+            policy_findings: OnceCell::new(),
+            routes_by_host: RefCell::new(BTreeMap::new()),
+            blocked_starts: RefCell::new(BTreeMap::new()),
+            visible: VisibleObjects::Everything,
+        }
+    }
+
+    /// Restricts suggestions to the objects that `visible` allows.
+    #[must_use]
+    pub fn with_visibility(self, visible: VisibleObjects) -> Self {
+        Self { visible, ..self }
+    }
+
+    /// What is known beside the objects, if the plugin read them from an API server.
+    pub const fn cluster_read(&self) -> Option<&'a ClusterRead> {
+        self.sources.cluster.as_ref()
+    }
+
+    /// Whether an object is a placeholder for one that couldn't be read.
+    pub fn is_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        self.cluster_read()
+            .is_some_and(|reading| reading.stand_ins.contains(&(kind, key.clone())))
+    }
+
+    /// Why an object is unknown, if it may exist but couldn't be read.
+    pub fn why_unread(&self, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
+        let why = self.cluster_read()?.unread.object(kind, key)?;
+        let is_stored = self.outcome.resources.metadata(kind.names().kind, key).is_some();
+        if is_stored && !self.is_stand_in(kind, key) {
+            return None;
+        }
+        Some(why)
+    }
+
+    /// Filters `keys`, objects of `resource`, to those that suggestions may name.
+    pub fn visible(&self, resource: &str, keys: impl Iterator<Item = ObjectKey>) -> Vec<ObjectKey> {
+        let kind = ObjectKind::ALL.iter().find(|kind| kind.names().plural == resource);
+        let is_real = |key: &ObjectKey| kind.is_none_or(|kind| !self.is_stand_in(*kind, key));
+        keys.filter(|key| self.visible.allows(resource, &key.namespace) && is_real(key))
+            .collect()
+    }
+
+    /// Whether an answer may name an object.
+    pub(crate) fn may_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        self.visible.allows(kind.names().plural, &key.namespace)
+    }
+
+    /// Whether a report may name `object`. It may name none of an unknown kind.
+    pub(crate) fn may_name_object(&self, object: &ReportedObject) -> bool {
+        ObjectKind::named(&object.kind).is_some_and(|kind| self.may_name(kind, &object.object_key()))
+    }
+
+    /// The names of the objects of `kind` in `namespace` that suggestions may name.
+    pub(crate) fn names_in(&self, kind: &str, namespace: &str) -> Vec<String> {
+        let Some(known) = ObjectKind::named(kind) else {
+            return Vec::new();
+        };
+        let keys = self.visible(
+            known.names().plural,
+            self.outcome.resources.keys_in(kind, namespace).into_iter(),
+        );
+        keys.iter().map(|key| key.name.to_string()).collect()
+    }
+
+    /// The message for when there is no object of `kind` that suggestions may name.
+    pub(crate) fn no_object_message(&self, kind: &str) -> String {
+        let is_all_listed = self
+            .cluster_read()
+            .is_none_or(|reading| reading.unread.lists.is_empty());
+        if is_all_listed && self.visible == VisibleObjects::Everything {
+            format!("no {kind} at all")
+        } else {
+            format!("no {kind} that you may list")
+        }
+    }
+
+    /// The object of `kind` with this key, as reports name it.
+    pub fn subject(&self, kind: &str, key: &ObjectKey) -> ReportedObject {
+        // The key of an extension resource includes its real kind.
+        let is_extension = kind == ObjectKind::Extension.names().kind;
+        let (real_kind, name) = match split_extension_key(key) {
+            Some((_group, real_kind, name)) if is_extension => (real_kind, name),
+            _ => (kind, &*key.name),
+        };
+
+        let metadata = self.outcome.resources.metadata(kind, key);
+        let generation = metadata.map(|metadata| metadata.generation);
+        ReportedObject {
+            kind: real_kind.to_owned(),
+            namespace: key.namespace.to_string(),
+            name: name.to_owned(),
+            generation: generation.filter(|generation| *generation > 0),
+            origin: self.sources.origins.get(&(kind.to_owned(), key.clone())).cloned(),
+        }
+    }
+
+    /// The object of `kind` with this key, as reports name it.
+    pub fn subject_of(&self, kind: ExplainKind, key: &ObjectKey) -> ReportedObject {
+        self.subject(kind.kind(), key)
+    }
+
+    /// The metadata of a Route.
+    pub fn route_metadata(&self, kind: RouteKind, key: &ObjectKey) -> Option<&'a ObjectMeta> {
+        self.outcome.resources.metadata(kind.kind(), key)
+    }
+
+    /// The manifest of a Route, for following field paths in it; null where it is gone.
+    pub fn route_manifest(&self, kind: RouteKind, key: &ObjectKey) -> Value {
+        let route = self.outcome.resources.get(kind.kind(), key);
+        route.and_then(|route| route.manifest().ok()).unwrap_or(Value::Null)
+    }
+
+    /// The Secrets that `listener` names, each with its certificate chain if that can be read.
+    pub(crate) fn certificates_of(
+        &self,
+        listener: &ListenerContext,
+    ) -> impl Iterator<Item = (ObjectKey, Option<&'a [u8]>)> {
+        let secrets = self.outcome.resources.secrets();
+        let references = listener.listener.tls.iter().flat_map(|tls| &tls.certificate_refs);
+        references.map(move |reference| {
+            let namespace = reference.namespace.as_deref().unwrap_or(&listener.parent.key.namespace);
+            let key = ObjectKey::new(namespace, &reference.name);
+            let chain = secrets.get(&key).and_then(|secret| secret.value("tls.crt"));
+            (key, chain)
+        })
+    }
+
+    /// The layer `name` when live state can't decide it: because of `reason`, or because only files were read.
+    pub(crate) fn undecided_layer(&self, name: LayerName, reason: &str) -> Layer {
+        if self.live.is_some() {
+            Layer::unknown(name, reason)
+        } else {
+            files_only_layer(name)
+        }
+    }
+
+    /// The live state of one fleet.
+    ///
+    /// # Errors
+    /// Why it is unknown, worded to follow `unknown, because`.
+    pub fn fleet(&self, ir_key: &str) -> Result<&'a FleetEvidence, String> {
+        let live = self.live.ok_or_else(|| NO_AGENT.to_owned())?;
+        live.fleets
+            .get(ir_key)
+            .ok_or_else(|| format!("the agent has no data on the proxies of {ir_key} yet"))
+    }
+
+    /// Whether the request log has all recent requests of a fleet. It doesn't if it is switched off, or if the agent
+    /// has just started. Reports then use Envoy's counters.
+    pub fn has_request_log(&self, ir_key: &Arc<str>) -> bool {
+        let Some(recent) = self.live.and_then(|live| live.requests.as_ref()) else {
+            return false;
+        };
+
+        // The map is sorted by fleet, and no rule name sorts before the empty one.
+        let start_of_fleet = RuleId {
+            ir_key: Arc::clone(ir_key),
+            rule: Arc::default(),
+        };
+        let first_entry = recent.range(start_of_fleet..).next();
+        if first_entry.is_some_and(|(id, _)| id.ir_key == *ir_key) {
+            return true;
+        }
+
+        // A log without entries is complete if every proxy has been connected for the whole window.
+        let Some(proxies) = self.known_proxies(ir_key) else {
+            return false;
+        };
+        proxies.iter().all(|proxy| proxy.connected_seconds >= WINDOW_SECONDS)
+    }
+
+    /// The proxies of one fleet, if they are known.
+    fn known_proxies(&self, ir_key: &str) -> Option<&'a [ProxyFacts]> {
+        match &self.fleet(ir_key).ok()?.proxies {
+            MaybeKnown::Is(proxies) => Some(proxies),
+            MaybeKnown::Unknown(_) => None,
+        }
+    }
+
+    /// The admin data of the connected proxies of a fleet that responded.
+    pub(crate) fn admin_facts(&self, ir_key: &str) -> Vec<&'a AdminFacts> {
+        let mut responses = Vec::new();
+        for proxy in self.known_proxies(ir_key).unwrap_or_default() {
+            if proxy.connected
+                && let Some(MaybeKnown::Is(admin)) = &proxy.admin
+            {
+                responses.push(admin);
+            }
+        }
+        responses
+    }
+
+    /// The infrastructure state of one fleet, if known.
+    pub fn infra(&self, ir_key: &str) -> Option<&'a InfraFacts> {
+        match &self.fleet(ir_key).ok()?.infra {
+            MaybeKnown::Is(infra) => Some(infra),
+            MaybeKnown::Unknown(_) => None,
+        }
+    }
+
+    /// The resources that are served to one fleet (or, without an agent, would be).
+    ///
+    /// # Errors
+    /// Why they are unknown, worded to follow `unknown, because`.
+    pub fn table(&self, ir_key: &str) -> Result<&'a XdsResources, String> {
+        if let Ok(fleet) = self.fleet(ir_key) {
+            return match &fleet.snapshot {
+                MaybeKnown::Is(snapshot) => Ok(&snapshot.table),
+                MaybeKnown::Unknown(reason) => Err(reason.clone()),
+            };
+        }
+        let snapshot = self.outcome.snapshots.get(ir_key);
+        snapshot
+            .map(|snapshot| &*snapshot.table)
+            .ok_or_else(|| format!("there is no snapshot for {ir_key}"))
+    }
+
+    /// Where an extension resource is used.
+    pub fn extension_uses(&self, object: &RawObject) -> ExtensionUses {
+        self.extension_uses
+            .get_or_init(|| ExtensionUseIndex::new(self.outcome))
+            .uses_of(object)
+    }
+
+    /// The usage of the objects of `kind`, by key; unused objects are omitted.
+    pub fn usages(&self, kind: ObjectKind) -> Rc<BTreeMap<ObjectKey, Usage>> {
+        if let Some(known) = self.usages.borrow().get(&kind) {
+            return Rc::clone(known);
+        }
+        let ir_keys = self.outcome.translation.fleets.keys();
+        let tables = ir_keys.filter_map(|ir_key| Some((ir_key, self.table(ir_key).ok()?)));
+        let usages = Rc::new(usage::for_kind(kind, &self.outcome.resources, tables));
+        self.usages.borrow_mut().insert(kind, Rc::clone(&usages));
+        usages
+    }
+
+    /// The resource index of a fleet.
+    pub(crate) fn index(&self, ir_key: &Arc<str>) -> Rc<XdsIndex> {
+        if let Some(known) = self.indexes.borrow().get(ir_key) {
+            return Rc::clone(known);
+        }
+        let index = Rc::new(self.table(ir_key).map(XdsIndex::new).unwrap_or_default());
+        self.indexes.borrow_mut().insert(Arc::clone(ir_key), Rc::clone(&index));
+        index
+    }
+}
+
+/// The layer `name` when only live state could decide it, and there is none.
+pub(crate) fn files_only_layer(name: LayerName) -> Layer {
+    Layer {
+        code: Some(LayerCode::FilesOnly),
+        ..Layer::unknown(name, NO_AGENT)
+    }
+}
+
+/// The manifest of `object`, for following field paths in it.
+pub(crate) fn manifest_of<T: Object + Serialize>(object: &T) -> Value {
+    manifest(object).unwrap_or(Value::Null)
+}
+
+/// The value at `path` in `manifest`.
+pub fn value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
+    manifest.pointer(&pointer(path))
+}
+
+/// The object reference at or enclosing `path` in `manifest`, with its path.
+pub(crate) fn reference_at<'v, 'p>(manifest: &'v Value, path: &'p str) -> Option<(&'p str, &'v Value)> {
+    let mut path = path;
+    loop {
+        if let Some(value) = value_at(manifest, path)
+            && is_object_reference(path, value)
+        {
+            return Some((path, value));
+        }
+        let (parent, _last_step) = path.rsplit_once(['.', '['])?;
+        path = parent;
+    }
+}
+
+/// Whether `value`, which is at `path`, refers to an object. Many values have a `name`, so the field's name decides.
+fn is_object_reference(path: &str, value: &Value) -> bool {
+    let last_step = path.rsplit('.').next().unwrap_or_default();
+    let field = last_step.split('[').next().unwrap_or_default();
+    let is_reference_field = field == "users" || ["Ref", "Refs", "Secret"].iter().any(|ending| field.ends_with(ending));
+    is_reference_field && value.get("name").is_some_and(Value::is_string)
+}
+
+/// The object reference at or enclosing `path` in `manifest`, or else the value at `path`.
+pub(crate) fn reference_or_value_at<'v>(manifest: &'v Value, path: &str) -> Option<&'v Value> {
+    match reference_at(manifest, path) {
+        Some((_, reference)) => Some(reference),
+        None => value_at(manifest, path),
+    }
+}
+
+/// The items of the list at `path` in `manifest`; none if there is no list.
+pub fn items_at<'v>(manifest: &'v Value, path: &str) -> &'v [Value] {
+    value_at(manifest, path).map(list_items).unwrap_or_default()
+}
+
+/// The items of `value`; none if it isn't a list.
+pub fn list_items(value: &Value) -> &[Value] {
+    match value {
+        Value::Array(items) => items,
+        _ => &[],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn reference_at_finds_the_object_reference_that_encloses_a_path() {
+        let route = serde_json::json!({
+            "metadata": {"name": "r"},
+            "spec": {"rules": [{
+                "name": "rule",
+                "matches": [{"headers": [{"name": "x-a", "value": "("}]}],
+                "backendRefs": [{"name": "a"}, {"name": "b", "namespace": "x"}],
+            }]},
+        });
+        let name = |path| {
+            reference_at(&route, path)
+                .and_then(|(_, found)| found.get("name"))
+                .and_then(Value::as_str)
+        };
+        assert_eq!(name("spec.rules[0].backendRefs[1]"), Some("b"));
+        assert_eq!(name("spec.rules[0].backendRefs[1].namespace"), Some("b"));
+        assert_eq!(name("spec.rules[0].backendRefs[7]"), None);
+        assert_eq!(name("spec.rules[0]"), None);
+        assert_eq!(name("spec.rules[0].matches[0].headers[0].value"), None);
+    }
+}

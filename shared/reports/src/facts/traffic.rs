@@ -1,0 +1,47 @@
+//! The findings about the traffic of Routes and listeners, kept so that each object that they concern can report them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_findings::distribution::Distribution;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_translate::engine::assembly::RouteId;
+
+/// The findings of each Route.
+pub type RuleFindings = BTreeMap<RouteId, Vec<RuleFinding>>;
+
+/// The clusters of the services that each policy names, with their fleets.
+pub type PolicyClusters = BTreeMap<ReportedObject, BTreeSet<(Arc<str>, String)>>;
+
+/// A finding about one rule in one fleet.
+#[derive(Clone, Debug)]
+pub struct RuleFinding {
+    /// The fleet.
+    pub ir_key: Arc<str>,
+    /// The rule's index in its Route.
+    pub rule: usize,
+    /// The Service or Backend that it is about.
+    pub backend: Option<ReportedObject>,
+    /// The status that clients got, if requests show it.
+    pub status: Option<u16>,
+    /// Whether nearly all requests to the rule fail. The Route as a whole may still serve.
+    pub stops_rule: bool,
+    /// What is wrong, and how to fix it.
+    pub finding: Finding,
+}
+
+/// What arrived at one listener, or at several whose traffic Envoy can't tell apart.
+#[derive(Clone, Debug)]
+pub(crate) struct ListenerTraffic {
+    pub(crate) ir_key: Arc<str>,
+    /// The IR names of the listeners.
+    pub(crate) listeners: Vec<Arc<str>>,
+    /// Their Gateways and ListenerSets.
+    pub(crate) parents: Vec<ReportedObject>,
+    /// The names that the Envoy listener of their port may have.
+    pub(crate) envoy_names: Vec<String>,
+    /// Whether anything has reached a Route.
+    pub(crate) reaches_routes: bool,
+    pub(crate) distributions: Vec<Distribution>,
+    pub(crate) findings: Vec<Finding>,
+}

@@ -1,0 +1,99 @@
+//! Which objects an answer may name in suggestions such as "did you mean": the caller must be authorized to see them.
+
+use std::collections::BTreeSet;
+
+/// The objects that suggestions may name.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum VisibleObjects {
+    /// All objects: the caller already has access to them.
+    #[default]
+    Everything,
+    /// Only objects of these resources (plurals) in these namespaces; `None` means all namespaces.
+    Only(BTreeSet<(&'static str, Option<String>)>),
+}
+
+impl VisibleObjects {
+    /// Whether objects of `resource` in `namespace` may be named.
+    pub fn allows(&self, resource: &str, namespace: &str) -> bool {
+        let Self::Only(allowed) = self else {
+            return true;
+        };
+        allowed.iter().any(|(allowed_resource, allowed_namespace)| {
+            *allowed_resource == resource && allowed_namespace.as_ref().is_none_or(|only| only == namespace)
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_findings::query::{ExplainKind, ExplainQuery};
+    use gateway_fixtures::{translate, with_class};
+    use gateway_resources::decode;
+    use gateway_translate::decision::RouteKind;
+
+    use super::*;
+    use crate::explain;
+    use crate::facts::ExplainContext;
+    use crate::facts::sources::Sources;
+
+    const MANIFESTS: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: vault-edge, namespace: bank}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP, allowedRoutes: {namespaces: {from: All}}}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: vault-route, namespace: bank}
+spec: {parentRefs: [{name: vault-edge}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: vault-service, namespace: bank}
+spec: {ports: [{port: 80}]}
+---
+apiVersion: gateway.networking.k8s.io/v1beta1
+kind: ReferenceGrant
+metadata: {name: all, namespace: bank}
+spec: {from: [{group: gateway.networking.k8s.io, kind: HTTPRoute, namespace: mine}], to: [{group: \"\", kind: Service}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: spy, namespace: mine}
+spec: {parentRefs: [{name: vault-edge}], rules: [{backendRefs: [{name: vault, namespace: bank, port: 80}]}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: prober, namespace: mine}
+spec: {parentRefs: [{name: vault-edge, namespace: bank}], rules: [{backendRefs: [{name: vault, namespace: bank, port: 80}]}]}
+";
+
+    /// What the answer about an HTTPRoute of `mine` says, as JSON.
+    fn explanation_json(name: &str, visible: VisibleObjects) -> String {
+        let outcome = translate(decode::manifests("f", &with_class(MANIFESTS)));
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, None).with_visibility(visible);
+        let question = ExplainQuery {
+            kind: ExplainKind::Route(RouteKind::Http),
+            key: ObjectKey::new("mine", name),
+            all: true,
+        };
+        serde_json::to_string(&explain(&question, &context)).unwrap()
+    }
+
+    #[test]
+    fn suggestions_never_name_objects_that_the_caller_may_not_list() {
+        for (route, secret) in [
+            ("vault", "vault-route"),
+            ("spy", "bank/vault-edge"),
+            ("prober", "vault-service"),
+        ] {
+            let all = explanation_json(route, VisibleObjects::Everything);
+            assert!(all.contains(secret), "{route}: {all}");
+            let own = ["httproutes", "gateways", "services"].map(|resource| (resource, Some("mine".to_owned())));
+            let some = explanation_json(route, VisibleObjects::Only(BTreeSet::from(own)));
+            assert!(!some.contains(secret), "{route}: {some}");
+        }
+    }
+}

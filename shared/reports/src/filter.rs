@@ -1,0 +1,155 @@
+//! Filters a list of objects by kind, name, namespace and labels.
+
+use std::collections::BTreeSet;
+
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectMeta;
+use gateway_findings::extension_kind::{EXTENSION, name_matches, resolve_extension_name};
+use gateway_findings::query::ExplainKind;
+
+/// The filter of a list request.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Filter {
+    /// Only these kinds and, where a name is given, these objects; all if empty.
+    pub objects: Vec<(ExplainKind, Option<String>)>,
+    /// Only this namespace (plus cluster-scoped objects); all namespaces if `None`.
+    pub namespace: Option<String>,
+    /// Only objects with these labels.
+    pub labels: Vec<LabelTerm>,
+}
+
+impl Filter {
+    /// The requested kinds whose objects serve no traffic by themselves.
+    pub(crate) fn referenced_kinds(&self) -> impl Iterator<Item = ObjectKind> {
+        let requested: Vec<ExplainKind> = if self.objects.is_empty() {
+            ExplainKind::every().filter(|kind| kind.is_listed()).collect()
+        } else {
+            self.objects.iter().map(|(kind, _)| *kind).collect()
+        };
+
+        let mut referenced = BTreeSet::new();
+        for kind in requested {
+            if let ExplainKind::Used(kind) = kind {
+                referenced.insert(kind);
+            }
+        }
+        referenced.into_iter()
+    }
+
+    /// Resolves the extension types in the filter against the extension servers' `kinds`.
+    ///
+    /// # Errors
+    /// When a type is unknown; the message lists the valid ones.
+    pub fn resolve_extension_kinds(mut self, kinds: &[GroupVersionKind]) -> Result<Self, String> {
+        for (_, name) in self.objects.iter_mut().filter(|(kind, _)| *kind == EXTENSION) {
+            *name = Some(resolve_extension_name(name.as_deref().unwrap_or_default(), kinds)?);
+        }
+        Ok(self)
+    }
+
+    /// Whether the object of `kind` with this metadata matches the filter.
+    pub(crate) fn matches(&self, kind: ExplainKind, metadata: &ObjectMeta) -> bool {
+        self.matches_named(kind, &metadata.name, metadata)
+    }
+
+    /// Like `matches`, but matches on `name` instead of `metadata.name`.
+    pub(crate) fn matches_named(&self, kind: ExplainKind, name: &str, metadata: &ObjectMeta) -> bool {
+        self.matches_object(kind, name)
+            && self.matches_namespace(kind, metadata)
+            && self.labels.iter().all(|term| term.matches(&metadata.labels))
+    }
+
+    fn matches_object(&self, kind: ExplainKind, name: &str) -> bool {
+        if self.objects.is_empty() {
+            return true;
+        }
+        self.objects.iter().any(|(wanted_kind, wanted_name)| {
+            *wanted_kind == kind && wanted_name.as_ref().is_none_or(|wanted| name_matches(wanted, name))
+        })
+    }
+
+    fn matches_namespace(&self, kind: ExplainKind, metadata: &ObjectMeta) -> bool {
+        let Some(wanted) = &self.namespace else {
+            return true;
+        };
+        !kind.is_namespaced() || metadata.namespace.as_deref().unwrap_or("default") == wanted
+    }
+}
+
+/// One term of a label selector.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum LabelTerm {
+    /// `key=value`.
+    Equals(String, String),
+    /// `key!=value`.
+    Differs(String, String),
+    /// `key`.
+    Exists(String),
+    /// `!key`.
+    Absent(String),
+}
+
+impl LabelTerm {
+    /// Whether the labels match the term.
+    pub(crate) fn matches(&self, labels: &gateway_api::kubernetes::labels::Labels) -> bool {
+        match self {
+            Self::Equals(key, value) => labels.get(key) == Some(value.as_str()),
+            Self::Differs(key, value) => labels.get(key) != Some(value.as_str()),
+            Self::Exists(key) => labels.get(key).is_some(),
+            Self::Absent(key) => labels.get(key).is_none(),
+        }
+    }
+
+    /// The terms of a selector as kubectl takes it: `a=b,c!=d,e,!f`.
+    ///
+    /// # Errors
+    /// The term that can't be read.
+    pub fn parse_all(selector: &str) -> Result<Vec<Self>, String> {
+        let terms = selector.split(',').map(str::trim).filter(|term| !term.is_empty());
+        terms.map(Self::parse).collect()
+    }
+
+    fn parse(term: &str) -> Result<Self, String> {
+        let word = |text: &str| Self::parse_word(text, term);
+        if let Some((key, value)) = term.split_once("!=") {
+            return Ok(Self::Differs(word(key)?, word(value)?));
+        }
+        if let Some((key, value)) = term.split_once("==").or_else(|| term.split_once('=')) {
+            return Ok(Self::Equals(word(key)?, word(value)?));
+        }
+        match term.strip_prefix('!') {
+            Some(key) => Ok(Self::Absent(word(key)?)),
+            None => Ok(Self::Exists(word(term)?)),
+        }
+    }
+
+    /// Parses `text`, which is the key or the value of `term`.
+    fn parse_word(text: &str, term: &str) -> Result<String, String> {
+        let text = text.trim();
+        let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_./".contains(c);
+        if !text.chars().all(is_allowed) {
+            return Err(format!(
+                "invalid label selector `{term}`; use key=value, key!=value, key or !key"
+            ));
+        }
+        Ok(text.to_owned())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn label_selector_supports_equality_and_existence_but_not_sets() {
+        let labels = [("app".to_owned(), "shop".to_owned())].into_iter().collect();
+        let fits =
+            |selector: &str| LabelTerm::parse_all(selector).map(|terms| terms.iter().all(|term| term.matches(&labels)));
+        assert_eq!(fits("app=shop,!beta"), Ok(true));
+        assert_eq!(fits("app==shop,app"), Ok(true));
+        assert_eq!(fits("app!=shop"), Ok(false));
+        assert_eq!(fits(""), Ok(true));
+        assert!(fits("app in (a)").is_err());
+    }
+}

@@ -1,0 +1,290 @@
+//! Layer 1 of a Route: which parents and listeners accept it, and why the others don't.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue;
+use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::report::{Fact, Finding, Layer, LayerCode, LayerName, ReportedObject, Severity};
+use gateway_findings::words::{count, list};
+use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
+use gateway_translate::fleets::fleet::ListenerContext;
+use gateway_translate::parent::Parent;
+
+use super::listener_refusal::{AttachmentRefusal, free_port, no_listener, refused_elsewhere};
+use super::parent_fault::{attach_to_gateway_fixes, failed_gateway, foreign_class, no_such_gateway, unattached_set};
+use super::reference_fault::{first_not_permitted, not_permitted};
+use crate::facts::ExplainContext;
+
+/// The attachment layer for `parents` of `route`.
+pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
+    let subject = context.subject(route.kind.kind(), &route.key);
+    if route.parents.is_empty() {
+        return no_parents_layer(context, &subject);
+    }
+
+    let mut findings = Vec::new();
+    let mut attachments = Vec::new();
+    let mut skipped_listeners = Vec::new();
+    let mut first_refusal = None;
+    for parent in parents {
+        match attachment_refusal(context, route, parent, &subject) {
+            Some(refusal) => {
+                first_refusal.get_or_insert(refusal.summary);
+                findings.extend(refusal.findings);
+            }
+            None => {
+                attachments.push(where_attached(parent));
+                skipped_listeners.extend(refused_elsewhere(context, route, parent, &subject));
+            }
+        }
+        findings.extend(not_permitted(context, route, parent));
+    }
+    findings.dedup();
+    findings.sort_by_key(|finding| finding.severity);
+
+    let has_error = findings.iter().any(|finding| finding.severity == Severity::Error);
+    if !has_error {
+        return Layer {
+            findings,
+            evidence: skipped_listeners,
+            ..Layer::yes(LayerName::Attachment, attachments.join("; "))
+        };
+    }
+
+    let summary = match first_refusal {
+        Some(refusal) if attachments.is_empty() => refusal,
+        Some(refusal) => {
+            let refusing = parents.len() - attachments.len();
+            format!("{refusing} of {}: {refusal}", count(parents.len(), "parentRef"))
+        }
+        // The only errors left are references that no ReferenceGrant permits.
+        None => not_permitted_summary(context, route, parents),
+    };
+    let mut layer = Layer::no(LayerName::Attachment, summary, findings);
+    if !attachments.is_empty() {
+        layer.code = Some(LayerCode::PartlyAttached);
+    }
+    for place in attachments {
+        layer.evidence.push(Fact::new("attached", place));
+    }
+    layer.evidence.extend(skipped_listeners);
+    layer
+}
+
+/// The layer of a Route whose `spec.parentRefs` is empty.
+fn no_parents_layer(context: &ExplainContext<'_>, subject: &ReportedObject) -> Layer {
+    let cause = "spec.parentRefs is empty, so the Route isn't attached to any Gateway";
+    let finding = catalogue::NO_PARENTS
+        .found(subject.clone(), cause)
+        .at("spec.parentRefs")
+        .fixes(attach_to_gateway_fixes(context, subject, None));
+    Layer::no(LayerName::Attachment, "the Route has no parentRefs", vec![finding])
+}
+
+/// The summary for a Route that is attached, and lacks a ReferenceGrant.
+fn not_permitted_summary(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> String {
+    let target = parents
+        .iter()
+        .find_map(|parent| first_not_permitted(context, route, parent));
+    let target = target.as_deref().unwrap_or("a referenced object");
+    format!("attached, but not permitted to use {target}")
+}
+
+/// `infra/edge, listener https (443): shop.example.com`.
+fn where_attached(parent: &ParentDecision) -> String {
+    let ParentOutcome::Ours { parent: target, .. } = &parent.outcome else {
+        return String::new();
+    };
+    let mut places = Vec::new();
+    for (listener, hostnames, _) in parent.attachments() {
+        let hostnames = match hostnames {
+            [only] if only == "*" => "every hostname".to_owned(),
+            names => list(names, "and"),
+        };
+        places.push(format!(
+            "listener {} ({}): {hostnames}",
+            listener.listener, listener.port
+        ));
+    }
+    format!("{}, {}", target.key, places.join(", "))
+}
+
+/// Why `parent` doesn't accept the Route; `None` if at least one listener without a conflict does.
+fn attachment_refusal(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+    subject: &ReportedObject,
+) -> Option<AttachmentRefusal> {
+    let path = format!("spec.parentRefs[{}]", parent.index);
+    let (summary, finding) = match &parent.outcome {
+        ParentOutcome::ForeignKind => unsupported_parent_kind(context, subject, &path, parent),
+        ParentOutcome::UnattachedSet { set } => {
+            unattached_set(context, set).unwrap_or_else(|| no_such_listener_set(context, subject, &path, set))
+        }
+        ParentOutcome::NoSuchGateway { gateway } => no_such_gateway(context, subject, &path, &parent.parent, gateway),
+        ParentOutcome::ForeignClass { gateway, class } => foreign_class(context, gateway, class),
+        ParentOutcome::FailedGateway { gateway } => {
+            let summary = format!("Gateway {gateway} can't be used");
+            (summary, failed_gateway(context, gateway))
+        }
+        ParentOutcome::Ours {
+            parent: target,
+            gateway,
+            ir_key: _,
+            listeners,
+        } => {
+            if listeners.iter().any(ListenerDecision::is_attached) {
+                return conflict_refusal(context, target, gateway, listeners);
+            }
+            return Some(no_listener(context, route, parent, target, gateway, subject));
+        }
+    };
+    Some(AttachmentRefusal::new(summary, finding))
+}
+
+/// The summary and finding for the parentRef at `path`, whose kind isn't supported.
+fn unsupported_parent_kind(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    path: &str,
+    parent: &ParentDecision,
+) -> (String, Finding) {
+    let kind = parent.parent.kind.as_deref().unwrap_or("Gateway");
+    let cause = format!("the kind of the parent {kind} {} isn't supported", parent.parent.name);
+    let finding = catalogue::PARENT_KIND_NOT_SERVED
+        .found(subject.clone(), cause)
+        .at(format!("{path}.kind"))
+        .fixes(attach_to_gateway_fixes(context, subject, Some(parent.index)));
+    (format!("its parent is a {kind}, which isn't supported"), finding)
+}
+
+/// The summary and finding for the parentRef at `path`, which names a ListenerSet that doesn't exist.
+fn no_such_listener_set(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    path: &str,
+    set: &ObjectKey,
+) -> (String, Finding) {
+    let name_path = format!("{path}.name");
+    let existing_sets = context.outcome.resources.listener_sets().in_namespace(&set.namespace);
+    let existing_names = existing_sets.map(|existing| existing.metadata.name.as_str());
+    let corrections = candidates::for_misspelled(&set.name, existing_names, |name| {
+        Fix::set(subject, &name_path, name).did_you_mean(name)
+    });
+
+    let summary = format!("there is no ListenerSet {set}");
+    let finding = catalogue::NO_SUCH_GATEWAY
+        .found(subject.clone(), summary.clone())
+        .at(name_path)
+        .fixes(corrections)
+        .fix(format!("create ListenerSet {set}"));
+    (summary, finding)
+}
+
+/// The refusal of `target` if every listener that the Route is attached to is in conflict with another one.
+fn conflict_refusal(
+    context: &ExplainContext<'_>,
+    target: &Parent,
+    gateway: &ObjectKey,
+    listeners: &[ListenerDecision],
+) -> Option<AttachmentRefusal> {
+    let (names, findings): (Vec<String>, Vec<Finding>) =
+        listener_conflicts(context, gateway, listeners).into_iter().unzip();
+    let has_usable_listener = listeners
+        .iter()
+        .any(|decision| decision.is_attached() && !names.contains(&decision.listener));
+    if has_usable_listener {
+        return None;
+    }
+
+    let names = list(&names, "and");
+    let summary = format!(
+        "listener {names} of {} is in conflict with another listener",
+        target.key
+    );
+    Some(AttachmentRefusal { summary, findings })
+}
+
+/// The listeners a Route is attached to that are in conflict with others, each with its finding.
+fn listener_conflicts(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    listeners: &[ListenerDecision],
+) -> Vec<(String, Finding)> {
+    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+        return Vec::new();
+    };
+    let mut conflicts = Vec::new();
+    for listener in &gateway_context.listeners {
+        let is_affected = listeners
+            .iter()
+            .any(|decision| decision.ir_name == listener.ir_name && is_attached_but_not_ready(decision));
+        if is_affected {
+            conflicts.extend(conflict_finding(context, gateway, listener));
+        }
+    }
+    conflicts
+}
+
+/// Whether the Route is attached to the listener, and the listener isn't ready.
+fn is_attached_but_not_ready(decision: &ListenerDecision) -> bool {
+    matches!(
+        decision.outcome,
+        ListenerOutcome::Attached {
+            listener_ready: false,
+            ..
+        }
+    )
+}
+
+/// The name of a listener that is in conflict with another one, and the finding on it.
+pub(crate) fn conflict_finding(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    listener: &ListenerContext,
+) -> Option<(String, Finding)> {
+    let fault = listener.faults.iter().find(|fault| is_conflict(fault.reason))?;
+    let name = &listener.listener.name;
+    let port = listener.listener.port;
+
+    // Point at the last of the conflicting listeners, since the others came first.
+    let siblings = context
+        .outcome
+        .translation
+        .gateway(gateway)?
+        .listeners_of(&listener.parent);
+    let last = siblings
+        .iter()
+        .rposition(|sibling| sibling.listener.port == port && has_conflict(sibling))?;
+    let path = format!("spec.listeners[{last}]");
+    let is_hostname_conflict = fault.reason == "HostnameConflict";
+    let field = if is_hostname_conflict { "hostname" } else { "port" };
+
+    let subject = listener_owner(context, listener);
+    let mut finding = catalogue::LISTENER_CONFLICT
+        .found(subject.clone(), format!("listener {name}: {}", fault.message))
+        .at(format!("{path}.{field}"))
+        .fact("reason", fault.reason);
+    if let Some(free) = free_port(context, port) {
+        // This opens a port, so the user has to do it.
+        finding = finding.fix(Fix::set(&subject, &format!("{path}.port"), free).by_hand());
+    }
+    if is_hostname_conflict {
+        finding = finding.fix(format!("give listener {name} a unique hostname"));
+    }
+    Some((name.clone(), finding))
+}
+
+fn has_conflict(listener: &ListenerContext) -> bool {
+    listener.faults.iter().any(|fault| is_conflict(fault.reason))
+}
+
+/// The Gateway or ListenerSet that declares a listener, as reports name it.
+pub(super) fn listener_owner(context: &ExplainContext<'_>, listener: &ListenerContext) -> ReportedObject {
+    context.subject(listener.parent.kind.kind(), &listener.parent.key)
+}
+
+/// Whether a listener condition with this reason means a conflict with another listener.
+pub(super) fn is_conflict(reason: &str) -> bool {
+    matches!(reason, "HostnameConflict" | "ProtocolConflict" | "PortUnavailable")
+}

@@ -1,0 +1,800 @@
+//! Layer 4: whether the proxies ACKed their configuration, and Envoy's error if they didn't.
+
+use std::collections::BTreeSet;
+
+use gateway_evidence::live::{Delivery, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
+use gateway_findings::catalogue;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::words::{self, age};
+use gateway_xds::plain_name;
+use gateway_xds::table::{ResourceType, XdsResources};
+
+use super::nack::{self, Culprit};
+use super::rollout;
+use crate::direct::presence;
+use crate::facts::ExplainContext;
+use crate::facts::provenance::{GeneratedResources, Provenance};
+
+/// The types whose acknowledgement matters here.
+const TYPES: [ResourceType; 5] = [
+    ResourceType::Cluster,
+    ResourceType::Endpoints,
+    ResourceType::Listener,
+    ResourceType::Route,
+    ResourceType::Secret,
+];
+
+/// A NACK that affects the object.
+struct Nack<'p> {
+    node: &'p str,
+    kind: ResourceType,
+    finding: Finding,
+}
+
+/// What the proxies of all fleets have done with an object's resources.
+#[derive(Default)]
+struct DeliveryState<'p> {
+    /// The findings for proxies that aren't connected.
+    findings: Vec<Finding>,
+    nacks: Vec<Nack<'p>>,
+    /// Why the delivery isn't complete yet.
+    waiting: Vec<String>,
+    /// What to say about each fleet if nothing is wrong.
+    summaries: Vec<String>,
+    /// How many proxies are connected.
+    connected: usize,
+}
+
+/// The delivery layer for the resources generated from `subject`. It passes only if every proxy that gets traffic has
+/// the latest snapshot.
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Layer {
+    if context.cluster_read().is_some() {
+        return presence::layer(context, subject, provenance);
+    }
+
+    let mut state = DeliveryState::default();
+    for (ir_key, generated) in provenance {
+        let (proxies, table) = match (proxies(context, ir_key), context.table(ir_key)) {
+            (Ok(proxies), Ok(table)) => (proxies, table),
+            (Err(reason), _) | (_, Err(reason)) => return context.undecided_layer(LayerName::Delivery, &reason),
+        };
+        state.add_fleet(context, subject, ir_key, generated, proxies, table);
+    }
+    state.into_layer()
+}
+
+impl<'p> DeliveryState<'p> {
+    /// Records what the `proxies` of one fleet have done with the `generated` resources of its `table`.
+    fn add_fleet(
+        &mut self,
+        context: &ExplainContext<'_>,
+        subject: &ReportedObject,
+        ir_key: &str,
+        generated: &GeneratedResources,
+        proxies: &'p [ProxyFacts],
+        table: &XdsResources,
+    ) {
+        let (connected, absent): (Vec<&ProxyFacts>, Vec<_>) = proxies.iter().partition(|proxy| proxy.connected);
+        if connected.is_empty() {
+            self.findings.push(no_proxy(context, ir_key, subject));
+            return;
+        }
+        if !absent.is_empty() {
+            let finding = not_connected(context, subject, connected.len(), &absent);
+            self.waiting.push(finding.cause.clone());
+            self.findings.push(finding);
+        }
+
+        let nacks = rejections(context, ir_key, generated, &connected, subject);
+        self.waiting
+            .extend(why_unacknowledged(&connected, &nacks, table, generated));
+        self.waiting.extend(why_unpublished(context, ir_key));
+        self.waiting
+            .extend(connected.iter().find_map(|proxy| still_replacing(proxy, generated)));
+
+        self.summaries
+            .push(format!("{} acknowledged it", words::proxies(connected.len())));
+        self.connected += connected.len();
+        self.nacks.extend(nacks);
+    }
+
+    /// The verdict. An error takes precedence over an incomplete delivery, and that over a warning.
+    fn into_layer(self) -> Layer {
+        let Self {
+            mut findings,
+            nacks,
+            waiting,
+            summaries,
+            connected,
+        } = self;
+        findings.extend(nacks.iter().map(|nack| nack.finding.clone()));
+        findings.sort_by_key(|finding| finding.severity);
+
+        let layer = match (findings.first(), waiting.first()) {
+            (Some(worst), _) if worst.severity == Severity::Error => {
+                Layer::no(LayerName::Delivery, summary_of(worst, &nacks, connected), Vec::new())
+            }
+            (_, Some(reason)) => Layer::unknown(LayerName::Delivery, reason),
+            (Some(warning), None) => {
+                let summary = summary_of(warning, &nacks, connected);
+                Layer::yes(
+                    LayerName::Delivery,
+                    format!("{summary}; the previous configuration is still served"),
+                )
+            }
+            (None, None) if summaries.is_empty() => {
+                Layer::unknown(LayerName::Delivery, "there is no configuration to deliver")
+            }
+            (None, None) => Layer::yes(LayerName::Delivery, summaries.join("; ")),
+        };
+        Layer { findings, ..layer }
+    }
+}
+
+/// Why some of the `connected` proxies haven't acknowledged the latest version; `None` if all have responded.
+fn why_unacknowledged(
+    connected: &[&ProxyFacts],
+    nacks: &[Nack<'_>],
+    table: &XdsResources,
+    generated: &GeneratedResources,
+) -> Option<String> {
+    let mut late = Vec::new();
+    for proxy in connected {
+        // After a NACK there is no ACK to wait for.
+        let has_rejected = nacks.iter().any(|nack| nack.node == proxy.node);
+        if !has_rejected && !has_acked_all(proxy, table, generated) {
+            late.push(*proxy);
+        }
+    }
+    if late.is_empty() {
+        return None;
+    }
+
+    let mut deliveries = late.iter().flat_map(|proxy| &proxy.deliveries);
+    if let Some(reason) = deliveries.find_map(|delivery| why_pending(delivery, generated)) {
+        return Some(reason);
+    }
+
+    let total = words::proxies(connected.len());
+    Some(match connected.len() - late.len() {
+        0 => "no proxy has the latest version yet".to_owned(),
+        1 => format!("only 1 of {total} has the latest version so far"),
+        up_to_date => format!("only {up_to_date} of {total} have the latest version so far"),
+    })
+}
+
+/// The finding that the `absent` proxies get traffic, and aren't connected.
+fn not_connected(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    connected: usize,
+    absent: &[&ProxyFacts],
+) -> Finding {
+    let total = connected + absent.len();
+    let verb = if connected == 1 { "is" } else { "are" };
+    let cause = format!("only {connected} of {total} proxies {verb} connected to an agent replica that responds");
+    let mut finding = catalogue::PROXY_NOT_CONNECTED.found(subject.clone(), cause);
+
+    for proxy in absent.iter().filter(|proxy| !proxy.node.is_empty()) {
+        let state = format!("{} is ready, and serves the configuration that it had last", proxy.node);
+        finding = finding.fact("proxy", state);
+    }
+    if let Some(live) = context.live {
+        for gap in &live.request_gaps {
+            finding = finding.fact("agent", gap);
+        }
+    }
+    finding.fix(catalogue::PROXY_NOT_CONNECTED.fix)
+}
+
+/// Why the proxies of a fleet aren't sent the last translation yet.
+pub(super) fn why_unpublished(context: &ExplainContext<'_>, ir_key: &str) -> Option<String> {
+    let request = context.outcome.snapshots.get(ir_key)?.open.first()?;
+    Some(format!(
+        "extension server {} hasn't responded yet for {}",
+        request.server, request.about
+    ))
+}
+
+/// Why a proxy still uses the previous version of one of `generated`, although it ACKed the new one.
+fn still_replacing(proxy: &ProxyFacts, generated: &GeneratedResources) -> Option<String> {
+    let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
+        return None;
+    };
+    let mut listeners = generated.listeners.intersection(&admin.warming_listeners);
+    let name = listeners.find(|name| admin.active_listeners.contains(name))?;
+    Some(format!(
+        "{} still uses the previous version of listener {name}, while the new one is warming",
+        proxy.node
+    ))
+}
+
+/// The finding that no proxy of the fleet is connected, with the infrastructure's error if there is one.
+fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Finding {
+    let cause = format!("no proxy of {ir_key} is connected to the agent");
+    let mut finding = catalogue::NO_PROXY.found(subject.clone(), cause);
+    let Some(infra) = context.infra(ir_key) else {
+        return finding.fix(catalogue::NO_PROXY.fix);
+    };
+
+    if let Some(trouble) = &infra.trouble {
+        finding.cause = format!("{}: {trouble}", finding.cause);
+    }
+    if let Some(remedy) = &infra.remedy {
+        finding = finding.fix(Fix::command(remedy));
+    }
+    match &infra.rollout {
+        Some(failure) => rollout::with_failure(context, ir_key, finding, failure),
+        None => finding.fix(catalogue::NO_PROXY.fix),
+    }
+}
+
+/// Why one of `generated` isn't sent yet.
+fn why_pending(delivery: &Delivery, generated: &GeneratedResources) -> Option<String> {
+    let kind = delivery.kind;
+    let PendingUpdate { name, because } = delivery.held.iter().find(|held| generated.contains(kind, &held.name))?;
+    Some(format!(
+        "the {} {} is pending: {because}",
+        kind.label(),
+        plain_name(name)
+    ))
+}
+
+/// One line for a layer whose worst finding is `worst`, with `connected` proxies.
+fn summary_of(worst: &Finding, nacks: &[Nack<'_>], connected: usize) -> String {
+    if worst.code != catalogue::REJECTED.code() {
+        return worst.cause.clone();
+    }
+    let Some(worst_nack) = nacks.iter().find(|nack| nack.finding == *worst) else {
+        return worst.cause.clone();
+    };
+
+    let rejecting_proxies: BTreeSet<&str> = nacks
+        .iter()
+        .filter(|nack| nack.finding.severity == worst.severity)
+        .map(|nack| nack.node)
+        .collect();
+    format!(
+        "{} of {} rejected the {}",
+        rejecting_proxies.len(),
+        words::proxies(connected),
+        worst_nack.kind.label()
+    )
+}
+
+/// The proxies of one fleet, or why they aren't known.
+pub(crate) fn proxies<'a>(context: &ExplainContext<'a>, ir_key: &str) -> Result<&'a [ProxyFacts], String> {
+    match &context.fleet(ir_key)?.proxies {
+        MaybeKnown::Is(proxies) => Ok(proxies),
+        MaybeKnown::Unknown(reason) => Err(reason.clone()),
+    }
+}
+
+/// Whether a proxy acknowledged the current version of every type that has resources.
+fn has_acked_all(proxy: &ProxyFacts, table: &XdsResources, generated: &GeneratedResources) -> bool {
+    TYPES
+        .into_iter()
+        .filter(|kind| !table.of(*kind).is_empty())
+        .all(|kind| has_acked(proxy, kind, table, generated))
+}
+
+/// Whether a proxy acknowledged the current version of the resources of `kind`.
+fn has_acked(proxy: &ProxyFacts, kind: ResourceType, table: &XdsResources, generated: &GeneratedResources) -> bool {
+    // A proxy requests only the secrets that it uses, and applies each by itself.
+    let Some(delivery) = proxy.deliveries.iter().find(|delivery| delivery.kind == kind) else {
+        return kind == ResourceType::Secret;
+    };
+    if kind == ResourceType::Secret && delivery.rejected.is_some() {
+        return true;
+    }
+
+    // A NACK keeps updates incomplete until its cause is corrected, which may be another object.
+    let is_rejecting = proxy.deliveries.iter().any(|other| other.rejected.is_some());
+    let is_settled = is_rejecting || !proxy.unsettled.contains(&kind);
+    let has_current_version = delivery.acked == Some(table.of(kind).version_info());
+    has_current_version && is_settled && why_pending(delivery, generated).is_none()
+}
+
+/// Whether the secret `name` is made from `subject`, or is used by a listener or cluster among `generated`.
+fn uses_secret(table: &XdsResources, generated: &GeneratedResources, subject: &ReportedObject, name: &str) -> bool {
+    if name == subject.key() {
+        return true;
+    }
+    for (kind, resource_name) in generated.resources() {
+        if kind != ResourceType::Route
+            && let Some(resource) = table.of(kind).get(resource_name)
+            && contains_text(&resource.body, name)
+        {
+            return true;
+        }
+    }
+    false
+}
+
+/// Whether `text` occurs in an `encoded` resource.
+fn contains_text(encoded: &[u8], text: &str) -> bool {
+    encoded.windows(text.len().max(1)).any(|part| part == text.as_bytes())
+}
+
+/// A finding for each NACK that affects `generated`. It is an error if the object caused it, so that its last edit
+/// isn't used, or if nothing is served; a warning if the object is still served as before.
+fn rejections<'p>(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    generated: &GeneratedResources,
+    proxies: &[&'p ProxyFacts],
+    subject: &ReportedObject,
+) -> Vec<Nack<'p>> {
+    let mut nacks = Vec::new();
+    for proxy in proxies {
+        for delivery in &proxy.deliveries {
+            let Some(rejection) = &delivery.rejected else { continue };
+            for error in relevant_errors(context, ir_key, generated, subject, delivery.kind, rejection) {
+                let rejected = RejectedUpdate {
+                    node: &proxy.node,
+                    kind: delivery.kind,
+                    error: &error,
+                    seconds_ago: rejection.seconds_ago,
+                    has_previous_version: delivery.acked.is_some(),
+                };
+                nacks.push(Nack {
+                    node: &proxy.node,
+                    kind: delivery.kind,
+                    finding: rejected_finding(context, ir_key, subject, &rejected),
+                });
+            }
+        }
+    }
+    nacks
+}
+
+/// The errors in a `rejection` of resources of `kind` that concern `generated`.
+fn relevant_errors(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    generated: &GeneratedResources,
+    subject: &ReportedObject,
+    kind: ResourceType,
+    rejection: &ProxyRejection,
+) -> Vec<String> {
+    let is_relevant = |name: &str| match kind {
+        ResourceType::Secret => context
+            .table(ir_key)
+            .is_ok_and(|table| uses_secret(table, generated, subject, name)),
+        _ => generated.contains(kind, name),
+    };
+
+    let mut errors = Vec::new();
+    for resource in &rejection.resources {
+        if is_relevant(&resource.name) {
+            errors.push(error_for_resource(&resource.name, &resource.error));
+        }
+    }
+    if rejection.resources.is_empty() {
+        // An error that names no resource may concern any.
+        let names = resources_in_error(context, ir_key, kind, &rejection.error);
+        if names.is_empty() || names.iter().any(|name| is_relevant(name)) {
+            errors.push(rejection.error.clone());
+        }
+    }
+    errors
+}
+
+/// Extracts the part about `name` from an Envoy error that may list several listeners.
+fn error_for_resource(name: &str, error: &str) -> String {
+    let heading = format!("{name}: ");
+    let mut lines = error.lines().skip_while(|line| !line.contains(&heading));
+    let Some(first) = lines.next() else {
+        return without_debug_markers(error);
+    };
+    let mut part = vec![first];
+    part.extend(lines.take_while(|line| !starts_with_resource_name(line)));
+    without_debug_markers(&part.join(" "))
+}
+
+/// Whether a line of an Envoy error begins like `infra/edge/http: `.
+fn starts_with_resource_name(line: &str) -> bool {
+    line.split_once(": ")
+        .is_some_and(|(head, _)| head.contains('/') && !head.contains(' '))
+}
+
+/// Strips the markers that protobuf inserts into an Envoy error to discourage parsing.
+fn without_debug_markers(error: &str) -> String {
+    let words = error
+        .split_whitespace()
+        .filter(|word| !word.starts_with("goo.gle/debug"));
+    words.collect::<Vec<_>>().join(" ")
+}
+
+/// The resources of `kind` that an Envoy error names.
+fn resources_in_error(context: &ExplainContext<'_>, ir_key: &str, kind: ResourceType, error: &str) -> Vec<String> {
+    let Ok(table) = context.table(ir_key) else {
+        return Vec::new();
+    };
+    table
+        .of(kind)
+        .iter()
+        .filter(|resource| error.contains(&*resource.name))
+        .map(|resource| resource.name.to_string())
+        .collect()
+}
+
+/// One error with which one proxy rejected an update.
+struct RejectedUpdate<'a> {
+    node: &'a str,
+    kind: ResourceType,
+    error: &'a str,
+    seconds_ago: u64,
+    /// Whether the proxy still has an earlier version of the resources.
+    has_previous_version: bool,
+}
+
+impl RejectedUpdate<'_> {
+    /// Adds to `finding` what was rejected, by which proxy, and Envoy's error.
+    fn with_evidence(&self, finding: Finding) -> Finding {
+        let consequence = if self.has_previous_version {
+            "it keeps its previous configuration"
+        } else {
+            "it has no previous configuration"
+        };
+        finding
+            .fact("rejected", format!("the {}", self.kind.label()))
+            .fact(
+                "proxy",
+                format!("{}, {} ago; {consequence}", self.node, age(self.seconds_ago)),
+            )
+            .fact("Envoy", self.error)
+    }
+}
+
+/// The finding for one NACK.
+fn rejected_finding(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    subject: &ReportedObject,
+    rejected: &RejectedUpdate<'_>,
+) -> Finding {
+    if let Some(address) = nack::taken_address(rejected.error) {
+        let cause =
+            format!("{address} is in use by another process on the proxy's host; the proxy retries automatically");
+        let finding = catalogue::PORT_TAKEN
+            .found(subject.clone(), cause)
+            .fix(catalogue::PORT_TAKEN.fix);
+        return rejected.with_evidence(finding);
+    }
+
+    let finding = match nack::culprit(context, ir_key, rejected.error) {
+        Some(culprit) => {
+            let is_subject = culprit.object.kind == subject.kind && culprit.object.key() == subject.key();
+            let mut finding = rejected.with_evidence(culprit_finding(culprit));
+            if is_subject {
+                // The object's last edit isn't used, so this stays an error.
+                return finding;
+            }
+            finding.cause = format!(
+                "{}, which shares the {} with {subject}",
+                finding.cause,
+                rejected.kind.label()
+            );
+            finding
+        }
+        None => rejected.with_evidence(unknown_culprit_finding(subject)),
+    };
+
+    if rejected.has_previous_version {
+        downgrade_to_warning(finding, rejected.kind)
+    } else {
+        finding
+    }
+}
+
+/// The finding on the object that caused a NACK.
+fn culprit_finding(culprit: Culprit) -> Finding {
+    let Culprit { object, path, proven } = culprit;
+    let certainty = if proven { "proven" } else { "likely" };
+    match path {
+        Some(path) => catalogue::REJECTED
+            .found(object.clone(), format!("{path} of {object} ({certainty})"))
+            .fix(format!("correct `{path}` of {object}; see the NACK message above"))
+            .at(path),
+        None => catalogue::REJECTED
+            .found(object.clone(), format!("{object} ({certainty})"))
+            .fix(format!("correct {object}; see the NACK message above")),
+    }
+}
+
+/// The finding for a NACK that can't be traced to an object.
+fn unknown_culprit_finding(subject: &ReportedObject) -> Finding {
+    let command = subject.explain_command().words("--all -o wide");
+    catalogue::REJECTED
+        .found(
+            subject.clone(),
+            "the object that caused the rejection couldn't be identified",
+        )
+        .fix(format!(
+            "compare the NACK message with the resources that `{command}` lists"
+        ))
+}
+
+/// Downgrades the finding to a warning: the object is still served, and only updates are blocked.
+fn downgrade_to_warning(finding: Finding, kind: ResourceType) -> Finding {
+    let risk = format!(
+        "a new or restarted proxy won't get this {}, and can't serve its traffic",
+        kind.label()
+    );
+    Finding {
+        severity: Severity::Warning,
+        ..finding
+    }
+    .fact("risk", risk)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+    use std::sync::Arc;
+
+    use gateway_evidence::live::{AdminFacts, FleetEvidence, LiveEvidence, RejectedResource, SnapshotFacts};
+    use gateway_findings::report::Verdict;
+    use gateway_fixtures::checkout_route as subject;
+    use gateway_pipeline::PipelineOutput;
+    use gateway_xds::table::Resource;
+
+    use super::*;
+    use crate::facts::sources::Sources;
+
+    fn pieces() -> GeneratedResources {
+        let names = |name: &str| [name.to_owned()].into_iter().collect();
+        GeneratedResources {
+            route_configurations: names("infra/edge/http"),
+            clusters: names("cart"),
+            listeners: names("tcp-80"),
+            ..GeneratedResources::default()
+        }
+    }
+
+    fn table() -> XdsResources {
+        let mut table = XdsResources::default();
+        table
+            .of_mut(ResourceType::Route)
+            .insert(Arc::new(Resource::new("infra/edge/http", &b"r"[..])));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("cart", &b"c"[..])));
+        table
+            .of_mut(ResourceType::Cluster)
+            .insert(Arc::new(Resource::new("other", &b"o"[..])));
+        table
+            .of_mut(ResourceType::Listener)
+            .insert(Arc::new(Resource::new("tcp-80", &b"uses infra/tls"[..])));
+        table
+            .of_mut(ResourceType::Secret)
+            .insert(Arc::new(Resource::new("infra/tls", &b"s"[..])));
+        table
+    }
+
+    fn proxy(node: &str, rejected: Option<(ResourceType, &str, &str)>) -> ProxyFacts {
+        let table = table();
+        let row = |kind: ResourceType| Delivery {
+            kind,
+            sent: None,
+            acked: Some(table.of(kind).version_info()),
+            acked_seconds: Some(1),
+            rejected: rejected
+                .filter(|(of, ..)| *of == kind)
+                .map(|(_, name, error)| ProxyRejection {
+                    version: "1".to_owned(),
+                    error: error.to_owned(),
+                    seconds_ago: 14,
+                    resources: vec![RejectedResource {
+                        name: name.to_owned(),
+                        error: error.to_owned(),
+                    }],
+                }),
+            held: Vec::new(),
+            passages: Vec::new(),
+        };
+        let deliveries = [
+            ResourceType::Cluster,
+            ResourceType::Route,
+            ResourceType::Secret,
+            ResourceType::Listener,
+        ]
+        .map(row)
+        .into();
+        ProxyFacts {
+            node: node.to_owned(),
+            connected: true,
+            deliveries,
+            ..ProxyFacts::default()
+        }
+    }
+
+    fn delivery_layer(proxies: MaybeKnown<Vec<ProxyFacts>>) -> Layer {
+        let fleet = FleetEvidence {
+            snapshot: MaybeKnown::Is(SnapshotFacts {
+                table: table(),
+                held_back: None,
+            }),
+            proxies,
+            infra: MaybeKnown::unknown("nobody asked"),
+        };
+        let fleets = BTreeMap::from([(Arc::from("infra/edge"), fleet)]);
+        let live = LiveEvidence {
+            fleets,
+            ..LiveEvidence::default()
+        };
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        layer(
+            &context,
+            &subject(),
+            &Provenance::from([(Arc::from("infra/edge"), pieces())]),
+        )
+    }
+
+    #[test]
+    fn delivery_passes_if_every_proxy_acked() {
+        let layer = delivery_layer(MaybeKnown::Is(vec![proxy("a", None), proxy("b", None)]));
+        assert_eq!(
+            (layer.verdict, layer.summary.as_str()),
+            (Verdict::Yes, "2 proxies acknowledged it")
+        );
+    }
+
+    #[test]
+    fn nack_with_a_previous_config_is_a_warning_with_the_message_and_the_risk() {
+        let nack = Some((ResourceType::Route, "infra/edge/http", "missing closing ): a("));
+        let layer = delivery_layer(MaybeKnown::Is(vec![
+            proxy("a", nack),
+            proxy("b", None),
+            proxy("c", None),
+        ]));
+        assert!(layer.has_warning());
+        let summary = "1 of 3 proxies rejected the route configuration; the previous configuration is still served";
+        assert_eq!(layer.summary, summary);
+        let evidence: Vec<&str> = layer
+            .findings
+            .iter()
+            .flat_map(|f| &f.evidence)
+            .map(|fact| fact.text.as_str())
+            .collect();
+        assert!(evidence.contains(&"missing closing ): a("), "{evidence:?}");
+        assert!(
+            evidence.contains(&"a, 14 s ago; it keeps its previous configuration"),
+            "{evidence:?}"
+        );
+        let risk = "a new or restarted proxy won't get this route configuration, and can't serve its traffic";
+        assert!(evidence.contains(&risk), "{evidence:?}");
+    }
+
+    #[test]
+    fn nack_without_a_previous_config_fails_delivery() {
+        let mut new = proxy(
+            "a",
+            Some((ResourceType::Route, "infra/edge/http", "missing closing ): a(")),
+        );
+        for row in &mut new.deliveries {
+            row.acked = None;
+        }
+        let layer = delivery_layer(MaybeKnown::Is(vec![new, proxy("b", None)]));
+        assert_eq!(layer.verdict, Verdict::No);
+        assert_eq!(layer.summary, "1 of 2 proxies rejected the route configuration");
+        assert!(
+            layer
+                .findings
+                .iter()
+                .flat_map(|finding| &finding.evidence)
+                .all(|fact| fact.label != "risk")
+        );
+    }
+
+    #[test]
+    fn nack_of_an_unrelated_cluster_does_not_fail_delivery() {
+        let layer = delivery_layer(MaybeKnown::Is(vec![proxy(
+            "a",
+            Some((ResourceType::Cluster, "other", "bad cluster")),
+        )]));
+        assert_eq!(layer.verdict, Verdict::Yes);
+    }
+
+    #[test]
+    fn delivery_is_unknown_while_an_ack_or_the_proxy_list_is_missing() {
+        let mut late = proxy("a", None);
+        late.deliveries.clear();
+        let layer = delivery_layer(MaybeKnown::Is(vec![late, proxy("b", None), proxy("c", None)]));
+        assert_eq!(layer.verdict, Verdict::Unknown);
+        assert_eq!(
+            layer.summary,
+            "unknown, because only 2 of 3 proxies have the latest version so far"
+        );
+        let layer = delivery_layer(MaybeKnown::unknown("the ledger is empty after a restart"));
+        assert_eq!(layer.verdict, Verdict::Unknown);
+        assert_eq!(layer.summary, "unknown, because the ledger is empty after a restart");
+    }
+
+    #[test]
+    fn a_ready_proxy_that_is_not_connected_makes_delivery_unknown() {
+        let absent = ProxyFacts {
+            node: "b".to_owned(),
+            ..ProxyFacts::default()
+        };
+        let nack = Some((ResourceType::Route, "infra/edge/http", "missing closing ): a("));
+        for connected in [proxy("a", None), proxy("a", nack)] {
+            let layer = delivery_layer(MaybeKnown::Is(vec![connected, absent.clone()]));
+            assert!(
+                layer.verdict == Verdict::Unknown && layer.summary.contains("1 of 2"),
+                "{layer:?}"
+            );
+            assert_eq!(layer.findings[0].code, "EGX-4106");
+            assert!(
+                layer.findings[0].evidence[0].text.starts_with("b is ready"),
+                "{layer:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_ack_of_the_current_version_is_not_enough_while_an_update_is_incomplete() {
+        let in_flight = ProxyFacts {
+            unsettled: vec![ResourceType::Route],
+            ..proxy("a", None)
+        };
+        let mut held = proxy("a", None);
+        held.deliveries[1].held.push(PendingUpdate {
+            name: "infra/edge/http".to_owned(),
+            because: "it waits".to_owned(),
+        });
+        let admin = AdminFacts {
+            active_listeners: vec!["tcp-80".to_owned()],
+            warming_listeners: ["tcp-80".to_owned()].into(),
+            ..AdminFacts::default()
+        };
+        let warming = ProxyFacts {
+            admin: Some(MaybeKnown::Is(admin)),
+            ..proxy("a", None)
+        };
+        for (late, why) in [
+            (in_flight, "only 1 of 2"),
+            (held, "it waits"),
+            (warming, "previous version of listener"),
+        ] {
+            let layer = delivery_layer(MaybeKnown::Is(vec![late, proxy("b", None)]));
+            assert!(
+                layer.verdict == Verdict::Unknown && layer.summary.contains(why),
+                "{layer:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn a_secret_is_delivered_when_its_latest_version_is_acknowledged() {
+        let mut late = proxy("a", None);
+        late.deliveries[2].acked = Some("older".to_owned());
+        assert_eq!(delivery_layer(MaybeKnown::Is(vec![late])).verdict, Verdict::Unknown);
+        let rejecting = |name| {
+            delivery_layer(MaybeKnown::Is(vec![proxy(
+                "a",
+                Some((ResourceType::Secret, name, "bad key")),
+            )]))
+        };
+        assert!(rejecting("infra/tls").has_warning());
+        let of_another = rejecting("infra/other");
+        assert!(
+            of_another.verdict == Verdict::Yes && !of_another.has_warning(),
+            "{of_another:?}"
+        );
+    }
+
+    #[test]
+    fn delivery_fails_if_no_proxy_is_connected() {
+        let layer = delivery_layer(MaybeKnown::Is(Vec::new()));
+        assert_eq!(layer.verdict, Verdict::No);
+        assert_eq!(
+            layer.findings.first().map(|finding| finding.code.as_str()),
+            Some("EGX-4101")
+        );
+    }
+}

@@ -1,0 +1,446 @@
+//! Layer 2 of a Route: the IR listeners, routes and destinations generated from it, and what was dropped.
+
+use std::cell::LazyCell;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_api::backend::Backend;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_findings::catalogue;
+use gateway_findings::report::{Fact, Finding, Layer, LayerName, REFERS_TO, Severity};
+use gateway_findings::words::{count, list};
+use gateway_ir::destination::{DestinationSetting, RouteDestination};
+use gateway_ir::metadata::ResourceMetadata;
+use gateway_translate::backends::backend;
+use gateway_translate::decision::{
+    Layer4Route, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment,
+};
+use serde_json::Value;
+
+use super::listener_fault::listener_findings;
+use super::{reference_fault, shadow, weights};
+use crate::checks;
+use crate::facts::localities::panic_threshold_in;
+use crate::facts::provenance::destinations;
+use crate::facts::{ExplainContext, value_at};
+use crate::subjects::policy;
+
+/// Counts of the IR generated from a Route in one fleet.
+#[derive(Default)]
+struct IrCounts<'a> {
+    routes: usize,
+    destinations: BTreeSet<&'a str>,
+    /// The host, port and socket path of the ready endpoints. Destinations may share them.
+    endpoints: BTreeSet<(&'a str, u32, Option<&'a str>)>,
+}
+
+impl<'a> IrCounts<'a> {
+    /// Counts a destination and its ready endpoints, unless it is already counted.
+    fn add_destination(&mut self, listener: &'a ListenerDecision, destination: &'a RouteDestination) {
+        if !self.destinations.insert(&destination.name) {
+            return;
+        }
+        for endpoint in settings(listener, destination).flat_map(|setting| &setting.endpoints) {
+            if !endpoint.draining {
+                self.endpoints
+                    .insert((endpoint.host.as_str(), endpoint.port, endpoint.path.as_deref()));
+            }
+        }
+    }
+}
+
+/// The IR layer for `parents` of `route`.
+pub(crate) fn layer(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Layer {
+    let mut findings = route_findings(context, route, parents);
+    let fleets = count_by_fleet(parents);
+    let descriptions: Vec<String> = fleets
+        .iter()
+        .map(|(ir_key, counts)| describe_counts(ir_key, counts))
+        .collect();
+
+    let has_error = findings.iter().any(|finding| finding.severity == Severity::Error);
+    if !has_error {
+        if let Some(pending) = findings
+            .iter()
+            .find(|finding| finding.code == catalogue::NOT_ASKED.code())
+        {
+            let layer = Layer::unknown(LayerName::Ir, &pending.cause);
+            return Layer { findings, ..layer };
+        }
+        if fleets.values().any(|counts| counts.routes > 0) {
+            let layer = Layer::yes(LayerName::Ir, descriptions.join("; "));
+            return Layer { findings, ..layer };
+        }
+        findings.insert(0, no_routes_finding(context, route));
+    }
+
+    let mut layer = Layer::no(LayerName::Ir, summary(&findings), findings);
+    for description in descriptions {
+        layer.evidence.push(Fact::new("became", description));
+    }
+    layer
+}
+
+/// The findings of this layer for `parents` of `route`, the most severe first.
+fn route_findings(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    let mut has_served_parent = false;
+    for parent in parents {
+        let ParentOutcome::Ours {
+            parent: _,
+            gateway,
+            ir_key: _,
+            listeners,
+        } = &parent.outcome
+        else {
+            continue;
+        };
+        has_served_parent = true;
+
+        findings.extend(policy::fail_closed_findings(context, parent));
+        for listener in listeners {
+            // A Route that works on one port is still reported as broken on another that isn't ready.
+            if let ListenerOutcome::Attached {
+                listener_ready: false, ..
+            } = listener.outcome
+            {
+                findings.extend(listener_findings(context, gateway, &listener.ir_name));
+            }
+        }
+        findings.extend(without_ready_endpoints(context, route, parent));
+        findings.extend(without_effect(context, parent));
+        findings.extend(checks::route_findings(context, route, parent));
+        findings.extend(unencrypted_datagrams(context, route, parent));
+        findings.extend(reference_fault::others(context, route, parent));
+    }
+    if has_served_parent {
+        findings.extend(weights::rules_without_traffic(context, route));
+        findings.extend(shadow::findings(context, route, parents));
+    }
+
+    findings.dedup();
+    findings.sort_by_key(|finding| finding.severity);
+    findings
+}
+
+/// Counts the IR that `parents` generated on ready listeners, for each fleet.
+fn count_by_fleet<'a>(parents: &[&'a ParentDecision]) -> BTreeMap<&'a Arc<str>, IrCounts<'a>> {
+    let mut fleets: BTreeMap<&Arc<str>, IrCounts<'_>> = BTreeMap::new();
+    for &parent in parents {
+        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
+            continue;
+        };
+        for listener in listeners {
+            let ListenerOutcome::Attached {
+                listener_ready: true,
+                routes,
+                layer4,
+                hostnames: _,
+            } = &listener.outcome
+            else {
+                continue;
+            };
+            let counts = fleets.entry(ir_key).or_default();
+            counts.routes += routes.len() + usize::from(layer4.is_some());
+            for destination in routes.iter().flat_map(|route| destinations(route)) {
+                counts.add_destination(listener, destination);
+            }
+            if let Some(destination) = layer4.as_ref().and_then(Layer4Route::destination) {
+                counts.add_destination(listener, destination);
+            }
+        }
+    }
+    fleets
+}
+
+/// The finding for a Route that has no error, and still generated no IR route.
+fn no_routes_finding(context: &ExplainContext<'_>, route: &RouteFragment) -> Finding {
+    let subject = context.subject(route.kind.kind(), &route.key);
+    catalogue::NO_ROUTES
+        .found(subject, "no rule of the Route is programmed on any listener")
+        .at("spec.rules")
+        .fix(catalogue::NO_ROUTES.fix)
+}
+
+/// Every destination of a Route under `parent`, with its listener.
+fn listener_destinations(parent: &ParentDecision) -> impl Iterator<Item = (&ListenerDecision, &RouteDestination)> {
+    let http = parent.attachments().flat_map(|(listener, _, routes)| {
+        let destinations = routes.iter().flat_map(|route| destinations(route));
+        destinations.map(move |destination| (listener, destination))
+    });
+    let layer4 = parent
+        .layer4_routes()
+        .filter_map(|(listener, route)| Some((listener, route.destination()?)));
+    http.chain(layer4)
+}
+
+/// The backends of a destination on a listener, including those in shared clusters.
+fn settings<'d>(
+    listener: &'d ListenerDecision,
+    destination: &'d RouteDestination,
+) -> impl Iterator<Item = &'d DestinationSetting> {
+    let references = &destination.backend_cluster_refs;
+    let shared = listener
+        .clusters
+        .iter()
+        .filter(move |cluster| references.iter().any(|reference| reference.name == cluster.name))
+        .filter_map(|cluster| cluster.setting.as_ref());
+    destination.settings.iter().chain(shared)
+}
+
+/// A finding for each backend that has endpoints, none of them ready: Envoy gets them as draining.
+fn without_ready_endpoints(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Vec<Finding> {
+    let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+        return Vec::new();
+    };
+    let manifest = LazyCell::new(|| context.route_manifest(route.kind, &route.key));
+
+    let mut findings = Vec::new();
+    for (listener, destination) in listener_destinations(parent) {
+        let is_partly_served = settings(listener, destination).any(has_ready_endpoint);
+        for setting in settings(listener, destination) {
+            if setting.endpoints.is_empty() || has_ready_endpoint(setting) {
+                continue;
+            }
+            let effect = unready_backend_effect(context, ir_key, listener, destination, setting, is_partly_served);
+            let mut finding = unready_backend_finding(context, route, setting, &effect);
+            if let Some(metadata) = &setting.metadata {
+                finding.path = reference_to(&manifest, metadata);
+            }
+            if is_partly_served {
+                finding.severity = Severity::Warning;
+            }
+            if !findings.contains(&finding) {
+                findings.push(finding);
+            }
+        }
+    }
+    findings
+}
+
+fn has_ready_endpoint(setting: &DestinationSetting) -> bool {
+    setting.endpoints.iter().any(|endpoint| !endpoint.draining)
+}
+
+/// What happens to the traffic of a backend without a ready endpoint, worded to end a sentence. `is_partly_served`
+/// means that another backend of the destination has one.
+fn unready_backend_effect(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    listener: &ListenerDecision,
+    destination: &RouteDestination,
+    setting: &DestinationSetting,
+    is_partly_served: bool,
+) -> String {
+    let Ok(table) = context.table(ir_key) else {
+        return String::new();
+    };
+
+    // The backend has a cluster of its own, which other routes may share, or it is in the cluster of its destination.
+    let shared = listener
+        .clusters
+        .iter()
+        .find(|cluster| cluster.setting.as_ref() == Some(setting));
+    let backend_cluster = shared.map_or(&setting.name, |cluster| &cluster.name);
+    let threshold = match panic_threshold_in(table, backend_cluster) {
+        Some(threshold) => threshold,
+        None => match panic_threshold_in(table, &destination.name) {
+            Some(_) if is_partly_served => return ", so the other backends get its traffic".to_owned(),
+            Some(threshold) => threshold,
+            None => return String::new(),
+        },
+    };
+
+    if threshold > 0.0 {
+        format!("; Envoy is in panic mode and still sends traffic there (`healthCheck.panicThreshold` is {threshold})")
+    } else {
+        "; its traffic fails, because `healthCheck.panicThreshold: 0` or `failTrafficOnPanic` is set".to_owned()
+    }
+}
+
+/// The finding for a backend without a ready endpoint. Its cause ends with `effect`.
+fn unready_backend_finding(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    setting: &DestinationSetting,
+    effect: &str,
+) -> Finding {
+    let name = match &setting.metadata {
+        Some(metadata) => format!("{} {}/{}", metadata.kind, metadata.namespace, metadata.name),
+        None => setting.name.to_string(),
+    };
+    let cause = match setting.endpoints.len() {
+        1 => format!("the only endpoint of {name} isn't ready{effect}"),
+        total => format!("none of the {total} endpoints of {name} is ready{effect}"),
+    };
+    catalogue::NO_READY_ENDPOINTS
+        .found(context.subject(route.kind.kind(), &route.key), cause)
+        .fix(format!("check why no pod of {name} is ready"))
+        .fact(REFERS_TO, name)
+}
+
+/// Findings for settings that have no effect on the Backends that a Route sends to.
+fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
+    let mut keys = BTreeSet::new();
+    for (_, destination) in listener_destinations(parent) {
+        for setting in &destination.settings {
+            if let Some(metadata) = &setting.metadata
+                && metadata.kind == Backend::KIND
+            {
+                keys.insert(ObjectKey::new(&metadata.namespace, &metadata.name));
+            }
+        }
+    }
+
+    let mut findings = Vec::new();
+    for key in &keys {
+        if let Some(backend) = context.outcome.resources.backends().get(key)
+            && let Some(field) = backend::without_effect(&backend.spec)
+        {
+            let path = format!("spec.{field}");
+            let finding = catalogue::NO_EFFECT_YET
+                .found(
+                    context.subject(Backend::KIND, &backend.key()),
+                    format!("{path} has no effect"),
+                )
+                .at(path)
+                .fix("no action is needed unless you rely on this setting");
+            findings.push(finding);
+        }
+    }
+    findings
+}
+
+/// Findings for backends of a UDPRoute that have TLS configured, which only applies to TCP connections (GEP-1897).
+fn unencrypted_datagrams(context: &ExplainContext<'_>, route: &RouteFragment, parent: &ParentDecision) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for (listener, layer4_route) in parent.layer4_routes() {
+        if !matches!(layer4_route, Layer4Route::Udp(_)) {
+            continue;
+        }
+        let Some(destination) = layer4_route.destination() else {
+            continue;
+        };
+        for setting in settings(listener, destination) {
+            if setting.tls.is_some()
+                && let Some(backend) = &setting.metadata
+            {
+                findings.push(unencrypted_backend_finding(context, route, backend));
+            }
+        }
+    }
+    findings
+}
+
+fn unencrypted_backend_finding(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    backend: &ResourceMetadata,
+) -> Finding {
+    let ResourceMetadata {
+        kind, namespace, name, ..
+    } = backend;
+    let cause = format!("UDP traffic to {kind} {namespace}/{name} is unencrypted: its TLS settings apply only to TCP");
+    let mut finding = catalogue::NO_EFFECT_YET.found(context.subject(route.kind.kind(), &route.key), cause);
+    finding.path = reference_to(&context.route_manifest(route.kind, &route.key), backend);
+    finding.fix("encrypt the traffic in the client and backend, and configure TLS on TCP ports only")
+}
+
+/// The field path of the backendRef in a Route's manifest that matches `metadata`.
+fn reference_to(manifest: &Value, metadata: &ResourceMetadata) -> Option<String> {
+    let route_namespace = value_at(manifest, "metadata.namespace")
+        .and_then(Value::as_str)
+        .unwrap_or("default");
+    let rules = value_at(manifest, "spec.rules")?.as_array()?;
+    for (rule_index, rule) in rules.iter().enumerate() {
+        let Some(references) = rule.get("backendRefs").and_then(Value::as_array) else {
+            continue;
+        };
+        let position = references
+            .iter()
+            .position(|reference| refers_to(reference, route_namespace, metadata));
+        if let Some(index) = position {
+            return Some(format!("spec.rules[{rule_index}].backendRefs[{index}].name"));
+        }
+    }
+    None
+}
+
+/// Whether a backendRef of a Route in `route_namespace` names the object and port of `backend`.
+fn refers_to(reference: &Value, route_namespace: &str, backend: &ResourceMetadata) -> bool {
+    let string = |field: &str| reference.get(field).and_then(Value::as_str);
+    let port = reference.get("port").and_then(Value::as_i64);
+    string("name") == Some(backend.name.as_str())
+        && string("namespace").unwrap_or(route_namespace) == backend.namespace
+        && string("kind").unwrap_or("Service") == backend.kind
+        && (backend.section_name.is_empty() || port == backend.section_name.parse().ok())
+}
+
+/// `infra/edge: 2 routes to 1 destination with 3 endpoints`.
+fn describe_counts(ir_key: &str, counts: &IrCounts<'_>) -> String {
+    let IrCounts {
+        routes,
+        destinations,
+        endpoints,
+    } = counts;
+    if *routes == 0 {
+        return format!("{ir_key}: no route");
+    }
+    let routes = count(*routes, "route");
+    if destinations.is_empty() {
+        return format!("{ir_key}: {routes} without a destination");
+    }
+    let destinations = count(destinations.len(), "destination");
+    let endpoints = count(endpoints.len(), "endpoint");
+    format!("{ir_key}: {routes} to {destinations} with {endpoints}")
+}
+
+/// The first finding in a few words.
+fn summary(findings: &[Finding]) -> String {
+    let Some((first, others)) = findings.split_first() else {
+        return String::new();
+    };
+    let definition = catalogue::CATALOGUE
+        .iter()
+        .find(|definition| definition.code() == first.code);
+    let title = lowercase_first(definition.map_or("unknown error", |definition| definition.title));
+    let more = match others.len() {
+        0 => String::new(),
+        number => format!(", and {number} more"),
+    };
+    match first.evidence.iter().find(|fact| fact.label == REFERS_TO) {
+        Some(reference) => format!("{title}: {}{more}", reference.text),
+        None => format!("{title}{more}"),
+    }
+}
+
+fn lowercase_first(text: &str) -> String {
+    let mut letters = text.chars();
+    match letters.next() {
+        Some(first) => format!("{}{}", first.to_lowercase(), letters.as_str()),
+        None => String::new(),
+    }
+}
+
+/// Summarizes the IR of whole fleets: the number of listeners and routes.
+pub(crate) fn describe_fleets(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> String {
+    list(ir_keys.iter().map(|ir_key| describe_fleet(context, ir_key)), "and")
+}
+
+/// `infra/edge: 2 listeners with 5 routes`.
+fn describe_fleet(context: &ExplainContext<'_>, ir_key: &str) -> String {
+    let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+        return format!("{ir_key}: nothing");
+    };
+    let http_routes: usize = ir.http.iter().map(|listener| listener.routes.len()).sum();
+    let tcp_routes: usize = ir.tcp.iter().map(|listener| listener.routes.len()).sum();
+    let udp_routes = ir.udp.iter().filter(|listener| listener.route.is_some()).count();
+
+    let listeners = count(ir.http.len() + ir.tcp.len() + ir.udp.len(), "listener");
+    let routes = count(http_routes + tcp_routes + udp_routes, "route");
+    format!("{ir_key}: {listeners} with {routes}")
+}

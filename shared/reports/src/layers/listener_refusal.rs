@@ -1,0 +1,867 @@
+//! Why no listener of a Gateway accepts a Route, and which one would.
+
+use std::collections::BTreeSet;
+
+use gateway_api::gateway_api::gateway::listener::{Listener, ProtocolType};
+use gateway_api::gateway_api::gateway::tls::TlsModeType;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::{RawId, RawKind};
+use gateway_findings::catalogue;
+use gateway_findings::fix::{self, Fix, candidates, namespaces};
+use gateway_findings::report::{Fact, Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_ir::infra::PORTS_OF_THE_PROXY;
+use gateway_translate::attachment::{hostnames, kinds};
+use gateway_translate::decision::{
+    ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment, RouteKind,
+};
+use gateway_translate::fleets::fleet::{AllowedNamespaces, ListenerContext, MergedGatewayListener};
+use gateway_translate::parent::Parent;
+use serde_json::{Value, json};
+
+use super::parent_fault::{allow_only, select_namespace};
+use super::reference_fault;
+use crate::facts::ExplainContext;
+
+/// Why a parent doesn't accept a Route.
+pub(super) struct AttachmentRefusal {
+    pub(crate) summary: String,
+    pub(crate) findings: Vec<Finding>,
+}
+
+impl AttachmentRefusal {
+    pub(super) fn new(summary: String, finding: Finding) -> Self {
+        Self {
+            summary,
+            findings: vec![finding],
+        }
+    }
+}
+
+/// A Route, and the Gateway or ListenerSet that one of its parentRefs names.
+struct AttachmentContext<'a> {
+    context: &'a ExplainContext<'a>,
+    route: &'a RouteFragment,
+    parent: &'a ParentDecision,
+    /// What the parentRef names.
+    target: &'a Parent,
+    /// The listeners that this parent declares.
+    listeners: &'a [ListenerContext],
+    /// All listeners of the Gateway, which share its ports.
+    gateway_listeners: &'a [ListenerContext],
+    /// Listeners of other Gateways on the same ports.
+    neighbours: &'a [MergedGatewayListener],
+    /// The Route, as reports name it.
+    subject: &'a ReportedObject,
+    /// The field path of the parentRef.
+    path: String,
+}
+
+/// What keeps a listener from accepting a Route, the smallest obstacle first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Obstacle {
+    /// It has the Route's protocol and hostname, and uses TLS.
+    AllowedRoutes,
+    /// The same without TLS. Such a listener is often closed on purpose.
+    AllowedRoutesWithoutTls,
+    Hostname,
+    AllowedRoutesAndHostname,
+    Protocol,
+}
+
+/// Why one listener doesn't accept a Route.
+struct ListenerRefusal {
+    obstacle: Obstacle,
+    summary: String,
+    finding: Finding,
+}
+
+/// Why no listener accepts the Route: one finding, for the listener that is closest to accepting it. `target` is what
+/// the parentRef names, and `gateway` is its Gateway.
+pub(super) fn no_listener(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+    target: &Parent,
+    gateway: &ObjectKey,
+    subject: &ReportedObject,
+) -> AttachmentRefusal {
+    let attachment = AttachmentContext::new(context, route, parent, target, gateway, subject);
+    let mut refusals = Vec::new();
+    for (index, decision) in parent.listeners().iter().enumerate() {
+        let (summary, finding) = match &decision.outcome {
+            ListenerOutcome::Attached { .. } | ListenerOutcome::OtherSection | ListenerOutcome::OtherPort => continue,
+            // These two faults are in the Route, so they are the same for every listener.
+            ListenerOutcome::NotOneRule { rules } => return attachment.not_one_rule(*rules),
+            ListenerOutcome::NoUsableRule => return attachment.no_usable_rule(),
+            ListenerOutcome::NoHostname { listener, left_to } => match left_to {
+                Some(closer) => attachment.hostname_taken_by(closer),
+                None => attachment.no_hostname(index, decision, listener.as_deref()),
+            },
+            ListenerOutcome::NamespaceNotAllowed { allowed } => {
+                attachment.namespace_not_allowed(index, decision, allowed)
+            }
+            ListenerOutcome::KindNotAllowed { allowed } => attachment.kind_not_allowed(index, decision, allowed),
+        };
+        let obstacle = attachment.obstacle(index, decision);
+        refusals.push(ListenerRefusal {
+            obstacle,
+            summary,
+            finding,
+        });
+    }
+    closest_refusal(refusals).unwrap_or_else(|| attachment.no_such_listener())
+}
+
+/// The refusal with the smallest obstacle, which also offers the first fix of each listener that is equally close.
+fn closest_refusal(mut refusals: Vec<ListenerRefusal>) -> Option<AttachmentRefusal> {
+    refusals.sort_by_key(|refusal| refusal.obstacle);
+    let mut refusals = refusals.into_iter();
+    let ListenerRefusal {
+        obstacle,
+        summary,
+        mut finding,
+    } = refusals.next()?;
+
+    // An equal fix means that one change serves both listeners.
+    let mut rival_fixes = Vec::new();
+    for rival in refusals {
+        if rival.obstacle == obstacle
+            && let Some(fix) = rival.finding.fix.into_iter().next()
+            && finding.fix.first() != Some(&fix)
+        {
+            rival_fixes.push(fix);
+        }
+    }
+
+    // The user has to choose a listener, or to make a second change, so no fix can be applied.
+    if !rival_fixes.is_empty() || obstacle == Obstacle::AllowedRoutesAndHostname {
+        let mut fixes = std::mem::take(&mut finding.fix);
+        let later_fixes = fixes.split_off(fixes.len().min(1));
+        fixes.extend(rival_fixes);
+        fixes.extend(later_fixes);
+        finding.fix = candidates::one_of(fixes.into_iter().map(Fix::by_hand));
+    }
+    Some(AttachmentRefusal::new(summary, finding))
+}
+
+/// For a Route that some of the parentRef's listeners accept: the others that reject it only for its namespace. These
+/// aren't findings, since such a listener is usually closed on purpose, like one that only redirects to HTTPS.
+pub(super) fn refused_elsewhere(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+    subject: &ReportedObject,
+) -> Vec<Fact> {
+    let ParentOutcome::Ours {
+        parent: target,
+        gateway,
+        ir_key: _,
+        listeners,
+    } = &parent.outcome
+    else {
+        return Vec::new();
+    };
+    let attachment = AttachmentContext::new(context, route, parent, target, gateway, subject);
+    let namespace = &route.key.namespace;
+
+    let mut facts = Vec::new();
+    for (index, decision) in listeners.iter().enumerate() {
+        let is_closed = matches!(decision.outcome, ListenerOutcome::NamespaceNotAllowed { .. });
+        if is_closed && attachment.has_common_hostnames(index) {
+            let ListenerDecision { listener, port, .. } = decision;
+            let text = format!(
+                "listener {listener} ({port}) of {} is closed to namespace {namespace}",
+                target.key
+            );
+            facts.push(Fact::new("skipped", text));
+        }
+    }
+    facts
+}
+
+impl<'a> AttachmentContext<'a> {
+    fn new(
+        context: &'a ExplainContext<'a>,
+        route: &'a RouteFragment,
+        parent: &'a ParentDecision,
+        target: &'a Parent,
+        gateway: &ObjectKey,
+        subject: &'a ReportedObject,
+    ) -> Self {
+        let mut attachment = Self {
+            context,
+            route,
+            parent,
+            target,
+            listeners: &[],
+            gateway_listeners: &[],
+            neighbours: &[],
+            subject,
+            path: format!("spec.parentRefs[{}]", parent.index),
+        };
+        if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
+            attachment.listeners = gateway_context.listeners_of(target);
+            attachment.gateway_listeners = &gateway_context.listeners;
+            attachment.neighbours = &gateway_context.neighbours;
+        }
+        attachment
+    }
+
+    /// Whether the Route's hostnames intersect those of the listener at `index`.
+    fn has_common_hostnames(&self, index: usize) -> bool {
+        let Some(listener) = self.listeners.get(index) else {
+            return false;
+        };
+        let position = self
+            .gateway_listeners
+            .iter()
+            .position(|other| other.ir_name == listener.ir_name);
+        let Some(index_in_gateway) = position else {
+            return false;
+        };
+        let common = hostnames::intersect(
+            self.hostnames(),
+            self.gateway_listeners,
+            index_in_gateway,
+            self.neighbours,
+        );
+        !common.names.is_empty()
+    }
+
+    /// Whether the protocol of `listener` can carry the Route's kind.
+    fn has_fitting_protocol(&self, listener: &Listener) -> bool {
+        kinds::supported_route_kinds(listener).is_some_and(|supported| supported.contains(&self.route.kind.kind()))
+    }
+
+    fn obstacle(&self, index: usize, decision: &ListenerDecision) -> Obstacle {
+        let Some(listener) = self.listeners.get(index) else {
+            return Obstacle::Protocol;
+        };
+        let has_protocol = match &listener.listener.protocol {
+            ProtocolType::Other(word) => !candidates::similar_names(word, PROTOCOLS).is_empty(),
+            _ => self.has_fitting_protocol(&listener.listener),
+        };
+        if !has_protocol {
+            Obstacle::Protocol
+        } else if matches!(decision.outcome, ListenerOutcome::NoHostname { .. }) {
+            Obstacle::Hostname
+        } else if !self.has_common_hostnames(index) {
+            Obstacle::AllowedRoutesAndHostname
+        } else if tls_mode(listener).is_some() {
+            Obstacle::AllowedRoutes
+        } else {
+            Obstacle::AllowedRoutesWithoutTls
+        }
+    }
+
+    /// The parentRef's target, as reports name it.
+    fn target_subject(&self) -> ReportedObject {
+        self.context.subject(self.target.kind.kind(), &self.target.key)
+    }
+
+    /// Whether the listener at `index` would accept the Route if the parentRef named it.
+    fn would_accept(&self, index: usize) -> bool {
+        let Some(listener) = self.listeners.get(index) else {
+            return false;
+        };
+        let namespace = &self.route.key.namespace;
+        let namespace_object = self
+            .context
+            .outcome
+            .resources
+            .namespaces()
+            .get(&ObjectKey::new("", namespace));
+        let labels = namespace_object.map(|object| object.labels());
+        let allows_namespace = listener
+            .namespaces
+            .allow(&self.target.key.namespace, namespace, labels.as_deref());
+        listener.ready
+            && kinds::allows_kind(listener, self.route.kind)
+            && allows_namespace
+            && self.has_common_hostnames(index)
+    }
+
+    /// The listeners that accept the Route and can replace the one that the parentRef names, the nearest name first.
+    fn replacements(&self) -> Vec<&'a ListenerContext> {
+        // Without a `sectionName`, every listener was already tried.
+        let Some(section) = &self.parent.parent.section_name else {
+            return Vec::new();
+        };
+        let mut known_listeners = self.listeners.iter().chain(self.gateway_listeners);
+        let current = known_listeners.find(|known| known.listener.name == *section);
+
+        let mut replacements = Vec::new();
+        for (index, candidate) in self.listeners.iter().enumerate() {
+            if self.would_accept(index) {
+                replacements.push(candidate);
+            }
+        }
+        if let Some(current) = current {
+            replacements.retain(|candidate| is_as_protected(self.context, candidate, current));
+            // Prefer those with the same protocol.
+            let has_same_protocol =
+                |candidate: &&ListenerContext| candidate.listener.protocol == current.listener.protocol;
+            if replacements.iter().any(has_same_protocol) {
+                replacements.retain(has_same_protocol);
+            }
+        }
+        replacements.sort_by_key(|candidate| candidates::distance(section, &candidate.listener.name));
+        replacements
+    }
+
+    /// Fixes that point the parentRef at another listener that accepts the Route.
+    fn other_listeners(&self) -> Vec<Fix> {
+        candidates::one_of(self.replacements().into_iter().map(|listener| self.attach_to(listener)))
+    }
+
+    /// The fixes for a `sectionName` that no listener has.
+    fn section_fixes(&self, section: &str) -> Vec<Fix> {
+        let asks_for_tls = ["https", "tls", "ssl", "secure", "443"]
+            .iter()
+            .any(|word| section.contains(word));
+        let is_downgrade = |listener: &ListenerContext| asks_for_tls && tls_mode(listener).is_none();
+        let names = self.listeners.iter().map(|listener| listener.listener.name.as_str());
+        let similar = candidates::similar_names(section, names);
+
+        // The correction of a typo can be applied, unless it gives up TLS.
+        if let [name] = similar.as_slice()
+            && candidates::is_typo(section, name)
+        {
+            let mut namesakes = self.listeners.iter().filter(|listener| listener.listener.name == *name);
+            if !namesakes.any(is_downgrade) {
+                let path = format!("{}.sectionName", self.path);
+                return vec![Fix::set(self.subject, &path, *name).did_you_mean(name)];
+            }
+        }
+
+        // The listener that was meant may have a similar name, and be closed to the Route.
+        let mut choices = self.replacements();
+        let open_names: Vec<&str> = choices.iter().map(|listener| listener.listener.name.as_str()).collect();
+        for listener in self.listeners {
+            let name = listener.listener.name.as_str();
+            if similar.contains(&name) && !open_names.contains(&name) {
+                choices.push(listener);
+            }
+        }
+        choices.sort_by_key(|listener| {
+            (
+                is_downgrade(listener),
+                candidates::distance(section, &listener.listener.name),
+            )
+        });
+
+        // Another listener may be reachable for other clients, so even the only one is a guess.
+        candidates::one_of(choices.into_iter().map(|listener| self.attach_to(listener).by_hand()))
+    }
+
+    /// A fix that points the parentRef at `listener`, also changing its port if that differs.
+    fn attach_to(&self, listener: &ListenerContext) -> Fix {
+        let listener = &listener.listener;
+        let mut changes = vec![fix::set(&format!("{}.sectionName", self.path), listener.name.as_str())];
+        if self.parent.parent.port.is_some_and(|port| port != listener.port) {
+            changes.push(fix::set(&format!("{}.port", self.path), listener.port));
+        }
+        Fix::patch(self.subject, changes)
+    }
+
+    /// The hostnames the Route asks for.
+    fn hostnames(&self) -> &[String] {
+        let resources = &self.context.outcome.resources;
+        let key = &self.route.key;
+        let hostnames = match self.route.kind {
+            RouteKind::Http => resources.http_routes().get(key).map(|route| &route.spec.hostnames),
+            RouteKind::Grpc => resources.grpc_routes().get(key).map(|route| &route.spec.hostnames),
+            RouteKind::Tls => resources.tls_routes().get(key).map(|route| &route.spec.hostnames),
+            RouteKind::Tcp | RouteKind::Udp => None,
+        };
+        hostnames.map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// The refusal of a Route whose kind allows only one rule, and that has `rules`.
+    fn not_one_rule(&self, rules: usize) -> AttachmentRefusal {
+        let summary = format!(
+            "a {} must have exactly one rule, but has {rules}",
+            self.route.kind.kind()
+        );
+        let finding = catalogue::RULE_NOT_USED
+            .found(self.subject.clone(), summary.clone())
+            .at("spec.rules")
+            .fix("create one Route for each rule, and attach each to its own listener");
+        AttachmentRefusal::new(summary, finding)
+    }
+
+    fn no_usable_rule(&self) -> AttachmentRefusal {
+        AttachmentRefusal {
+            summary: "none of its rules can be used".to_owned(),
+            findings: reference_fault::others(self.context, self.route, self.parent),
+        }
+    }
+
+    /// The summary and finding for when the more specific listener `closer` takes the hostnames that the Route shares
+    /// with this one.
+    fn hostname_taken_by(&self, closer: &str) -> (String, Finding) {
+        let wanted = list(self.hostnames(), "and");
+        let finding = catalogue::NO_COMMON_HOSTNAME
+            .found(
+                self.subject.clone(),
+                format!("{wanted} belongs to listener {closer}, whose hostname is more specific"),
+            )
+            .at("spec.hostnames")
+            .fact("asked", wanted)
+            .fixes(self.other_listeners());
+        (format!("listener {closer} takes precedence for its hostnames"), finding)
+    }
+
+    /// The summary and finding for when the listener at `index`, which is for `hostname`, has none of the Route's.
+    fn no_hostname(&self, index: usize, decision: &ListenerDecision, hostname: Option<&str>) -> (String, Finding) {
+        let target = self.target;
+        let name = &decision.listener;
+        let path = format!("spec.listeners[{index}].hostname");
+        let wanted = match self.hostnames() {
+            [] => "every hostname".to_owned(),
+            hostnames => list(hostnames, "and"),
+        };
+        let allowed = hostname.unwrap_or("every hostname that no other listener claims");
+
+        let cause = format!(
+            "the Route is for {wanted}, but listener {name} of {} is for {allowed}",
+            target.key
+        );
+        let finding = catalogue::NO_COMMON_HOSTNAME
+            .found(self.subject.clone(), cause)
+            .at("spec.hostnames")
+            .fact("allowed", format!("{allowed} ({path} of {target})"))
+            .fact("asked", wanted)
+            .fixes(self.other_listeners());
+        let Some(hostname) = hostname else {
+            return (
+                "another listener takes precedence for all its hostnames".to_owned(),
+                finding,
+            );
+        };
+
+        let accept_all = Fix::remove(&self.target_subject(), &path)
+            .with("to accept every hostname")
+            .by_hand();
+        let finding = with_alternatives(finding, [self.move_hostnames_into(hostname)]).fix(accept_all);
+        (format!("no hostname in common with {hostname}"), finding)
+    }
+
+    /// The fix that replaces each hostname of the Route with the closest one that `listener_hostname` matches.
+    fn move_hostnames_into(&self, listener_hostname: &str) -> Fix {
+        let mut names = Vec::new();
+        let mut is_guess = false;
+        for written in self.hostnames() {
+            let closest = closest_hostname_within(written, listener_hostname);
+            is_guess |= !is_hostname_slip(written, &closest);
+            names.push(closest);
+        }
+        let fix = Fix::set(self.subject, "spec.hostnames", names);
+        if is_guess { fix.by_hand() } else { fix }
+    }
+
+    /// The summary and finding for when the listener at `index` allows only the namespaces `allowed`.
+    fn namespace_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &str) -> (String, Finding) {
+        let gateway = &self.target.key;
+        let name = &decision.listener;
+        let namespace = &self.route.key.namespace;
+        let path = format!("spec.listeners[{index}].allowedRoutes.namespaces");
+        let allowed = match allowed {
+            "Same" => format!("only its own namespace, {}", gateway.namespace),
+            "None" => "none".to_owned(),
+            selector => format!("only namespaces with {selector}"),
+        };
+
+        let summary = format!("listener {name} of {gateway} doesn't allow Routes from namespace {namespace}");
+        let fixes = self.allow_namespace_fixes(index, &path);
+        let finding = catalogue::NAMESPACE_NOT_ALLOWED
+            .found(self.target_subject(), summary.clone())
+            .at(path)
+            .fact("allowed", allowed)
+            .fact("asked", format!("namespace {namespace}"))
+            .fixes(self.other_listeners());
+        (summary, with_alternatives(finding, fixes))
+    }
+
+    /// Fixes that open the listener at `index` to the Route's namespace. `path` is its `allowedRoutes.namespaces`.
+    fn allow_namespace_fixes(&self, index: usize, path: &str) -> Vec<Fix> {
+        let owner = self.target_subject();
+        let namespace: &str = &self.route.key.namespace;
+        let namespaces: Vec<&str> = match self.listeners.get(index).map(|listener| &listener.namespaces) {
+            Some(AllowedNamespaces::Selector(selector)) => {
+                return select_namespace(self.context, &owner, path, selector, namespace, "Route");
+            }
+            // The Routes in the listener's own namespace have to stay attached.
+            Some(AllowedNamespaces::Same) => vec![&*self.target.key.namespace, namespace],
+            _ => vec![namespace],
+        };
+        let allow_these = allow_only(self.context, &namespaces, |value| Fix::set(&owner, path, value));
+        let allow_all = Fix::set(&owner, path, json!({"from": "All"})).with("to allow every namespace");
+        vec![allow_these, allow_all.by_hand()]
+    }
+
+    /// The summary and finding for when the listener at `index` allows only the Route kinds `allowed`.
+    fn kind_not_allowed(&self, index: usize, decision: &ListenerDecision, allowed: &[String]) -> (String, Finding) {
+        let name = &decision.listener;
+        if let Some(ListenerContext { listener, .. }) = self.listeners.get(index)
+            && let ProtocolType::Other(protocol) = &listener.protocol
+        {
+            return self.unknown_protocol(index, name, protocol, listener.tls.is_some());
+        }
+
+        let kind = self.route.kind.kind();
+        let summary = format!("listener {name} of {} doesn't allow the kind {kind}", self.target.key);
+        let moves = self.other_listeners();
+        let finding = if moves.is_empty() {
+            self.listener_lacks_kind(index, summary.clone())
+        } else {
+            // Another listener accepts this kind, so the Route names the wrong one. Which one was meant is a guess.
+            catalogue::KIND_NOT_ALLOWED
+                .found(self.subject.clone(), summary.clone())
+                .at(format!("{}.sectionName", self.path))
+                .fixes(moves.into_iter().map(Fix::by_hand))
+        };
+
+        let allowed = if allowed.is_empty() {
+            "no kind".to_owned()
+        } else {
+            list(allowed, "and")
+        };
+        (summary, finding.fact("allowed", allowed).fact("asked", kind))
+    }
+
+    /// The finding on the listener at `index`, which doesn't allow the Route's kind and has no replacement.
+    fn listener_lacks_kind(&self, index: usize, cause: String) -> Finding {
+        let owner = self.target_subject();
+        let finding = catalogue::KIND_NOT_ALLOWED.found(owner.clone(), cause);
+        if let Some(ListenerContext { listener, .. }) = self.listeners.get(index)
+            && let Some(allowed_routes) = &listener.allowed_routes
+            && !allowed_routes.kinds.is_empty()
+            && self.has_fitting_protocol(listener)
+        {
+            let path = format!("spec.listeners[{index}].allowedRoutes.kinds");
+            let add_kind = fix::append(&path, json!({"kind": self.route.kind.kind()}));
+            return finding.at(path).fix(Fix::patch(&owner, vec![add_kind]));
+        }
+
+        // Listing the kind there would only detach the listener's existing Routes.
+        let mut fixes = Vec::new();
+        for other in self.listeners {
+            if self.has_fitting_protocol(&other.listener) {
+                fixes.push(self.attach_to(other).by_hand());
+            }
+        }
+        if fixes.is_empty() {
+            fixes.extend(self.new_listener());
+        }
+        finding.at(format!("spec.listeners[{index}].protocol")).fixes(fixes)
+    }
+
+    /// The summary and finding for the listener `name` at `index`, whose `protocol` is unknown.
+    fn unknown_protocol(&self, index: usize, name: &str, protocol: &str, has_tls: bool) -> (String, Finding) {
+        let summary = format!(
+            "listener {name} of {} has the unknown protocol {protocol}",
+            self.target.key
+        );
+        let path = format!("spec.listeners[{index}].protocol");
+        let finding = catalogue::LISTENER_INVALID
+            .found(self.target_subject(), summary.clone())
+            .fixes(self.protocol_fixes(&path, protocol, has_tls))
+            .at(path)
+            .fact("allowed", PROTOCOLS.join(", "));
+        (summary, finding)
+    }
+
+    /// The fixes for the unknown protocol `written` at `path`. `has_tls` means that the listener has TLS settings.
+    fn protocol_fixes(&self, path: &str, written: &str, has_tls: bool) -> Vec<Fix> {
+        let owner = self.target_subject();
+        let set_protocol = |protocol: &str| Fix::set(&owner, path, protocol);
+
+        // A listener with certificates is meant for TLS, and one without can't terminate it.
+        if !has_tls && let Some(protocol) = encrypted_protocol_like(written) {
+            return vec![set_protocol(protocol).with("and add `tls` to the listener").by_hand()];
+        }
+        let mut similar = candidates::similar_names(written, PROTOCOLS);
+        similar.retain(|protocol| ENCRYPTED_PROTOCOLS.contains(protocol) == has_tls);
+        if similar.iter().any(|protocol| candidates::is_typo(written, protocol)) {
+            similar.retain(|protocol| candidates::is_typo(written, protocol));
+        }
+        let corrections = candidates::for_misspelled(written, similar, |protocol| {
+            set_protocol(protocol).did_you_mean(protocol)
+        });
+        if !corrections.is_empty() {
+            return corrections;
+        }
+
+        let guess = if has_tls && self.route.kind.is_http() {
+            "HTTPS"
+        } else {
+            protocol_for(self.route.kind)
+        };
+        vec![set_protocol(guess).by_hand()]
+    }
+
+    /// A fix that adds a listener for the Route's kind to the Gateway or ListenerSet. It opens a port, so the user has
+    /// to make it.
+    fn new_listener(&self) -> Option<Fix> {
+        let protocol = protocol_for(self.route.kind);
+        let port = self.port_for_new_listener()?;
+        let name = self.unused_listener_name(&protocol.to_lowercase())?;
+
+        let mut listener = json!({"name": name, "port": port, "protocol": protocol});
+        let fields = listener.as_object_mut()?;
+        if protocol == "TLS" {
+            fields.insert("tls".to_owned(), json!({"mode": "Passthrough"}));
+        }
+        if self.route.key.namespace != self.target.key.namespace {
+            let selector = namespaces::by_name(&[&self.route.key.namespace]);
+            let allowed_routes = json!({"namespaces": {"from": "Selector", "selector": selector}});
+            fields.insert("allowedRoutes".to_owned(), allowed_routes);
+        }
+        Some(Fix::patch(&self.target_subject(), vec![fix::append("spec.listeners", listener)]).by_hand())
+    }
+
+    /// Port 80 for HTTP, and else the port of the Route's first backend. If the Gateway uses that, a free one near it.
+    fn port_for_new_listener(&self) -> Option<i32> {
+        let preferred = if self.route.kind.is_http() {
+            80
+        } else {
+            let manifest = self.context.route_manifest(self.route.kind, &self.route.key);
+            let backend_port = manifest
+                .pointer("/spec/rules/0/backendRefs/0/port")
+                .and_then(Value::as_i64)?;
+            i32::try_from(backend_port).ok()?
+        };
+        let is_taken = self
+            .gateway_listeners
+            .iter()
+            .any(|listener| listener.listener.port == preferred);
+        if is_taken {
+            free_port(self.context, preferred)
+        } else {
+            Some(preferred)
+        }
+    }
+
+    /// The first of `stem`, `stem-1`, `stem-2` and so on that no listener of the parent has.
+    fn unused_listener_name(&self, stem: &str) -> Option<String> {
+        let is_unused = |name: &String| self.listeners.iter().all(|listener| listener.listener.name != *name);
+        let numbered = (1..100).map(|number| format!("{stem}-{number}"));
+        std::iter::once(stem.to_owned()).chain(numbered).find(is_unused)
+    }
+
+    /// The fixes for the port `wanted` at `path`, which none of the listeners with these `decisions` has.
+    fn port_fixes(&self, path: &str, wanted: i32, decisions: &[&ListenerDecision]) -> Vec<Fix> {
+        let mut choices = Vec::new();
+        for listener in self.listeners {
+            let is_selected = decisions.iter().any(|decision| decision.ir_name == listener.ir_name);
+            if is_selected && kinds::allows_kind(listener, self.route.kind) {
+                choices.push(listener);
+            }
+        }
+        choices.sort_by_key(|listener| listener.listener.port.abs_diff(wanted));
+
+        // Only a `sectionName` shows which listener was meant.
+        let is_guess = self.parent.parent.section_name.is_none();
+        let mut fixes = Vec::new();
+        for listener in choices {
+            let fix = Fix::set(self.subject, path, listener.listener.port);
+            let is_downgrade = matches!(wanted, 443 | 8443) && tls_mode(listener).is_none();
+            fixes.push(if is_downgrade || is_guess { fix.by_hand() } else { fix });
+        }
+        candidates::one_of(fixes)
+    }
+
+    /// No listener has the name and port that the parentRef gives.
+    fn no_such_listener(&self) -> AttachmentRefusal {
+        let decisions = self.parent.listeners();
+        let in_section: Vec<&ListenerDecision> = decisions
+            .iter()
+            .filter(|decision| decision.outcome != ListenerOutcome::OtherSection)
+            .collect();
+        let reference = &self.parent.parent;
+        let (summary, finding) = match (&reference.section_name, reference.port) {
+            (Some(section), _) if in_section.is_empty() => self.no_such_section(section),
+            (_, Some(port)) => self.no_such_port(port, &in_section),
+            (_, None) => self.no_listener_at_all(),
+        };
+
+        let seen = if decisions.is_empty() {
+            "no listener at all".to_owned()
+        } else {
+            let names = decisions
+                .iter()
+                .map(|decision| format!("{} ({})", decision.listener, decision.port));
+            format!("listener {}", list(names, "and"))
+        };
+        AttachmentRefusal::new(summary, finding.fact("seen", seen))
+    }
+
+    /// The summary and finding for a `sectionName` that no listener has.
+    fn no_such_section(&self, section: &str) -> (String, Finding) {
+        let summary = format!("{} has no listener {section}", self.target);
+        let path = format!("{}.sectionName", self.path);
+        let attach_to_all = Fix::remove(self.subject, &path)
+            .with("to attach to every listener")
+            .by_hand();
+        let finding = catalogue::NO_SUCH_SECTION
+            .found(self.subject.clone(), format!("{summary}, which the parentRef names"))
+            .at(path)
+            .fixes(self.section_fixes(section))
+            .fix(attach_to_all);
+        (summary, finding)
+    }
+
+    /// The summary and finding for a `port` that none of the listeners `in_section` has.
+    fn no_such_port(&self, port: i32, in_section: &[&ListenerDecision]) -> (String, Finding) {
+        let gateway = &self.target.key;
+        let summary = match &self.parent.parent.section_name {
+            Some(section) => format!("listener {section} of {gateway} doesn't have port {port}"),
+            None => format!("no listener of {gateway} has port {port}"),
+        };
+        let path = format!("{}.port", self.path);
+        let finding = catalogue::NO_SUCH_PORT
+            .found(
+                self.subject.clone(),
+                format!("{summary}, which the parentRef specifies"),
+            )
+            .fixes(self.port_fixes(&path, port, in_section))
+            .fix(
+                Fix::remove(self.subject, &path)
+                    .with("to attach on every port")
+                    .by_hand(),
+            )
+            .at(path);
+        (summary, finding)
+    }
+
+    /// The summary and finding for a parent without listeners.
+    fn no_listener_at_all(&self) -> (String, Finding) {
+        let summary = format!("{} has no listener", self.target);
+        let finding = catalogue::NO_SUCH_SECTION
+            .found(self.subject.clone(), format!("{summary} the Route could attach to"))
+            .at(self.path.clone())
+            .fixes(self.new_listener());
+        (summary, finding)
+    }
+}
+
+/// Adds `fixes` to `finding`. If it has a fix that moves the Route, the user has to choose, so none can be applied.
+fn with_alternatives(mut finding: Finding, fixes: impl IntoIterator<Item = Fix>) -> Finding {
+    let has_choice = !finding.fix.is_empty();
+    finding.fix.extend(fixes);
+    if has_choice {
+        finding.fix = finding.fix.into_iter().map(Fix::by_hand).collect();
+    }
+    finding
+}
+
+/// Whether `other` has the TLS mode of `current`, its client certificate validation, and all its policies that can
+/// restrict clients.
+fn is_as_protected(context: &ExplainContext<'_>, other: &ListenerContext, current: &ListenerContext) -> bool {
+    if tls_mode(current).is_some() && tls_mode(current) != tls_mode(other) {
+        return false;
+    }
+    if requires_client_certificate(context, current) && !requires_client_certificate(context, other) {
+        return false;
+    }
+    let other_policies = restricting_policies(other);
+    restricting_policies(current)
+        .iter()
+        .all(|policy| other_policies.contains(policy))
+}
+
+/// The policies that a listener's Routes inherit, and that can restrict clients.
+fn restricting_policies(listener: &ListenerContext) -> Vec<&RawId> {
+    listener
+        .above
+        .iter()
+        .map(|inherited| &inherited.policy.id)
+        .filter(|id| id.kind != RawKind::BackendTrafficPolicy)
+        .collect()
+}
+
+fn requires_client_certificate(context: &ExplainContext<'_>, listener: &ListenerContext) -> bool {
+    let mut ir_listeners = context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
+    let Some(ir_listener) = ir_listeners.find(|ir_listener| *ir_listener.core.name == *listener.ir_name) else {
+        return false;
+    };
+    ir_listener
+        .tls
+        .as_ref()
+        .is_some_and(|tls| tls.require_client_certificate)
+}
+
+/// The protocols a listener can have.
+const PROTOCOLS: [&str; 5] = ["HTTP", "HTTPS", "TLS", "TCP", "UDP"];
+
+/// Those of [`PROTOCOLS`] that use TLS.
+const ENCRYPTED_PROTOCOLS: [&str; 2] = ["HTTPS", "TLS"];
+
+/// HTTPS or TLS, if the unknown protocol `word` is a typo for it and no other protocol is nearer.
+fn encrypted_protocol_like(word: &str) -> Option<&'static str> {
+    let names_plain_protocol = PROTOCOLS
+        .iter()
+        .any(|protocol| protocol.eq_ignore_ascii_case(word) && !ENCRYPTED_PROTOCOLS.contains(protocol));
+    if names_plain_protocol {
+        return None;
+    }
+    ENCRYPTED_PROTOCOLS
+        .into_iter()
+        .find(|protocol| candidates::is_typo(word, protocol))
+}
+
+/// Whether the hostname `written` is a typo for `meant`, or confuses `.com` and `.org`. Any other may be private.
+fn is_hostname_slip(written: &str, meant: &str) -> bool {
+    fn stem(name: &str) -> Option<&str> {
+        name.strip_suffix(".com").or_else(|| name.strip_suffix(".org"))
+    }
+    candidates::is_typo(written, meant) || (stem(written).is_some() && stem(written) == stem(meant))
+}
+
+/// The protocol that carries Routes of this kind and needs no further configuration.
+const fn protocol_for(kind: RouteKind) -> &'static str {
+    match kind {
+        RouteKind::Http | RouteKind::Grpc => "HTTP",
+        RouteKind::Tls => "TLS",
+        RouteKind::Tcp => "TCP",
+        RouteKind::Udp => "UDP",
+    }
+}
+
+/// The hostname inside `wide` that is closest to `name`.
+fn closest_hostname_within(name: &str, wide: &str) -> String {
+    match (wide.strip_prefix("*."), name.split('.').next()) {
+        // A wildcard doesn't match the bare domain, so suggest the wildcard itself.
+        (Some(domain), _) if domain == name => wide.to_owned(),
+        (Some(domain), Some(first)) => format!("{first}.{domain}"),
+        _ => wide.to_owned(),
+    }
+}
+
+/// A port near `port` that isn't used by the proxy itself or by any Gateway's listener, since those would collide on
+/// one host. Prefers the familiar 8080 for 80 and 8443 for 443.
+pub(super) fn free_port(context: &ExplainContext<'_>, port: i32) -> Option<i32> {
+    let resources = &context.outcome.resources;
+    let mut taken = BTreeSet::new();
+    for gateway in resources.gateways().iter() {
+        taken.extend(gateway.spec.listeners.iter().map(|listener| listener.port));
+    }
+    for set in resources.listener_sets().iter() {
+        taken.extend(set.spec.listeners.iter().map(|listener| listener.port));
+    }
+
+    let first = if port < 1024 { port + 8000 } else { port + 1 };
+    (first..=65_535).find(|candidate| !taken.contains(candidate) && !PORTS_OF_THE_PROXY.contains(candidate))
+}
+
+/// The listener's TLS mode; `None` if it doesn't use TLS.
+fn tls_mode(listener: &ListenerContext) -> Option<TlsModeType> {
+    let Listener { protocol, tls, .. } = &listener.listener;
+    if !matches!(protocol, ProtocolType::Https | ProtocolType::Tls) {
+        return None;
+    }
+    let written = tls.as_ref().and_then(|tls| tls.mode.clone());
+    Some(written.unwrap_or(TlsModeType::Terminate))
+}

@@ -1,0 +1,641 @@
+//! Faults of a Route's parent Gateway or its class, found before any listener is considered.
+
+use std::net::IpAddr;
+
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::gateway_api::gateway::Gateway;
+use gateway_api::gateway_api::gateway::listener::FromNamespaces;
+use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
+use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::namespace::Namespace;
+use gateway_documents::similar::similar;
+use gateway_findings::catalogue::{self, FindingType};
+use gateway_findings::fix::{self, Fix, candidates, namespaces};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_translate::fleets::classes::ClassDecision;
+use gateway_translate::fleets::fleet::GatewayContext;
+use gateway_translate::parent::Parent;
+use serde_json::{Value, json};
+
+use crate::facts::{ExplainContext, manifest_of, value_at};
+
+/// The field of a Gateway that names its class.
+const CLASS_NAME: &str = "spec.gatewayClassName";
+/// The field of a GatewayClass that names its controller.
+const CONTROLLER_NAME: &str = "spec.controllerName";
+/// The field of a Gateway that names its EnvoyProxy.
+const PARAMETERS: &str = "spec.infrastructure.parametersRef";
+
+/// Fixes that attach a Route to a candidate Gateway, through the parentRef at `index` or a new one.
+pub(super) fn attach_to_gateway_fixes(
+    context: &ExplainContext<'_>,
+    route: &ReportedObject,
+    index: Option<usize>,
+) -> Vec<Fix> {
+    let translation = &context.outcome.translation;
+    let keys = context.outcome.resources.gateways().iter().map(|gateway| gateway.key());
+    let served = keys.filter(|key| translation.gateway(key).is_some());
+    let gateways = context.visible(ExplainKind::Gateway.plural(), served);
+    if gateways.is_empty() {
+        return vec!["create a Gateway, and add it to `spec.parentRefs`".into()];
+    }
+
+    let mut fixes = Vec::new();
+    for key in &gateways {
+        let reference = json!({"name": &*key.name, "namespace": &*key.namespace});
+        let fix = match index {
+            Some(index) => Fix::set(route, &format!("spec.parentRefs[{index}]"), reference),
+            None => Fix::set(route, "spec.parentRefs", json!([reference])),
+        };
+        // Nothing shows that the Route is meant for this Gateway, even if it is the only one.
+        fixes.push(fix.with(&format!("to attach it to Gateway {key}")).by_hand());
+    }
+    candidates::one_of(fixes)
+}
+
+/// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
+pub(super) fn no_such_gateway(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    path: &str,
+    reference: &ParentReference,
+    gateway: &ObjectKey,
+) -> (String, Finding) {
+    let summary = format!("there is no Gateway {gateway}");
+    let finding = catalogue::NO_SUCH_GATEWAY.found(subject.clone(), summary.clone());
+    let missing = MissingGateway {
+        context,
+        subject,
+        path,
+        reference,
+        gateway,
+    };
+    (summary, missing.with_hints(finding))
+}
+
+/// A parent reference to a Gateway that doesn't exist.
+struct MissingGateway<'a> {
+    context: &'a ExplainContext<'a>,
+    /// The Route or ListenerSet that has the reference.
+    subject: &'a ReportedObject,
+    /// The field path of the reference.
+    path: &'a str,
+    reference: &'a ParentReference,
+    /// The Gateway that it names.
+    gateway: &'a ObjectKey,
+}
+
+impl MissingGateway<'_> {
+    /// Adds to `finding` the field that is probably wrong, and suggestions.
+    fn with_hints(&self, finding: Finding) -> Finding {
+        let Self {
+            context,
+            subject,
+            path,
+            reference: _,
+            gateway,
+        } = *self;
+        if subject.kind != ListenerSet::KIND && context.outcome.resources.listener_sets().get(gateway).is_some() {
+            let kind_path = format!("{path}.kind");
+            return finding
+                .fact("seen", format!("ListenerSet {gateway}"))
+                .fix(Fix::set(subject, &kind_path, ListenerSet::KIND).did_you_mean(ListenerSet::KIND))
+                .at(kind_path);
+        }
+
+        let gateways = self.visible_gateways();
+        match self.likely_gateways(&gateways).as_slice() {
+            [only] if only.name == gateway.name => self.with_namespace_hint(finding, only),
+            [only] if candidates::is_typo(&gateway.name, &only.name) => {
+                let name_path = format!("{path}.name");
+                finding
+                    .fix(Fix::set(subject, &name_path, &*only.name).did_you_mean(&only.name))
+                    .at(name_path)
+            }
+            [first, ..] if first.name == gateway.name => {
+                self.with_guesses(finding.at(format!("{path}.namespace")), &gateways)
+            }
+            _ => self.with_guesses(finding.at(format!("{path}.name")), &gateways),
+        }
+    }
+
+    /// The Gateways that the caller may see: the nearest name first, and then the one in the same namespace.
+    fn visible_gateways(&self) -> Vec<ObjectKey> {
+        let keys = self
+            .context
+            .outcome
+            .resources
+            .gateways()
+            .iter()
+            .map(|gateway| gateway.key());
+        let mut gateways = self.context.visible(ExplainKind::Gateway.plural(), keys);
+        gateways.sort_by_cached_key(|other| {
+            let distance = candidates::distance(&self.gateway.name, &other.name);
+            (distance, other.namespace != self.gateway.namespace)
+        });
+        gateways
+    }
+
+    /// Those of `gateways` that have the same name, or a similar name in the same namespace.
+    fn likely_gateways<'g>(&self, gateways: &'g [ObjectKey]) -> Vec<&'g ObjectKey> {
+        let similar = candidates::similar_names(&self.gateway.name, gateways.iter().map(|other| &*other.name));
+        let mut likely = Vec::new();
+        for other in gateways {
+            let is_similar = other.namespace == self.gateway.namespace && similar.contains(&&*other.name);
+            if other.name == self.gateway.name || is_similar {
+                likely.push(other);
+            }
+        }
+        likely
+    }
+
+    /// Suggests `namesake`, the only Gateway with this name, which is in another namespace.
+    fn with_namespace_hint(&self, finding: Finding, namesake: &ObjectKey) -> Finding {
+        let has_namespace = self.reference.namespace.is_some();
+        let mismatch = if has_namespace {
+            "names another namespace"
+        } else {
+            "names no namespace"
+        };
+        let path = format!("{}.namespace", self.path);
+        let mut fix =
+            Fix::set(self.subject, &path, &*namesake.namespace).with(&format!("to attach it to Gateway {namesake}"));
+        // A namespace that is written may be that of another Gateway with this name.
+        if has_namespace && !candidates::is_typo(&self.gateway.namespace, &namesake.namespace) {
+            fix = fix.by_hand();
+        }
+        finding
+            .at(path)
+            .fact("seen", format!("Gateway {namesake}; the parentRef {mismatch}"))
+            .fix(fix)
+    }
+
+    /// Suggests each of `gateways`, and creating the missing one.
+    fn with_guesses(&self, finding: Finding, gateways: &[ObjectKey]) -> Finding {
+        let seen = if gateways.is_empty() {
+            self.context.no_object_message("Gateway")
+        } else {
+            format!("Gateway {}", list(gateways.iter().map(ToString::to_string), "and"))
+        };
+
+        let mut guesses = Vec::new();
+        for key in gateways {
+            let changes = vec![
+                fix::set(&format!("{}.name", self.path), &*key.name),
+                fix::set(&format!("{}.namespace", self.path), &*key.namespace),
+            ];
+            // Another Gateway may be reachable for other clients, so even the only one is a guess.
+            let guess = Fix::patch(self.subject, changes).with(&format!("if you meant Gateway {key}"));
+            guesses.push(guess.by_hand());
+        }
+        finding
+            .fact("seen", seen)
+            .fixes(candidates::one_of(guesses))
+            .fix(format!("create Gateway {}", self.gateway))
+    }
+}
+
+/// Why the ListenerSet `key` isn't attached to a Gateway; `None` if it is.
+pub(crate) fn unattached_set(context: &ExplainContext<'_>, key: &ObjectKey) -> Option<(String, Finding)> {
+    let set = context.outcome.resources.listener_sets().get(key)?;
+    let subject = context.subject(ListenerSet::KIND, key);
+    let Some(gateway) = set.gateway() else {
+        let summary = format!("the parent kind of ListenerSet {key} isn't supported");
+        let finding = catalogue::PARENT_KIND_NOT_SERVED
+            .found(subject, summary.clone())
+            .at("spec.parentRef.kind")
+            .fix("refer to a Gateway in `spec.parentRef`");
+        return Some((summary, finding));
+    };
+    let Some(gateway_context) = context.outcome.translation.gateway(&gateway) else {
+        return Some(match context.outcome.resources.gateways().get(&gateway) {
+            Some(foreign) => foreign_class(context, &gateway, &foreign.spec.gateway_class_name),
+            None => no_such_gateway(context, &subject, "spec.parentRef", &set.spec.parent_ref, &gateway),
+        });
+    };
+
+    if gateway_context.failed.is_some() {
+        let summary = format!("Gateway {gateway} can't be used");
+        return Some((summary, failed_gateway(context, &gateway)));
+    }
+    if gateway_context.has(&Parent::listener_set(key.clone())) {
+        return None;
+    }
+    Some(set_not_allowed(context, gateway_context, key))
+}
+
+/// The summary and finding for a Gateway whose `allowedListeners` don't include the namespace of the ListenerSet `set`.
+fn set_not_allowed(
+    context: &ExplainContext<'_>,
+    gateway_context: &GatewayContext,
+    set: &ObjectKey,
+) -> (String, Finding) {
+    const PATH: &str = "spec.allowedListeners.namespaces";
+    let gateway = gateway_context.gateway.key();
+    let subject = context.subject(Gateway::KIND, &gateway);
+
+    let manifest = manifest_of(gateway_context.gateway.as_ref());
+    let set_allowed = |value: Value| Fix::set_within(&subject, &manifest, PATH, value);
+    let allowed_listeners = gateway_context.gateway.spec.allowed_listeners.as_ref();
+    let allowed = allowed_listeners.and_then(|listeners| listeners.namespaces.as_ref());
+    let fixes = match allowed.map(|namespaces| (&namespaces.from, &namespaces.selector)) {
+        Some((Some(FromNamespaces::Selector), Some(selector))) => {
+            select_namespace(context, &subject, PATH, selector, &set.namespace, ListenerSet::KIND)
+        }
+        Some((Some(FromNamespaces::Same), _)) => {
+            vec![allow_only(context, &[&gateway.namespace, &set.namespace], set_allowed)]
+        }
+        _ if set.namespace == gateway.namespace => vec![set_allowed(json!({"from": "Same"}))],
+        _ => vec![allow_only(context, &[&set.namespace], set_allowed)],
+    };
+
+    let summary = format!(
+        "Gateway {gateway} doesn't allow ListenerSets from namespace {}",
+        set.namespace
+    );
+    let finding = catalogue::NAMESPACE_NOT_ALLOWED
+        .found(subject, summary.clone())
+        .at(PATH)
+        .fact("asked", format!("namespace {}, of ListenerSet {set}", set.namespace))
+        .fixes(fixes);
+    (summary, finding)
+}
+
+/// The fixes that make `selector`, at `path`.selector of `owner`, select the `namespace` of `what`, such as a Route.
+pub(super) fn select_namespace(
+    context: &ExplainContext<'_>,
+    owner: &ReportedObject,
+    path: &str,
+    selector: &LabelSelector,
+    namespace: &str,
+    what: &str,
+) -> Vec<Fix> {
+    let key = ObjectKey::cluster(namespace);
+    let fixes = namespaces::select(owner, path, selector, &context.subject("Namespace", &key), what);
+    let Some(object) = context.outcome.resources.namespaces().get(&key) else {
+        return fixes;
+    };
+    // A label with another value keeps the namespace out on purpose, and other selectors may depend on it.
+    for (label, wanted) in &selector.match_labels {
+        let is_different = object
+            .metadata
+            .labels
+            .get(label)
+            .is_some_and(|value| value != wanted.as_str());
+        if is_different && label != Namespace::NAME_LABEL {
+            return fixes.into_iter().map(Fix::by_hand).collect();
+        }
+    }
+    fixes
+}
+
+/// The fix that allows only the namespaces `names`. `set` writes the value.
+pub(super) fn allow_only(context: &ExplainContext<'_>, names: &[&str], set: impl Fn(Value) -> Fix) -> Fix {
+    let fix = set(json!({"from": "Selector", "selector": namespaces::by_name(names)}));
+
+    // A selector needs Namespace objects. Those of files are assumed, but a standalone agent has only those it reads.
+    let known = context.outcome.resources.namespaces();
+    let is_from_files = context.live.is_none();
+    if is_from_files || names.iter().all(|name| known.get(&ObjectKey::cluster(name)).is_some()) {
+        fix
+    } else {
+        fix.with("and add a Namespace object for each of these names").by_hand()
+    }
+}
+
+/// Why a Gateway's class isn't served: it belongs to another controller, doesn't exist, or is ours but not accepted.
+pub(crate) fn foreign_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str) -> (String, Finding) {
+    let served = served_classes(context, class);
+    let Some(object) = context
+        .outcome
+        .resources
+        .gateway_classes()
+        .get(&ObjectKey::new("", class))
+    else {
+        let summary = format!("Gateway {gateway} has a class that doesn't exist: {class}");
+        return (summary, no_such_class(context, gateway, class, &served));
+    };
+    if context.outcome.translation.classes.contains_key(class) {
+        let summary = format!("GatewayClass {class} of Gateway {gateway} isn't accepted");
+        return (summary, refused_class(context, class));
+    }
+
+    let controller = &object.spec.controller_name;
+    if is_misspelling(controller, &context.outcome.config.controller_name) {
+        let summary = format!("GatewayClass {class} of Gateway {gateway} has a different controllerName");
+        return (summary, misspelled_controller(context, class, controller));
+    }
+    let finding = if served.is_empty() {
+        controller_without_class(context, class, controller)
+    } else {
+        class_of_another_controller(context, gateway, class, controller, &served)
+    };
+    (
+        format!("Gateway {gateway} belongs to another controller: {controller}"),
+        finding,
+    )
+}
+
+/// The names of this controller's GatewayClasses, the one nearest to `wanted` first.
+fn served_classes<'c>(context: &ExplainContext<'c>, wanted: &str) -> Vec<&'c str> {
+    let mut classes: Vec<&str> = Vec::new();
+    for name in context.outcome.translation.classes.keys() {
+        if !context.is_stand_in(ExplainKind::GatewayClass.row(), &ObjectKey::cluster(name)) {
+            classes.push(name);
+        }
+    }
+    classes.sort_by_cached_key(|name| candidates::distance(wanted, name));
+    classes
+}
+
+/// The finding on a Gateway whose `class` doesn't exist. `served` are this controller's classes.
+fn no_such_class(context: &ExplainContext<'_>, gateway: &ObjectKey, class: &str, served: &[&str]) -> Finding {
+    let subject = context.subject("Gateway", gateway);
+    let use_class = |name: &str| Fix::set(&subject, CLASS_NAME, name);
+    let mut fixes =
+        candidates::for_misspelled(class, served.iter().copied(), |name| use_class(name).did_you_mean(name));
+    if fixes.is_empty() {
+        // Another class may have a public load balancer, so even the only one is a guess.
+        fixes = candidates::one_of(served.iter().map(|name| use_class(name).by_hand()));
+    }
+
+    let create = Fix::create(json!({
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": "GatewayClass",
+        "metadata": {"name": class},
+        "spec": {"controllerName": context.outcome.config.controller_name},
+    }));
+    // A new class lacks the settings of the existing ones, such as an internal load balancer.
+    fixes.push(if served.is_empty() { create } else { create.by_hand() });
+
+    let cause = format!("Gateway {gateway} refers to GatewayClass {class}, which doesn't exist");
+    catalogue::NO_SUCH_CLASS
+        .found(subject, cause)
+        .at(CLASS_NAME)
+        .fixes(fixes)
+}
+
+/// The fix that gives the GatewayClass `class` to this controller.
+fn set_controller_name(context: &ExplainContext<'_>, class: &ReportedObject) -> Fix {
+    Fix::set(class, CONTROLLER_NAME, &*context.outcome.config.controller_name)
+        .with("by recreating the GatewayClass if it is in a cluster (the field is immutable)")
+}
+
+/// The finding on a GatewayClass whose `controller` is almost the name of this one.
+fn misspelled_controller(context: &ExplainContext<'_>, class: &str, controller: &str) -> Finding {
+    let this_controller = &context.outcome.config.controller_name;
+    let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
+    let mut fix = set_controller_name(context, &subject);
+    // A name that is only similar may be that of a second control plane.
+    if !candidates::is_typo(controller, this_controller) {
+        fix = fix.by_hand();
+    }
+    let cause = format!("its controllerName {controller} looks like a misspelling of {this_controller}");
+    catalogue::FOREIGN_CLASS
+        .found(subject, cause)
+        .at(CONTROLLER_NAME)
+        .fix(fix)
+}
+
+/// The finding on another controller's GatewayClass while this controller has none: either the class was meant for it,
+/// or the configuration has the wrong controller name.
+fn controller_without_class(context: &ExplainContext<'_>, class: &str, controller: &str) -> Finding {
+    let this_controller = &context.outcome.config.controller_name;
+    let subject = context.subject("GatewayClass", &ObjectKey::cluster(class));
+    let change_class = set_controller_name(context, &subject).by_hand();
+    let cause =
+        format!("its controllerName is {controller}, but this controller is {this_controller} and has no GatewayClass");
+    catalogue::FOREIGN_CLASS
+        .found(subject, cause)
+        .at(CONTROLLER_NAME)
+        .fix(change_class)
+        .fix(format!(
+            "or set `gateway.controllerName: {controller}` in the agent's configuration"
+        ))
+}
+
+/// The finding on a Gateway whose `class` belongs to another `controller`. `served` are this controller's classes.
+fn class_of_another_controller(
+    context: &ExplainContext<'_>,
+    gateway: &ObjectKey,
+    class: &str,
+    controller: &str,
+    served: &[&str],
+) -> Finding {
+    let subject = context.subject("Gateway", gateway);
+    let mut fixes = Vec::new();
+    for name in served {
+        let fix = Fix::set(&subject, CLASS_NAME, *name).with("to serve it with this controller");
+        fixes.push(fix.by_hand());
+    }
+    let cause = format!(
+        "GatewayClass {class} belongs to the controller {controller}, so this controller ignores Gateway {gateway}"
+    );
+    catalogue::FOREIGN_CLASS
+        .found(subject, cause)
+        .at(CLASS_NAME)
+        .fixes(candidates::one_of(fixes))
+        .fix(format!(
+            "otherwise check {controller}: the agent writes no status for objects of other controllers"
+        ))
+}
+
+/// The controller of GatewayClass `class`, if the class exists and is clearly not meant for us.
+pub(crate) fn other_controller<'f>(context: &ExplainContext<'f>, class: &str) -> Option<&'f str> {
+    let object = context
+        .outcome
+        .resources
+        .gateway_classes()
+        .get(&ObjectKey::cluster(class))?;
+    let controller = &object.spec.controller_name;
+    let this_controller = &context.outcome.config.controller_name;
+    if **controller == **this_controller || is_misspelling(controller, this_controller) {
+        return None;
+    }
+    Some(controller)
+}
+
+/// Whether `controller` is almost `this_controller`. A name that contains it is probably a second control plane.
+fn is_misspelling(controller: &str, this_controller: &str) -> bool {
+    !controller.contains(this_controller) && !similar(controller, [this_controller]).is_empty()
+}
+
+/// The finding on the EnvoyProxy `proxy`, which can't be used because of `fault`.
+fn invalid_envoy_proxy(
+    context: &ExplainContext<'_>,
+    definition: FindingType,
+    proxy: &ObjectKey,
+    fault: &Diagnostic,
+) -> Finding {
+    let subject = context.subject("EnvoyProxy", proxy);
+    let path = fault.path.to_string();
+    let fix = match single_address_range(context, proxy, &path) {
+        Some(range) => Fix::set(&subject, &path, range),
+        None => remove_envoy_proxy_field(&subject, &path),
+    };
+    definition
+        .found(subject, format!("EnvoyProxy {proxy} can't be used: {fault}"))
+        .fix(format!("correct `{path}` of EnvoyProxy {proxy}"))
+        .fix(fix)
+        .at(path)
+}
+
+/// If the field at `path` is a load balancer source range that is written as an address: the CIDR of that address.
+fn single_address_range(context: &ExplainContext<'_>, proxy: &ObjectKey, path: &str) -> Option<String> {
+    if !path.contains(".loadBalancerSourceRanges[") {
+        return None;
+    }
+    let manifest = manifest_of(&**context.outcome.resources.envoy_proxies().get(proxy)?);
+    let address: IpAddr = value_at(&manifest, path)?.as_str()?.parse().ok()?;
+    let length = if address.is_ipv4() { 32 } else { 128 };
+    Some(format!("{address}/{length}"))
+}
+
+/// The fix that removes the field at `path` of an EnvoyProxy.
+fn remove_envoy_proxy_field(proxy: &ReportedObject, path: &str) -> Fix {
+    let remove = Fix::remove(proxy, path).with("if it isn't needed");
+    // These fields decide which clients can connect, and comparing requests can't show a change of that.
+    let affects_access = ["spec.provider", "spec.bootstrap", "spec.backendTLS"]
+        .iter()
+        .any(|field| path.starts_with(field));
+    if affects_access { remove.by_hand() } else { remove }
+}
+
+/// Fixes that point the reference at `path` of `subject` at one of the EnvoyProxies `keys`, if `wanted` is like its
+/// name.
+fn similar_envoy_proxies(subject: &ReportedObject, path: &str, wanted: &str, keys: &[ObjectKey]) -> Vec<Fix> {
+    // A GatewayClass has no namespace, so its reference needs one.
+    let needs_namespace = subject.namespace.is_empty();
+    let mut fixes = Vec::new();
+    for name in candidates::similar_names(wanted, keys.iter().map(|key| &*key.name)) {
+        for key in keys.iter().filter(|key| *key.name == *name) {
+            let mut reference = json!({"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": name});
+            if needs_namespace && let Some(fields) = reference.as_object_mut() {
+                fields.insert("namespace".to_owned(), json!(&*key.namespace));
+            }
+            let fix = Fix::set(subject, path, reference).did_you_mean(&format!("EnvoyProxy {key}"));
+            let is_typo = candidates::is_typo(wanted, name);
+            fixes.push(if is_typo { fix } else { fix.by_hand() });
+        }
+    }
+    candidates::one_of(fixes)
+}
+
+/// The finding on a class of ours that isn't accepted.
+pub(crate) fn refused_class(context: &ExplainContext<'_>, class: &str) -> Finding {
+    const PATH: &str = "spec.parametersRef";
+    let decision = context.outcome.translation.classes.get(class);
+    if let Some(decision) = decision
+        && let Some(proxy) = &decision.envoy_proxy
+        && let Some(fault) = decision.envoy_proxy_faults.first()
+    {
+        return invalid_envoy_proxy(context, catalogue::CLASS_NOT_ACCEPTED, &proxy.key(), fault);
+    }
+
+    let cause = match decision.and_then(ClassDecision::refusal) {
+        Some(fault) => fault.message,
+        None => "it isn't accepted".to_owned(),
+    };
+    let subject = context.subject("GatewayClass", &ObjectKey::new("", class));
+    let finding = catalogue::CLASS_NOT_ACCEPTED.found(subject.clone(), cause).at(PATH);
+
+    // The EnvoyProxy may exist but be referenced with the wrong group or kind.
+    if let Some(decision) = decision
+        && let Some(reference) = &decision.class.spec.parameters_ref
+    {
+        let keys = context
+            .outcome
+            .resources
+            .envoy_proxies()
+            .iter()
+            .map(|proxy| proxy.key());
+        let proxies = context.visible("envoyproxies", keys);
+        let corrections = similar_envoy_proxies(&subject, PATH, &reference.name, &proxies);
+        if !corrections.is_empty() {
+            return finding.fixes(corrections);
+        }
+    }
+    finding
+        .fix("correct the EnvoyProxy that `spec.parametersRef` refers to")
+        .fix(
+            Fix::remove(&subject, PATH)
+                .with("to use the default settings")
+                .by_hand(),
+        )
+}
+
+/// The finding on a Gateway of ours that can't be used.
+pub(crate) fn failed_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey) -> Finding {
+    let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+        return unusable_gateway(context, gateway, UNKNOWN_FAULT);
+    };
+    if let Some(proxy) = &gateway_context.own_envoy_proxy
+        && let Some(fault) = gateway_context.own_envoy_proxy_faults.first()
+    {
+        return invalid_envoy_proxy(context, catalogue::GATEWAY_NOT_USABLE, proxy, fault);
+    }
+    let Some(fault) = gateway_context.failed.as_ref().or(gateway_context.rejected.as_ref()) else {
+        return unusable_gateway(context, gateway, UNKNOWN_FAULT);
+    };
+    if fault.path.is_root() {
+        return unusable_gateway(context, gateway, &fault.message);
+    }
+
+    let path = fault.path.to_string();
+    let class = gateway_context.gateway.spec.gateway_class_name.as_str();
+    let class_decision = context.outcome.translation.classes.get(class);
+    if path == CLASS_NAME && class_decision.is_some_and(|decision| decision.fault.is_some()) {
+        return refused_class(context, class);
+    }
+
+    let subject = context.subject("Gateway", gateway);
+    let fixes = gateway_field_fixes(context, &gateway_context.gateway, &subject, &path);
+    catalogue::GATEWAY_NOT_USABLE
+        .found(subject, fault.message.clone())
+        .fix(format!("correct `{path}` of Gateway {gateway}"))
+        .fixes(fixes)
+        .at(path)
+}
+
+/// The cause for a Gateway that can't be used, if its fault isn't known.
+const UNKNOWN_FAULT: &str = "it can't be used; see its status conditions";
+
+/// The finding on a Gateway that can't be used, if no field is to blame.
+fn unusable_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey, cause: &str) -> Finding {
+    catalogue::GATEWAY_NOT_USABLE
+        .found(context.subject("Gateway", gateway), cause)
+        .fix("correct the Gateway, or the EnvoyProxy it refers to")
+}
+
+/// Fixes that change or remove the faulty field at `path` of a Gateway; none if the field isn't set.
+fn gateway_field_fixes(
+    context: &ExplainContext<'_>,
+    gateway: &Gateway,
+    subject: &ReportedObject,
+    path: &str,
+) -> Vec<Fix> {
+    let manifest = manifest_of(gateway);
+    if value_at(&manifest, path).is_none() {
+        return Vec::new();
+    }
+
+    let mut fixes = Vec::new();
+    if path.starts_with(PARAMETERS) {
+        let wanted = value_at(&manifest, &format!("{PARAMETERS}.name"))
+            .and_then(Value::as_str)
+            .unwrap_or_default();
+        let keys = context.outcome.resources.keys_in("EnvoyProxy", &subject.namespace);
+        let proxies = context.visible("envoyproxies", keys.into_iter());
+        fixes = similar_envoy_proxies(subject, PARAMETERS, wanted, &proxies);
+    }
+
+    // Without its EnvoyProxy, its TLS settings or an address, the Gateway may accept other clients.
+    let remove = Fix::remove(subject, path).with("if it isn't needed");
+    let is_harmless = path.starts_with("spec.addresses[") && path.ends_with(".type");
+    fixes.push(if is_harmless { remove } else { remove.by_hand() });
+    fixes
+}

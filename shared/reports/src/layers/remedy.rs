@@ -1,0 +1,269 @@
+//! Fixes for a field's fault: the diagnostic's own remedy, one inferred from the object, or else advice to correct the
+//! named field.
+
+use gateway_api::diagnostic::{Diagnostic, Origin, Remedy};
+use gateway_api::http_route_filter::HttpRouteFilterResource;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_findings::catalogue::NOT_ASKED;
+use gateway_findings::fix::{self, Fix, candidates};
+use gateway_findings::report::ReportedObject;
+use serde_json::{Value, json};
+
+use crate::facts::{ExplainContext, reference_at, value_at};
+
+/// The fixes for `fault` of `subject`; never empty.
+pub(crate) fn fixes(context: &ExplainContext<'_>, subject: &ReportedObject, fault: &Diagnostic) -> Vec<Fix> {
+    let Diagnostic {
+        path,
+        reason,
+        message: _,
+        origin,
+        remedy,
+    } = fault;
+    let site = match origin.as_deref() {
+        Some(Origin { kind, key, path }) => FaultSite::new(context, context.subject(kind, key), path.to_string()),
+        None => FaultSite::new(context, subject.clone(), path.to_string()),
+    };
+
+    let provider_fixes = site.provider_fixes();
+    if !provider_fixes.is_empty() {
+        return provider_fixes;
+    }
+    let fixes = match remedy.as_deref() {
+        // With merged policies, the field may be in another policy.
+        Some(Remedy::Instead(value)) if value_at(&site.manifest, &site.path).is_some() => {
+            vec![Fix::set(&site.subject, &site.path, value.clone())]
+        }
+        Some(Remedy::Grant) => Vec::from_iter(site.grant_fix()),
+        Some(Remedy::SwitchOn(field)) => {
+            vec![format!("set `{field}: true` in the EnvoyGateway configuration").into()]
+        }
+        Some(Remedy::Ask) => vec![NOT_ASKED.fix.into()],
+        Some(Remedy::Instead(_)) | None => site.inferred_fixes(reason),
+    };
+    if fixes.is_empty() {
+        vec![site.generic_advice().into()]
+    } else {
+        fixes
+    }
+}
+
+/// Fixes that point the reference at `path` of `subject` at an object with a name like that of the missing `key`.
+pub(crate) fn similar_objects(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    path: &str,
+    kind: &str,
+    key: &ObjectKey,
+) -> Vec<Fix> {
+    let names = context.names_in(kind, &key.namespace);
+    candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+        Fix::set(subject, &format!("{path}.name"), name).did_you_mean(&format!("{kind} {name}"))
+    })
+}
+
+/// The kind on one side of a ReferenceGrant.
+#[derive(Clone, Copy)]
+pub(super) struct GrantSide<'a> {
+    pub(super) group: &'a str,
+    pub(super) kind: &'a str,
+}
+
+/// A fix that creates the ReferenceGrant that lets objects in `from_namespace` refer to `target`.
+pub(super) fn create_grant(from: GrantSide<'_>, from_namespace: &str, to: GrantSide<'_>, target: &ObjectKey) -> Fix {
+    // The name is built from what is granted, so that it can't collide with another grant.
+    let name = format!("{}-{from_namespace}-{}-{}", from.kind, to.kind, target.name).to_lowercase();
+    Fix::create(json!({
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": "ReferenceGrant",
+        "metadata": {"name": name, "namespace": &*target.namespace},
+        "spec": {
+            "from": [{"group": from.group, "kind": from.kind, "namespace": from_namespace}],
+            "to": [{"group": to.group, "kind": to.kind, "name": &*target.name}],
+        },
+    }))
+}
+
+fn non_empty_string<'v>(object: &'v Value, field: &str) -> Option<&'v str> {
+    object.get(field)?.as_str().filter(|text| !text.is_empty())
+}
+
+/// Where a fault is.
+struct FaultSite<'a> {
+    context: &'a ExplainContext<'a>,
+    subject: ReportedObject,
+    manifest: Value,
+    path: String,
+}
+
+/// What a field refers to.
+struct FieldReference<'m> {
+    path: &'m str,
+    group: &'m str,
+    kind: &'m str,
+    key: ObjectKey,
+}
+
+impl<'a> FaultSite<'a> {
+    fn new(context: &'a ExplainContext<'a>, subject: ReportedObject, path: String) -> Self {
+        let object = context.outcome.resources.get(&subject.kind, &subject.object_key());
+        let manifest = object.and_then(|object| object.manifest().ok()).unwrap_or(Value::Null);
+        Self {
+            context,
+            subject,
+            manifest,
+            path,
+        }
+    }
+
+    fn generic_advice(&self) -> String {
+        match self.path.as_str() {
+            "" => format!("correct {}", self.subject),
+            path => format!("correct `{path}` of {}", self.subject),
+        }
+    }
+
+    /// The object reference that contains the faulty field.
+    fn reference(&self) -> Option<FieldReference<'_>> {
+        let (path, reference) = reference_at(&self.manifest, &self.path)?;
+        let default_kind = if path.contains("backendRef") {
+            "Service"
+        } else if path.contains("localJWKS") {
+            "ConfigMap"
+        } else {
+            "Secret"
+        };
+        let namespace = non_empty_string(reference, "namespace").unwrap_or(&self.subject.namespace);
+        Some(FieldReference {
+            path,
+            group: non_empty_string(reference, "group").unwrap_or_default(),
+            kind: non_empty_string(reference, "kind").unwrap_or(default_kind),
+            key: ObjectKey::new(namespace, non_empty_string(reference, "name")?),
+        })
+    }
+
+    /// The ReferenceGrant that permits the reference.
+    fn grant_fix(&self) -> Option<Fix> {
+        let FieldReference {
+            path: _,
+            group,
+            kind,
+            key,
+        } = self.reference()?;
+        let api_version = self
+            .manifest
+            .get("apiVersion")
+            .and_then(Value::as_str)
+            .unwrap_or_default();
+        let (subject_group, _) = api_version.split_once('/').unwrap_or_default();
+        let from = GrantSide {
+            group: subject_group,
+            kind: &self.subject.kind,
+        };
+        Some(create_grant(
+            from,
+            &self.subject.namespace,
+            GrantSide { group, kind },
+            &key,
+        ))
+    }
+
+    fn inferred_fixes(&self, reason: &str) -> Vec<Fix> {
+        if let Some(fix) = self.without_mirrors(reason).or_else(|| self.rewritten_host()) {
+            return vec![fix];
+        }
+        let filters = self.similar_http_route_filters();
+        if filters.is_empty() {
+            self.missing_object_fixes()
+        } else {
+            filters
+        }
+    }
+
+    /// Fixes for an authorization rule that names a JWT provider which its policy doesn't have.
+    fn provider_fixes(&self) -> Vec<Fix> {
+        if !self.path.ends_with(".principal.jwt.provider") {
+            return Vec::new();
+        }
+        let Some(wanted) = value_at(&self.manifest, &self.path).and_then(Value::as_str) else {
+            return Vec::new();
+        };
+        let Some(providers) = value_at(&self.manifest, "spec.jwt.providers").and_then(Value::as_array) else {
+            return Vec::new();
+        };
+        let names = providers.iter().filter_map(|provider| provider.get("name")?.as_str());
+        candidates::for_misspelled(wanted, names, |name| Fix::set(&self.subject, &self.path, name))
+    }
+
+    /// A fix that removes mirror filters, since a request that is answered directly can't be mirrored.
+    fn without_mirrors(&self, reason: &str) -> Option<Fix> {
+        if reason != "IncompatibleFilters" {
+            return None;
+        }
+        let filters = value_at(&self.manifest, &self.path)?.as_array()?;
+
+        // Remove from the end, since each removal shifts the later indexes.
+        let mut changes = Vec::new();
+        for (index, filter) in filters.iter().enumerate().rev() {
+            if filter.get("type").and_then(Value::as_str) == Some("RequestMirror") {
+                changes.push(fix::remove(&format!("{}[{index}]", self.path)));
+            }
+        }
+        if changes.is_empty() {
+            return None;
+        }
+        Some(Fix::patch(&self.subject, changes).with("or move the mirror to a separate rule"))
+    }
+
+    /// A fix that replaces a Host header modifier with a URLRewrite filter, the only way to change that header.
+    fn rewritten_host(&self) -> Option<Fix> {
+        if self.subject.kind != "HTTPRoute" {
+            return None;
+        }
+        let (filter_path, _) = self.path.split_once(".requestHeaderModifier.")?;
+        let header = value_at(&self.manifest, self.path.strip_suffix(".name")?)?;
+        if !header.get("name")?.as_str()?.eq_ignore_ascii_case("host") {
+            return None;
+        }
+        let host = header.get("value")?.as_str()?;
+
+        // Replacing the filter would drop its other changes.
+        let modifier = value_at(&self.manifest, &format!("{filter_path}.requestHeaderModifier"))?.as_object()?;
+        let changes: usize = modifier.values().filter_map(Value::as_array).map(Vec::len).sum();
+        if changes != 1 {
+            return None;
+        }
+        let rewrite = json!({"type": "URLRewrite", "urlRewrite": {"hostname": host}});
+        Some(Fix::set(&self.subject, filter_path, rewrite))
+    }
+
+    /// Fixes for an extensionRef with another implementation's kind, if HTTPRouteFilters have a similar name.
+    fn similar_http_route_filters(&self) -> Vec<Fix> {
+        if !self.path.ends_with(".extensionRef.kind") {
+            return Vec::new();
+        }
+        let Some(FieldReference { path, key, .. }) = self.reference() else {
+            return Vec::new();
+        };
+        let group = HttpRouteFilterResource::GROUP;
+        let kind = HttpRouteFilterResource::KIND;
+        let names = self.context.names_in(kind, &key.namespace);
+        candidates::for_misspelled(&key.name, names.iter().map(String::as_str), |name| {
+            let reference = json!({"group": group, "kind": kind, "name": name});
+            Fix::set(&self.subject, path, reference).did_you_mean(&format!("{kind} {name}"))
+        })
+    }
+
+    /// Fixes for a reference to a missing object.
+    fn missing_object_fixes(&self) -> Vec<Fix> {
+        let Some(FieldReference { path, kind, key, .. }) = self.reference() else {
+            return Vec::new();
+        };
+        if self.context.outcome.resources.get(kind, &key).is_some() {
+            return Vec::new();
+        }
+        let mut fixes = similar_objects(self.context, &self.subject, path, kind, &key);
+        fixes.push(format!("create {kind} {key}, or refer to one that exists").into());
+        fixes
+    }
+}

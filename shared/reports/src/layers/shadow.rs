@@ -1,0 +1,224 @@
+//! Shadowed matches: another Route, or another rule of the same Route, takes precedence (Gateway API, "conflict
+//! resolution": the older Route wins, then the first by name).
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use gateway_findings::catalogue;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::words::list;
+use gateway_ir::destination::RouteDestination;
+use gateway_ir::listener::tcp::TcpRoute;
+use gateway_ir::listener::udp::UdpRoute;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::xds::Xds;
+use gateway_translate::attachment::hostnames::closeness;
+use gateway_translate::decision::{Layer4Route, ParentDecision, ParentOutcome, RouteFragment};
+use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::engine::overlaps::overlap_key;
+use gateway_translate::routes::rules::rule_of;
+
+use crate::facts::ExplainContext;
+
+/// The rule or Route that takes precedence for a match.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Winner {
+    /// An earlier rule of the same Route.
+    Rule(usize),
+    /// Another Route.
+    Route(String),
+}
+
+/// How many matches a Route has, and which of them are shadowed.
+#[derive(Default)]
+struct ShadowedMatches {
+    total: usize,
+    /// The shadowed rules or server names, by winner.
+    by_winner: BTreeMap<Winner, BTreeSet<String>>,
+    shadowed: usize,
+}
+
+impl ShadowedMatches {
+    fn record(&mut self, winner: Winner, what: String) {
+        self.by_winner.entry(winner).or_default().insert(what);
+        self.shadowed += 1;
+    }
+
+    /// Records that the Route that sends to `destination` takes `what`.
+    fn record_taken_by(&mut self, destination: Option<&RouteDestination>, what: &str) {
+        if let Some(route) = destination.and_then(|destination| destination.metadata.as_ref()) {
+            let winner = Winner::Route(format!("{} {}/{}", route.kind, route.namespace, route.name));
+            self.record(winner, what.to_owned());
+        }
+    }
+}
+
+/// A finding for each winner; an error if the Route is completely shadowed.
+pub(crate) fn findings(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> Vec<Finding> {
+    let matches = shadowed_matches(context, route, parents);
+    let severity = if matches.shadowed == matches.total {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+
+    let mut findings = Vec::new();
+    for (winner, shadowed) in &matches.by_winner {
+        let subject = context.subject(route.kind.kind(), &route.key);
+        let finding = shadowed_finding(subject, route.kind.is_http(), winner, shadowed);
+        findings.push(Finding { severity, ..finding });
+    }
+    findings
+}
+
+/// Examines the matches of `route` at each listener of `parents`.
+fn shadowed_matches(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+) -> ShadowedMatches {
+    let mut matches = ShadowedMatches::default();
+    for parent in parents {
+        for (listener, _, routes) in parent.attachments() {
+            record_http(context, route, &listener.ir_name, routes, &mut matches);
+        }
+        let ParentOutcome::Ours { ir_key, .. } = &parent.outcome else {
+            continue;
+        };
+        let Some(ir) = context.outcome.translation.xds.get(ir_key) else {
+            continue;
+        };
+        for (listener, layer4_route) in parent.layer4_routes() {
+            match layer4_route {
+                Layer4Route::Udp(udp_route) => record_udp(ir, &listener.ir_name, udp_route, &mut matches),
+                Layer4Route::Tcp(tcp_route) => record_tcp(ir, &listener.ir_name, tcp_route, &mut matches),
+            }
+        }
+    }
+    matches
+}
+
+/// The finding for the rules or server names of the Route `subject` that are `shadowed` by one `winner`.
+fn shadowed_finding(subject: ReportedObject, is_http: bool, winner: &Winner, shadowed: &BTreeSet<String>) -> Finding {
+    let first = shadowed.first().cloned().unwrap_or_default();
+    let shadowed = list(shadowed, "and");
+    match winner {
+        Winner::Rule(rule) => {
+            let cause = format!("spec.rules[{rule}] has the same match, and takes precedence over {shadowed}");
+            let fix = Fix::remove(&subject, &first).with("if it isn't needed");
+            catalogue::SHADOWED.found(subject, cause).at(first).fix(fix)
+        }
+        Winner::Route(other) if is_http => {
+            let cause =
+                format!("{other} has the same match and takes precedence: it gets every request for {shadowed}");
+            catalogue::SHADOWED
+                .found(subject, cause)
+                .at(first)
+                .fix(catalogue::SHADOWED.fix)
+        }
+        Winner::Route(other) => {
+            let cause = format!("{other} already uses {shadowed}, which can serve only one Route");
+            let fix = format!("give {subject} its own listener, or remove {other}");
+            catalogue::SHADOWED.found(subject, cause).at("spec.parentRefs").fix(fix)
+        }
+    }
+}
+
+/// Records the shadowed HTTP routes on one listener.
+fn record_http(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    listener: &str,
+    ir_routes: &[Arc<HttpRoute>],
+    matches: &mut ShadowedMatches,
+) {
+    let Some(summary) = context.outcome.translation.listeners.get(listener) else {
+        return;
+    };
+    let id = RouteId {
+        kind: route.kind,
+        key: route.key.clone(),
+    };
+
+    let mut first_rule_by_match = BTreeMap::new();
+    for ir_route in ir_routes {
+        matches.total += 1;
+        let Some(rule) = rule_of(&ir_route.name) else { continue };
+        let first_rule = *first_rule_by_match.entry(overlap_key(ir_route)).or_insert(rule);
+
+        let rivals = summary.conflicts(&id, ir_route);
+        let winner = match preceding_route(context, &id, rivals, &ir_route.hostname) {
+            Some(other) => Winner::Route(format!("{} {}", other.kind.kind(), other.key)),
+            None if first_rule < rule => Winner::Rule(first_rule),
+            None => continue,
+        };
+        matches.record(winner, format!("spec.rules[{rule}]"));
+    }
+}
+
+/// The one of `rivals` that comes first for `hostname`, if it comes before `route`.
+fn preceding_route<'r>(
+    context: &ExplainContext<'_>,
+    route: &RouteId,
+    rivals: impl Iterator<Item = &'r RouteId>,
+    hostname: &str,
+) -> Option<&'r RouteId> {
+    // The same order as in assembly.
+    let rank = |id: &RouteId| {
+        let fragment = context.outcome.translation.routes.get(id)?;
+        let closeness = closeness(&fragment.ranked_hostnames, hostname);
+        Some((closeness, fragment.kind, fragment.created, &fragment.key))
+    };
+    let first = rivals.min_by_key(|rival| rank(rival))?;
+    (rank(first) < rank(route)).then_some(first)
+}
+
+/// Records whether the UDP `listener` serves another route than `route`.
+fn record_udp(ir: &Xds, listener: &str, route: &UdpRoute, matches: &mut ShadowedMatches) {
+    matches.total += 1;
+    if let Some(ir_listener) = ir.udp.iter().find(|candidate| candidate.core.name == listener)
+        && let Some(served) = &ir_listener.route
+        && served.name != route.name
+    {
+        matches.record_taken_by(served.destination.as_deref(), "the listener");
+    }
+}
+
+/// Records the server names of a TLS or TCP `route` for which `listener` serves another route.
+fn record_tcp(ir: &Xds, listener: &str, route: &TcpRoute, matches: &mut ShadowedMatches) {
+    let ir_listener = ir.tcp.iter().find(|candidate| candidate.core.name == listener);
+    let served: &[TcpRoute] = ir_listener.map_or(&[], |ir_listener| &ir_listener.routes);
+
+    let Some(names) = server_names(route) else {
+        // Without server names, one route takes the whole listener.
+        matches.total += 1;
+        if let Some(first) = served.first()
+            && first.name != route.name
+        {
+            matches.record_taken_by(first.destination.as_deref(), "the listener");
+        }
+        return;
+    };
+    for name in names {
+        matches.total += 1;
+        let first = served
+            .iter()
+            .find(|other| server_names(other).unwrap_or_default().contains(name));
+        if let Some(first) = first
+            && first.name != route.name
+        {
+            matches.record_taken_by(first.destination.as_deref(), name);
+        }
+    }
+}
+
+/// The server names (SNI) that select `route`; `None` if it isn't selected by name.
+fn server_names(route: &TcpRoute) -> Option<&[String]> {
+    let inspector = route.tls.as_ref()?.inspector.as_ref()?;
+    Some(&inspector.snis)
+}

@@ -1,0 +1,764 @@
+//! Layer 5: whether Envoy has finished warming, whether it has healthy endpoints, and whether requests succeed.
+
+mod rate_limits;
+mod requests;
+
+use std::collections::BTreeSet;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use envoy_types::pb::envoy::config::cluster::v3::Cluster;
+use envoy_types::pb::envoy::config::cluster::v3::cluster::ClusterDiscoveryType;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_evidence::live::{AdminFacts, EndpointCount, InfraFacts, MaybeKnown, ProxyFacts};
+use gateway_evidence::requests::RuleId;
+use gateway_findings::catalogue::{self, FindingType, has_code};
+use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
+use gateway_findings::words::{count, list};
+use gateway_xds::plain_name;
+use gateway_xds::table::ResourceType;
+use prost::Message as _;
+
+use super::delivery::proxies;
+use super::{endpoints, rollout};
+use crate::facts::ExplainContext;
+use crate::facts::index::XdsIndex;
+use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::traffic::waiting;
+
+/// What the proxies of all fleets show about an object's resources.
+#[derive(Default)]
+struct ProxyObservations<'a> {
+    findings: Vec<Finding>,
+    /// Why a part of the evidence is missing.
+    unknown_reasons: Vec<String>,
+    /// How many connected proxies have responded to a query.
+    queried: usize,
+    /// How many connected proxies weren't queried.
+    not_queried: usize,
+    /// A set, because clusters and proxies share endpoints.
+    healthy_endpoints: BTreeSet<&'a str>,
+    /// Where clients reach the proxies.
+    addresses: Vec<&'a str>,
+}
+
+/// The resources that were generated from an object in one fleet, and what is needed to judge them.
+struct FleetResources<'a> {
+    context: &'a ExplainContext<'a>,
+    subject: &'a ReportedObject,
+    ir_key: &'a str,
+    generated: &'a GeneratedResources,
+    index: Rc<XdsIndex>,
+    has_request_log: bool,
+    has_connection_log: bool,
+}
+
+/// The traffic layer for the resources generated from `subject`.
+pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, provenance: &Provenance) -> Layer {
+    let mut observed = ProxyObservations::default();
+    for (ir_key, generated) in provenance {
+        let proxies = match proxies(context, ir_key) {
+            Ok(proxies) => proxies,
+            Err(reason) => return context.undecided_layer(LayerName::Warming, &reason),
+        };
+        observed.add_fleet(&FleetResources::new(context, subject, ir_key, generated), proxies);
+    }
+    match rate_limits::findings(context, provenance, subject, is_of_one_route(subject)) {
+        Ok(findings) => observed.findings.extend(findings),
+        Err(reason) => observed.unknown_reasons.push(reason),
+    }
+    observed.unknown_reasons.extend(requests::log_gaps(context, provenance));
+    observed
+        .unknown_reasons
+        .extend(requests::why_inconclusive(context, subject, provenance));
+
+    let request_findings = requests::findings(context, subject, provenance, !is_of_one_route(subject));
+    let findings = merge_findings(request_findings, std::mem::take(&mut observed.findings));
+    let stages = requests::distributions(context, subject, provenance);
+
+    let layer = if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Layer::no(LayerName::Warming, error.cause.clone(), Vec::new())
+    } else if !observed.unknown_reasons.is_empty() {
+        Layer::unknown(LayerName::Warming, &list(&observed.unknown_reasons, "and"))
+    } else if observed.queried == 0 {
+        Layer::unknown(LayerName::Warming, "no connected proxy can be queried")
+    } else {
+        let mut summary = observed.describe(provenance);
+        // The counts of a Route itself have no listener.
+        let has_own_counts = stages.iter().any(|counts| counts.listener.is_empty());
+        if !has_own_counts && let Some(note) = requests::idle_note(context, subject, provenance) {
+            summary = format!("{summary}; {note}");
+        }
+        Layer::yes(LayerName::Warming, summary)
+    };
+    Layer {
+        findings,
+        stages,
+        ..layer
+    }
+}
+
+/// The findings from the request log and from the proxies, the most severe first. The former name the cause, so they
+/// replace those of the latter that have the same code.
+fn merge_findings(from_requests: Vec<Finding>, mut from_proxies: Vec<Finding>) -> Vec<Finding> {
+    from_proxies.retain(|finding| from_requests.iter().all(|better| better.code != finding.code));
+    let mut findings = from_requests;
+    findings.extend(from_proxies);
+    findings.sort_by_key(|finding| finding.severity);
+    findings
+}
+
+impl<'a> ProxyObservations<'a> {
+    /// Records the state of the `proxies` of one fleet, and of its infrastructure.
+    fn add_fleet(&mut self, fleet: &FleetResources<'a>, proxies: &'a [ProxyFacts]) {
+        for proxy in proxies.iter().filter(|proxy| proxy.connected) {
+            match &proxy.admin {
+                Some(MaybeKnown::Is(admin)) => self.add_proxy(fleet, &proxy.node, admin),
+                Some(MaybeKnown::Unknown(reason)) => self.unknown_reasons.push(format!("{}: {reason}", proxy.node)),
+                None => self.not_queried += 1,
+            }
+        }
+
+        let FleetResources {
+            context,
+            subject,
+            ir_key,
+            ..
+        } = *fleet;
+        if let Some(infra) = context.infra(ir_key) {
+            self.findings.extend(rollout::stuck(context, ir_key, subject));
+            self.findings.extend(infra_findings(context, ir_key, infra, subject));
+            self.addresses.extend(infra.addresses.iter().map(String::as_str));
+        }
+    }
+
+    /// Records the `admin` data of the proxy `node`.
+    fn add_proxy(&mut self, fleet: &FleetResources<'_>, node: &str, admin: &'a AdminFacts) {
+        self.queried += 1;
+        self.healthy_endpoints.extend(fleet.healthy_endpoints(admin));
+        self.findings.extend(fleet.proxy_findings(node, admin));
+
+        let mut missing_secrets = fleet.missing_secret_findings(admin);
+        missing_secrets.retain(|finding| !self.findings.contains(finding));
+        self.findings.extend(missing_secrets);
+    }
+
+    /// `2 proxies serve, at 10.0.0.1, 3 healthy endpoints`.
+    fn describe(&self, provenance: &Provenance) -> String {
+        let mut parts = vec![match (self.queried, self.not_queried) {
+            (1, 0) => "1 proxy serves".to_owned(),
+            (queried, 0) => format!("{queried} proxies serve"),
+            (queried, others) => format!("{queried} of {} proxies were queried and serve", queried + others),
+        }];
+        if !self.addresses.is_empty() {
+            parts.push(format!("at {}", list(&self.addresses, "and")));
+        }
+        if provenance.values().any(|generated| !generated.clusters.is_empty()) {
+            parts.push(count(self.healthy_endpoints.len(), "healthy endpoint"));
+        }
+        parts.join(", ")
+    }
+}
+
+/// Whether `cluster` resolves the host of each request.
+fn is_dynamic_resolver(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> bool {
+    if let Ok(table) = context.table(ir_key)
+        && let Some(resource) = table.of(ResourceType::Cluster).get(cluster)
+        && let Ok(cluster) = Cluster::decode(resource.body.as_ref())
+        && let Some(ClusterDiscoveryType::ClusterType(custom)) = cluster.cluster_discovery_type
+    {
+        return custom.name.ends_with("dynamic_forward_proxy");
+    }
+    false
+}
+
+/// What decides whether a cluster's endpoints work.
+#[derive(Clone, Copy, PartialEq)]
+enum HealthSource {
+    /// The request log.
+    Requests,
+    /// The log of TCP connections or the counters of datagrams. Envoy's health checks decide while there are none.
+    Connections,
+    /// Envoy's counters, which have no times.
+    Counters,
+}
+
+/// What is wrong with a resource at a proxy: the type of finding, and its cause.
+type ResourceProblem = (FindingType, String);
+
+impl<'a> FleetResources<'a> {
+    fn new(
+        context: &'a ExplainContext<'a>,
+        subject: &'a ReportedObject,
+        ir_key: &'a Arc<str>,
+        generated: &'a GeneratedResources,
+    ) -> Self {
+        Self {
+            context,
+            subject,
+            ir_key,
+            generated,
+            index: context.index(ir_key),
+            has_request_log: context.has_request_log(ir_key),
+            has_connection_log: context.outcome.envoy_version(ir_key) >= EnvoyVersion::OLDEST,
+        }
+    }
+
+    fn health_source(&self, cluster: &str) -> HealthSource {
+        if self.has_request_log {
+            let is_layer4 = self.index.is_proxied(cluster);
+            if is_layer4 && self.has_connection_log {
+                return HealthSource::Connections;
+            }
+            let is_used_by_routes =
+                self.subject.kind.ends_with("Route") || RuleId::route(cluster).is_some() || cluster.contains("policy/");
+            if !is_layer4 && is_used_by_routes {
+                return HealthSource::Requests;
+            }
+        }
+        // A dynamic resolver has no endpoints until requests name their hosts.
+        if is_dynamic_resolver(self.context, self.ir_key, cluster) {
+            return HealthSource::Requests;
+        }
+        HealthSource::Counters
+    }
+
+    /// The addresses of the backends' endpoints that work for one proxy.
+    fn healthy_endpoints<'p>(&self, admin: &'p AdminFacts) -> Vec<&'p str> {
+        let cluster_of_proxies = proxy_service_cluster(self.context, self.ir_key);
+        let mut healthy = Vec::new();
+        for cluster in &self.generated.clusters {
+            if Some(cluster.as_str()) == cluster_of_proxies {
+                continue;
+            }
+            let Some(addresses) = admin.healthy_addresses.get(cluster) else {
+                continue;
+            };
+            let mut refusing: BTreeSet<&String> = endpoints::refusing_endpoints(admin, cluster)
+                .map(|endpoint| &endpoint.address)
+                .collect();
+            if !refusing.is_empty() && self.health_source(cluster) != HealthSource::Counters {
+                // The log is more recent than the counters.
+                refusing.clear();
+            }
+            healthy.extend(
+                addresses
+                    .iter()
+                    .filter(|address| !refusing.contains(address))
+                    .map(String::as_str),
+            );
+        }
+        healthy
+    }
+
+    /// Findings for the resources that aren't ready at the proxy `node`.
+    fn proxy_findings(&self, node: &str, admin: &AdminFacts) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for (definition, cause) in self.resource_problems(admin) {
+            findings.push(
+                definition
+                    .found(self.subject.clone(), cause)
+                    .fact("proxy", node)
+                    .fix(definition.fix),
+            );
+        }
+        for cluster in &self.generated.clusters {
+            if self.health_source(cluster) == HealthSource::Counters {
+                let failing = endpoints::findings(admin, cluster, self.subject);
+                findings.extend(failing.into_iter().map(|finding| finding.fact("proxy", node)));
+            }
+        }
+
+        if !is_of_one_route(self.subject) {
+            // One backend being down doesn't affect the others.
+            let about_backends = [
+                catalogue::CLUSTER_WARMING,
+                catalogue::NO_HEALTHY_ENDPOINT,
+                catalogue::NO_CONNECTION,
+            ];
+            for finding in &mut findings {
+                if has_code(finding, &about_backends) {
+                    finding.severity = Severity::Warning;
+                }
+            }
+        }
+        waiting::with_causes(self.context, self.ir_key, self.generated, node, admin, findings)
+    }
+
+    /// The listeners, route configurations and clusters that a proxy doesn't serve.
+    fn resource_problems(&self, admin: &AdminFacts) -> Vec<ResourceProblem> {
+        let AdminFacts {
+            asked_at: _,
+            active_listeners,
+            warming_listeners,
+            routes,
+            older_routes,
+            rules: _,
+            warming_clusters,
+            endpoints,
+            healthy_addresses: _,
+            ailing: _,
+            requests: _,
+            counters: _,
+        } = admin;
+
+        let mut problems = Vec::new();
+        for name in &self.generated.listeners {
+            if !active_listeners.contains(name) {
+                problems.push(inactive_listener_problem(name, warming_listeners));
+            }
+        }
+        for name in &self.generated.route_configurations {
+            problems.extend(self.route_configuration_problem(name, routes, older_routes));
+        }
+        for name in &self.generated.clusters {
+            match endpoints.get(name) {
+                None => problems.push(inactive_cluster_problem(name, warming_clusters)),
+                Some(endpoint_count) => problems.extend(self.endpoints_problem(admin, name, endpoint_count)),
+            }
+        }
+        problems
+    }
+
+    fn route_configuration_problem(
+        &self,
+        name: &String,
+        routes: &[String],
+        older_routes: &BTreeSet<String>,
+    ) -> Option<ResourceProblem> {
+        if routes.contains(name) {
+            return None;
+        }
+        // The older routes keep serving, and the delivery layer reports what delays the new ones.
+        let name = plain_name(name);
+        let has_older_version = routes.iter().any(|loaded| plain_name(loaded) == name);
+        if has_older_version && self.generated.routes.is_subset(older_routes) {
+            return None;
+        }
+        Some((
+            catalogue::NOT_LOADED,
+            format!("route configuration {name} isn't loaded"),
+        ))
+    }
+
+    /// The problem of the active cluster `name`, if none of its endpoints is healthy.
+    fn endpoints_problem(
+        &self,
+        admin: &AdminFacts,
+        name: &str,
+        endpoint_count: &EndpointCount,
+    ) -> Option<ResourceProblem> {
+        if endpoint_count.healthy > 0 {
+            return None;
+        }
+
+        let is_reported_elsewhere = match self.health_source(name) {
+            HealthSource::Requests => true,
+            HealthSource::Connections => false,
+            HealthSource::Counters => endpoints::refusing_endpoints(admin, name).next().is_some(),
+        };
+        if is_reported_elsewhere {
+            return None;
+        }
+        let cause = match endpoint_count.total {
+            0 => format!("cluster {name} has no endpoint"),
+            total => format!("none of {total} endpoints of cluster {name} is healthy"),
+        };
+        Some((catalogue::NO_HEALTHY_ENDPOINT, cause))
+    }
+
+    /// Findings for the listeners of a Gateway, GatewayClass or ListenerSet that refer to a missing secret.
+    fn missing_secret_findings(&self, admin: &AdminFacts) -> Vec<Finding> {
+        let Some(snapshot) = self.context.outcome.snapshots.get(self.ir_key) else {
+            return Vec::new();
+        };
+        // Only patches and extension servers can make a listener refer to a missing secret.
+        let is_modified = !snapshot.patched.is_empty() || !snapshot.questions.is_empty();
+        if is_of_one_route(self.subject) || !is_modified {
+            return Vec::new();
+        }
+        waiting::without_secrets(&snapshot.table, self.generated, admin, self.subject)
+    }
+}
+
+fn inactive_listener_problem(name: &str, warming_listeners: &BTreeSet<String>) -> ResourceProblem {
+    if warming_listeners.contains(name) {
+        (catalogue::LISTENER_WARMING, format!("listener {name} is still warming"))
+    } else {
+        (catalogue::NOT_LOADED, format!("listener {name} isn't loaded"))
+    }
+}
+
+fn inactive_cluster_problem(name: &str, warming_clusters: &BTreeSet<String>) -> ResourceProblem {
+    if warming_clusters.contains(name) {
+        (catalogue::CLUSTER_WARMING, format!("cluster {name} is still warming"))
+    } else {
+        (catalogue::NOT_LOADED, format!("cluster {name} isn't loaded"))
+    }
+}
+
+/// The name of the cluster whose endpoints are the fleet's own proxies.
+fn proxy_service_cluster<'f>(context: &ExplainContext<'f>, ir_key: &str) -> Option<&'f str> {
+    let global = context.outcome.translation.xds.get(ir_key)?.global_resources.as_ref()?;
+    global
+        .proxy_service_cluster
+        .as_ref()
+        .map(|destination| &*destination.name)
+}
+
+/// Whether the object is a Route or a policy rather than a Gateway, GatewayClass or ListenerSet.
+fn is_of_one_route(subject: &ReportedObject) -> bool {
+    !["Gateway", "GatewayClass", "ListenerSet"].contains(&subject.kind.as_str())
+}
+
+/// Findings for the proxies' infrastructure.
+fn infra_findings(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    infra: &InfraFacts,
+    subject: &ReportedObject,
+) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    if infra.ready < infra.wanted {
+        findings.push(not_enough_proxies(context, ir_key, infra, subject));
+    }
+    if infra.addresses.is_empty() {
+        let cause = format!("{ir_key} has no address");
+        findings.push(
+            catalogue::NO_ADDRESS
+                .found(subject.clone(), cause)
+                .fix(catalogue::NO_ADDRESS.fix),
+        );
+    }
+    findings
+}
+
+/// The finding for a fleet that has fewer ready proxies than it should.
+fn not_enough_proxies(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    infra: &InfraFacts,
+    subject: &ReportedObject,
+) -> Finding {
+    let InfraFacts {
+        wanted,
+        ready,
+        behind_service,
+        addresses: _,
+        trouble,
+        remedy: _,
+        rollout,
+    } = infra;
+    let is_unreachable = *ready == 0 && *behind_service;
+    let cause = if is_unreachable {
+        format!("no proxy of {ir_key} is ready, so clients can't connect")
+    } else {
+        format!("{} of {wanted} proxies of {ir_key} aren't ready", wanted - ready)
+    };
+    let mut finding = catalogue::NOT_ENOUGH_PROXIES.found(subject.clone(), cause);
+    finding.severity = if is_unreachable {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+
+    if let Some(failure) = rollout {
+        finding.cause = format!("{}: {}", finding.cause, failure.cause);
+        return rollout::with_failure(context, ir_key, finding, failure);
+    }
+    if let Some(trouble) = trouble {
+        finding = finding.fact("trouble", trouble);
+    }
+    finding.fix(catalogue::NOT_ENOUGH_PROXIES.fix)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_evidence::cause::Cause;
+    use gateway_evidence::live::{EndpointFailure, FailingEndpoint, FleetEvidence, LiveEvidence};
+    use gateway_evidence::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
+    use gateway_findings::report::Verdict;
+    use gateway_fixtures::{checkout_route as subject, translate, with_class};
+    use gateway_pipeline::PipelineOutput;
+    use gateway_resources::decode;
+
+    use super::*;
+    use crate::facts::sources::Sources;
+
+    fn pieces() -> GeneratedResources {
+        let names = |name: &str| [name.to_owned()].into_iter().collect();
+        GeneratedResources {
+            listeners: names("tcp-80"),
+            route_configurations: names("infra/edge/http"),
+            clusters: names("cart"),
+            ..GeneratedResources::default()
+        }
+    }
+
+    fn loaded() -> AdminFacts {
+        AdminFacts {
+            active_listeners: vec!["tcp-80".to_owned()],
+            routes: vec!["infra/edge/http".to_owned()],
+            endpoints: BTreeMap::from([("cart".to_owned(), EndpointCount { healthy: 2, total: 3 })]),
+            healthy_addresses: [("cart".to_owned(), vec!["10.1.0.4:8080".into(), "10.1.0.5:8080".into()])].into(),
+            ..AdminFacts::default()
+        }
+    }
+
+    fn traffic_layer(admin: MaybeKnown<AdminFacts>) -> Layer {
+        layer_of_proxies(admin, 1, pieces())
+    }
+
+    fn layer_of_proxies(admin: MaybeKnown<AdminFacts>, proxies: usize, generated: GeneratedResources) -> Layer {
+        let proxy = ProxyFacts {
+            node: "envoy-a".to_owned(),
+            connected: true,
+            admin: Some(admin),
+            ..ProxyFacts::default()
+        };
+        let addresses = vec!["10.0.0.1".to_owned()];
+        let infra = InfraFacts {
+            wanted: 1,
+            ready: 1,
+            addresses,
+            ..InfraFacts::default()
+        };
+        let fleet = FleetEvidence {
+            snapshot: MaybeKnown::unknown("nobody asked"),
+            proxies: MaybeKnown::Is(vec![proxy; proxies]),
+            infra: MaybeKnown::Is(infra),
+        };
+        let fleets = BTreeMap::from([(Arc::from("infra/edge"), fleet)]);
+        let live = LiveEvidence {
+            fleets,
+            ..LiveEvidence::default()
+        };
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        layer(
+            &context,
+            &subject(),
+            &Provenance::from([(Arc::from("infra/edge"), generated)]),
+        )
+    }
+
+    #[test]
+    fn endpoint_of_several_clusters_and_proxies_is_counted_once() {
+        let mut admin = loaded();
+        let mut generated = pieces();
+        admin
+            .endpoints
+            .insert("pay".to_owned(), EndpointCount { healthy: 2, total: 2 });
+        admin
+            .healthy_addresses
+            .insert("pay".to_owned(), vec!["10.1.0.5:8080".into(), "10.1.0.6:8080".into()]);
+        generated.clusters.insert("pay".to_owned());
+        let layer = layer_of_proxies(MaybeKnown::Is(admin), 2, generated);
+        assert_eq!(layer.summary, "2 proxies serve, at 10.0.0.1, 3 healthy endpoints");
+    }
+
+    #[test]
+    fn traffic_layer_passes_if_resources_are_loaded_and_endpoints_healthy() {
+        let layer = traffic_layer(MaybeKnown::Is(loaded()));
+        assert_eq!(
+            (layer.verdict, layer.summary.as_str()),
+            (Verdict::Yes, "1 proxy serves, at 10.0.0.1, 2 healthy endpoints")
+        );
+    }
+
+    #[test]
+    fn warming_unhealthy_and_unloaded_resources_each_get_their_finding() {
+        let code = |admin| {
+            traffic_layer(MaybeKnown::Is(admin))
+                .findings
+                .first()
+                .map(|finding| finding.code.clone())
+        };
+        let warming = AdminFacts {
+            active_listeners: Vec::new(),
+            warming_listeners: ["tcp-80".to_owned()].into(),
+            ..loaded()
+        };
+        assert_eq!(code(warming).as_deref(), Some("EGX-5101"));
+        let cold = AdminFacts {
+            endpoints: [].into(),
+            warming_clusters: ["cart".to_owned()].into(),
+            ..loaded()
+        };
+        assert_eq!(code(cold).as_deref(), Some("EGX-5102"));
+        let sick = BTreeMap::from([("cart".to_owned(), EndpointCount { healthy: 0, total: 3 })]);
+        assert_eq!(
+            code(AdminFacts {
+                endpoints: sick,
+                ..loaded()
+            })
+            .as_deref(),
+            Some("EGX-5103")
+        );
+        assert_eq!(
+            code(AdminFacts {
+                routes: Vec::new(),
+                ..loaded()
+            })
+            .as_deref(),
+            Some("EGX-5104")
+        );
+    }
+
+    #[test]
+    fn endpoint_that_refuses_connections_is_an_error_and_other_failures_warn() {
+        let ailing = |what| FailingEndpoint {
+            cluster: "cart".to_owned(),
+            address: "10.1.0.4:8080".to_owned(),
+            used: true,
+            what,
+        };
+        let say = |what| {
+            traffic_layer(MaybeKnown::Is(AdminFacts {
+                ailing: vec![ailing(what)],
+                ..loaded()
+            }))
+        };
+        let dead = say(EndpointFailure::Refuses {
+            attempts: 12,
+            seconds: Some(40),
+        });
+        assert_eq!(
+            (dead.verdict, dead.summary.as_str()),
+            (
+                Verdict::No,
+                "1 of 3 endpoints of cluster cart doesn't accept connections"
+            )
+        );
+        let finding = dead.findings.first().unwrap();
+        let evidence: Vec<&str> = finding.evidence.iter().map(|fact| fact.text.as_str()).collect();
+        assert_eq!(
+            (finding.code.as_str(), evidence),
+            (
+                "EGX-5105",
+                vec![
+                    "10.1.0.4:8080, for at least 40 s: 12 attempts failed, none succeeded",
+                    "envoy-a"
+                ]
+            )
+        );
+        for warning in [
+            EndpointFailure::MayRefuse { attempts: 2 },
+            EndpointFailure::Fails { requests: 7 },
+        ] {
+            let layer = say(warning);
+            assert!(layer.verdict == Verdict::Yes && layer.has_warning(), "{layer:?}");
+        }
+    }
+
+    #[test]
+    fn fleet_without_ready_proxies_is_an_error_behind_a_service_and_else_a_warning() {
+        let found = |behind_service, ready| {
+            let addresses = vec!["a".to_owned()];
+            let infra = InfraFacts {
+                wanted: 2,
+                ready,
+                behind_service,
+                addresses,
+                ..InfraFacts::default()
+            };
+            let outcome = PipelineOutput::default();
+            let sources = Sources::default();
+            let context = ExplainContext::new(&outcome, &sources, None);
+            let finding = infra_findings(&context, "infra/edge", &infra, &subject())
+                .into_iter()
+                .next();
+            finding.map(|finding| finding.severity)
+        };
+        let error = Some(Severity::Error);
+        let warning = Some(Severity::Warning);
+        assert_eq!([found(true, 0), found(true, 1), found(true, 2)], [error, warning, None]);
+        assert_eq!(
+            found(false, 0),
+            warning,
+            "in standalone mode no Service selects ready proxies"
+        );
+    }
+
+    #[test]
+    fn route_with_a_few_failures_and_no_success_in_a_sampled_log_is_unknown_without_a_finding() {
+        const MANIFESTS: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: checkout, namespace: shop}
+spec: {parentRefs: [{name: edge}], rules: [{}]}
+";
+        let outcome = translate(decode::applied("f", &with_class(MANIFESTS)));
+        let sources = Sources::default();
+        let ir_key: Arc<str> = Arc::from("shop/edge");
+        let layer_with = |succeeded: u64| {
+            let failures = OutcomeGroup {
+                outcome: RequestOutcome {
+                    status: 500,
+                    cause: Some(Cause::Application),
+                    ..RequestOutcome::default()
+                },
+                failed: true,
+                count: 4,
+                ..OutcomeGroup::default()
+            };
+            let requests = RuleRequests {
+                succeeded,
+                others: vec![failures],
+                sampling: 10,
+                ..RuleRequests::default()
+            };
+            let rule = RuleId {
+                ir_key: Arc::clone(&ir_key),
+                rule: Arc::from("httproute/shop/checkout/rule/0"),
+            };
+            let proxy = ProxyFacts {
+                connected: true,
+                admin: Some(MaybeKnown::Is(AdminFacts::default())),
+                ..ProxyFacts::default()
+            };
+            let fleet = FleetEvidence {
+                snapshot: MaybeKnown::unknown("not queried"),
+                proxies: MaybeKnown::Is(vec![proxy]),
+                infra: MaybeKnown::unknown("not queried"),
+            };
+            let live = LiveEvidence {
+                fleets: BTreeMap::from([(Arc::clone(&ir_key), fleet)]),
+                requests: Some(BTreeMap::from([(rule, requests)])),
+                ..LiveEvidence::default()
+            };
+            let context = ExplainContext::new(&outcome, &sources, Some(&live));
+            let route = context.subject("HTTPRoute", &ObjectKey::new("shop", "checkout"));
+            let provenance = Provenance::from([(Arc::clone(&ir_key), GeneratedResources::default())]);
+            layer(&context, &route, &provenance)
+        };
+
+        let unknown = layer_with(0);
+        assert_eq!(
+            (unknown.verdict, unknown.findings.len()),
+            (Verdict::Unknown, 0),
+            "{unknown:?}"
+        );
+        assert!(unknown.summary.ends_with("no success for spec.rules[0]"), "{unknown:?}");
+        assert_eq!(layer_with(10).verdict, Verdict::Yes);
+    }
+
+    #[test]
+    fn traffic_layer_is_unknown_if_the_admin_interface_times_out() {
+        let layer = traffic_layer(MaybeKnown::unknown("its admin interface gave no answer within 2 s"));
+        assert_eq!(layer.verdict, Verdict::Unknown);
+        assert_eq!(
+            layer.summary,
+            "unknown, because envoy-a: its admin interface gave no answer within 2 s"
+        );
+    }
+}

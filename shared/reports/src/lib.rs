@@ -1,0 +1,85 @@
+//! Explains why an object does or doesn't serve traffic, layer by layer.
+//!
+//! Nothing is decided here. Translation records its decisions as values; this module describes them, with evidence and
+//! a fix.
+
+#[macro_use(output_struct)]
+extern crate gateway_findings;
+#[macro_use]
+extern crate macro_rules_attribute;
+
+mod aliases;
+mod checks;
+pub mod direct;
+pub mod facts;
+pub mod filter;
+pub mod layers;
+pub mod proxies;
+pub mod status;
+pub mod subjects;
+pub mod traced_layers;
+pub mod traffic;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::{GeneratedNames, Layer, Report};
+use gateway_translate::decision::{ParentDecision, ParentOutcome};
+use gateway_translate::engine::assembly::RouteId;
+
+use self::facts::ExplainContext;
+
+/// Answers `question` from `context`.
+pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report {
+    let ExplainQuery { kind, key, all } = question;
+    let key = &resolve(context, *kind, key);
+    Report {
+        became: generated_names(context, *kind, key),
+        policies: subjects::effective_policies::for_object(context, *kind, key),
+        ..Report::new(context.subject_of(*kind, key), layers(context, *kind, key), *all)
+    }
+}
+
+/// All five layers of an object.
+pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<Layer> {
+    if let Some(why) = context.why_unread(kind.row(), key) {
+        return Layer::all_unknown(&why);
+    }
+    let subject = context.subject_of(kind, key);
+    let layers = match kind {
+        ExplainKind::Used(kind) => subjects::referenced::layers(context, kind, key),
+        kind => subjects::layers(context, kind, key),
+    };
+    match layers {
+        Some(layers) => subjects::with_source_findings(context, &subject, layers),
+        None => subjects::missing::layers(context, kind, &subject),
+    }
+}
+
+/// The names of the Envoy resources generated from a Route.
+fn generated_names(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<GeneratedNames> {
+    let Some(kind) = kind.route() else { return Vec::new() };
+    let id = RouteId { kind, key: key.clone() };
+    let Some(route) = context.outcome.translation.routes.get(&id) else {
+        return Vec::new();
+    };
+
+    let is_stand_in = |parent: &ParentDecision| match &parent.outcome {
+        ParentOutcome::Ours { gateway, .. } => context.is_stand_in(ExplainKind::Gateway.row(), gateway),
+        _ => false,
+    };
+    let parents: Vec<&ParentDecision> = route.parents.iter().filter(|parent| !is_stand_in(parent)).collect();
+    facts::provenance::for_report(&facts::provenance::of_route(context, &parents))
+}
+
+/// Resolves a key without a namespace: to the only object with that name, or else to the `default` namespace.
+pub fn resolve(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> ObjectKey {
+    if !kind.is_namespaced() || !key.namespace.is_empty() {
+        return key.clone();
+    }
+    let mut same_name = context.outcome.resources.keys(kind.kind());
+    same_name.retain(|other| other.name == key.name);
+    match same_name.as_slice() {
+        [only] => only.clone(),
+        _ => ObjectKey::new("default", &key.name),
+    }
+}

@@ -1,0 +1,500 @@
+//! The `status` list: one row per object, worst first.
+
+use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
+use gateway_api::raw_object::RawKind;
+use gateway_findings::extension_kind::{EXTENSION, query_matches};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{
+    API_VERSION, Finding, Layer, LayerCode, LayerName, ReportSource, ReportedObject, Severity, Verdict,
+};
+use gateway_findings::{catalogue, words};
+use gateway_resources::Resources;
+use gateway_translate::decision::RouteFragment;
+use serde::{Deserialize, Serialize};
+
+use crate::facts::ExplainContext;
+use crate::facts::sources::{broken_file_finding, subject_of_remark};
+use crate::filter::Filter;
+use crate::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_findings};
+
+/// The status of every requested object.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub struct StatusList {
+    /// [`API_VERSION`].
+    pub api_version: String,
+    /// `StatusList`.
+    pub kind: String,
+    /// One row for each object, or for each parent of a Route; worst first.
+    pub items: Vec<StatusRow>,
+    /// What was requested but omitted because the caller may not read it, one sentence each.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub hidden: Vec<String>,
+    /// Set if no agent answered, and the plugin read the cluster itself.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub source: Option<ReportSource>,
+}
+
+/// The status of one object for one parent.
+#[apply(output_struct!)]
+#[cfg_attr(feature = "schemas", schemars(rename = "Row"))]
+pub struct StatusRow {
+    /// The object.
+    pub object: ReportedObject,
+    /// The Gateway (and listener) of a Route, the class of a Gateway.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub parent: String,
+    /// Whether it serves traffic.
+    pub state: ObjectState,
+    /// The layer that is broken, unknown or has a warning.
+    pub layer: Option<LayerName>,
+    /// Why, in one line.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub why: String,
+    /// The code of the finding that explains the state.
+    pub code: Option<String>,
+}
+
+/// The state of an object, worst first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+#[cfg_attr(feature = "schemas", schemars(rename = "State"))]
+pub enum ObjectState {
+    /// A layer is broken.
+    Broken,
+    /// It serves, but not as it should.
+    Warning,
+    /// A layer's answer isn't known.
+    Unknown,
+    /// No problem was found in the files; no agent was queried.
+    Valid,
+    /// Every layer is healthy.
+    Serving,
+    /// Nothing refers to it, so it has no effect.
+    Unused,
+    /// Its class belongs to another controller, so its state isn't known here.
+    Foreign,
+}
+
+impl ObjectState {
+    /// Its symbol, which is always shown together with a word.
+    pub const fn sign(self) -> &'static str {
+        match self {
+            Self::Broken => "✗",
+            Self::Warning => "‼",
+            Self::Unknown => "?",
+            Self::Valid | Self::Serving => "✓",
+            Self::Unused | Self::Foreign => "·",
+        }
+    }
+
+    /// Its serialized name.
+    pub const fn name(self) -> &'static str {
+        match self {
+            Self::Broken => "broken",
+            Self::Warning => "warning",
+            Self::Unknown => "unknown",
+            Self::Valid => "valid",
+            Self::Serving => "serving",
+            Self::Unused => "unused",
+            Self::Foreign => "foreign",
+        }
+    }
+
+    /// The word shown in a row: the layer to look at, if there is one.
+    pub const fn word(self, layer: Option<LayerName>) -> &'static str {
+        match (self, layer) {
+            (Self::Foreign, _) => "not ours",
+            (Self::Valid | Self::Unused, _) => self.name(),
+            (_, Some(layer)) => layer.label(),
+            (_, None) => self.name(),
+        }
+    }
+}
+
+impl StatusRow {
+    /// Whether no data from proxies could change this row. Such rows come first.
+    pub fn is_final(&self) -> bool {
+        self.state == ObjectState::Broken && self.layer <= Some(LayerName::Ir)
+    }
+}
+
+impl StatusList {
+    /// Keeps only the rows that match `filter`. Labels are looked up in `resources`.
+    #[must_use]
+    pub fn only(mut self, filter: &Filter, resources: &Resources) -> Self {
+        self.items.retain(|row| object_matches(filter, &row.object, resources));
+        self
+    }
+}
+
+/// Whether `object` matches `filter`. Its labels are looked up in `resources`.
+fn object_matches(filter: &Filter, object: &ReportedObject, resources: &Resources) -> bool {
+    let Some(kind) = ExplainKind::parse(&object.kind) else {
+        return extension_object_matches(filter, object);
+    };
+    if let Some(metadata) = resources.metadata(kind.kind(), &object.object_key()) {
+        return filter.matches(kind, metadata);
+    }
+
+    // The object isn't stored, so only its name and namespace are known.
+    let metadata = ObjectMeta {
+        name: object.name.clone(),
+        namespace: Some(object.namespace.clone()).filter(|namespace| !namespace.is_empty()),
+        ..ObjectMeta::default()
+    };
+    filter.matches(kind, &metadata)
+}
+
+/// Whether an object of an extension server's kind matches `filter`. It matches no label selector.
+fn extension_object_matches(filter: &Filter, object: &ReportedObject) -> bool {
+    let is_queried = filter.objects.iter().any(|(kind, query)| match query {
+        Some(query) => *kind == EXTENSION && query_matches(query, &object.kind, &object.name),
+        None => false,
+    });
+    let is_in_namespace = filter
+        .namespace
+        .as_ref()
+        .is_none_or(|wanted| *wanted == object.namespace);
+    (filter.objects.is_empty() || is_queried) && is_in_namespace && filter.labels.is_empty()
+}
+
+/// The rows for the objects that match `filter`.
+pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
+    let mut items = gateway_class_rows(context, filter);
+    items.extend(gateway_rows(context, filter));
+    items.extend(listener_set_rows(context, filter));
+    items.extend(route_rows(context, filter));
+    items.extend(policy_rows(context, filter));
+    items.extend(referenced_object_rows(context, filter));
+    items.extend(unparsable_object_rows(context, filter));
+
+    // The placeholders for unread objects are never shown.
+    if let Some(reading) = context.cluster_read() {
+        for (kind, key) in &reading.stand_ins {
+            let stand_in = context.subject(kind.names().kind, key);
+            items.retain(|row| row.object != stand_in);
+        }
+    }
+
+    items.sort_by(|a, b| (a.state, a.layer, &a.object, &a.parent).cmp(&(b.state, b.layer, &b.object, &b.parent)));
+    StatusList {
+        api_version: API_VERSION.to_owned(),
+        kind: "StatusList".to_owned(),
+        items,
+        hidden: Vec::new(),
+        source: None,
+    }
+}
+
+/// The row of `subject`, from its `layers` and the findings of its source.
+fn object_row(context: &ExplainContext<'_>, subject: ReportedObject, parent: String, layers: Vec<Layer>) -> StatusRow {
+    let layers = with_source_findings(context, &subject, layers);
+    row(subject, parent, &layers, context.live.is_some())
+}
+
+fn gateway_class_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for class in context.outcome.resources.gateway_classes().iter() {
+        if filter.matches(ExplainKind::GatewayClass, &class.metadata) {
+            let subject = context.subject_of(ExplainKind::GatewayClass, &class.key());
+            let layers = gateway_class::layers(context, class);
+            rows.push(object_row(context, subject, String::new(), layers));
+        }
+    }
+    rows
+}
+
+fn gateway_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for gateway in context.outcome.resources.gateways().iter() {
+        if filter.matches(ExplainKind::Gateway, &gateway.metadata) {
+            let subject = context.subject_of(ExplainKind::Gateway, &gateway.key());
+            let class = gateway.spec.gateway_class_name.clone();
+            rows.push(object_row(context, subject, class, gateway::layers(context, gateway)));
+        }
+    }
+    rows
+}
+
+fn listener_set_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for set in context.outcome.resources.listener_sets().iter() {
+        if filter.matches(ExplainKind::ListenerSet, &set.metadata) {
+            let subject = context.subject_of(ExplainKind::ListenerSet, &set.key());
+            let parent = words::parent(&set.spec.parent_ref, &set.key().namespace);
+            rows.push(object_row(context, subject, parent, listener_set::layers(context, set)));
+        }
+    }
+    rows
+}
+
+fn route_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for (id, fragment) in &context.outcome.translation.routes {
+        if let Some(metadata) = context.route_metadata(id.kind, &id.key)
+            && filter.matches(ExplainKind::Route(id.kind), metadata)
+        {
+            add_route_rows(context, fragment, &mut rows);
+        }
+    }
+    rows
+}
+
+/// Adds a row for each parent of a Route, or a single row if it has none.
+fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: &mut Vec<StatusRow>) {
+    let subject = context.subject_of(ExplainKind::Route(fragment.kind), &fragment.key);
+    if fragment.parents.is_empty() {
+        let layers = route::layers(context, fragment, &[]);
+        rows.push(object_row(context, subject, String::new(), layers));
+        return;
+    }
+
+    for parent in &fragment.parents {
+        let parent_name = words::parent(&parent.parent, &fragment.key.namespace);
+        let layers = route::layers(context, fragment, &[parent]);
+        let mut row = object_row(context, subject.clone(), parent_name, layers);
+        if let Some(why) = route::served_elsewhere(context, fragment, parent) {
+            row.state = ObjectState::Foreign;
+            row.why = why;
+        }
+        rows.push(row);
+    }
+}
+
+/// The rows of policies and extension resources.
+fn policy_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let mut rows = Vec::new();
+    for object in context.outcome.resources.raw_objects().iter() {
+        // Extension resources that routes refer to have no parent of their own, so they are only listed on request.
+        if object.id.kind == RawKind::Extension && object.targets.is_empty() && filter.objects.is_empty() {
+            continue;
+        }
+        let kind = ExplainKind::Raw(object.id.kind);
+        if filter.matches_named(kind, &object.id.key.name, &object.metadata) {
+            let (parent, layers) = policy::layers(context, object);
+            let subject = context.subject_of(kind, &object.id.key);
+            rows.push(object_row(context, subject, parent, layers));
+        }
+    }
+    rows
+}
+
+/// The rows of the objects that serve no traffic by themselves, such as Services.
+fn referenced_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    let resources = &context.outcome.resources;
+    let mut rows = Vec::new();
+    for kind in filter.referenced_kinds() {
+        let kind_name = kind.names().kind;
+        for key in resources.keys(kind_name) {
+            if let Some(metadata) = resources.metadata(kind_name, &key)
+                && filter.matches(ExplainKind::Used(kind), metadata)
+                && let Some(layers) = referenced::layers(context, kind, &key)
+            {
+                let subject = context.subject(kind_name, &key);
+                rows.push(object_row(context, subject, String::new(), layers));
+            }
+        }
+    }
+    rows
+}
+
+/// A row for each object in the agent's files that can't be read and has no earlier version. Without an agent, file
+/// faults are already reported separately.
+fn unparsable_object_rows(context: &ExplainContext<'_>, filter: &Filter) -> Vec<StatusRow> {
+    if context.live.is_none() || !filter.labels.is_empty() {
+        return Vec::new();
+    }
+    let mut rows = Vec::new();
+    for fault in &context.sources.faults {
+        let object = subject_of_remark(fault);
+        let has_earlier_version = context
+            .outcome
+            .resources
+            .get(&object.kind, &object.object_key())
+            .is_some();
+        if has_earlier_version || !unparsable_object_matches(filter, &object) {
+            continue;
+        }
+        let findings = vec![broken_file_finding(fault, &object)];
+        let layer = Layer::no(LayerName::Attachment, format!("it is ignored: {fault}"), findings);
+        rows.push(row(object, String::new(), &[layer], true));
+    }
+    rows
+}
+
+/// Whether `filter` selects an object of which only the kind and name, and perhaps the namespace, are known.
+fn unparsable_object_matches(filter: &Filter, object: &ReportedObject) -> bool {
+    if let Some(wanted) = &filter.namespace
+        && !object.namespace.is_empty()
+        && *wanted != object.namespace
+    {
+        return false;
+    }
+    filter.objects.is_empty()
+        || filter
+            .objects
+            .iter()
+            .any(|(kind, name)| kind.kind() == object.kind && name.as_ref().is_none_or(|name| *name == object.name))
+}
+
+/// Whether this broken layer only says that the object belongs to another controller.
+fn is_foreign(layer: &Layer) -> bool {
+    let errors = || {
+        layer
+            .findings
+            .iter()
+            .filter(|finding| finding.severity == Severity::Error)
+    };
+    let has_errors = errors().next().is_some();
+    has_errors
+        && errors().all(|finding| finding.code == catalogue::FOREIGN_CLASS.code())
+        && !layer.has_code(LayerCode::PartlyAttached)
+}
+
+/// The state of an object with these `layers`, and the layer to look at. Every command takes its result from here.
+///
+/// A broken layer comes first, then an unknown one, then a warning. Unless the answer `is_live`, only files were read,
+/// so unknown layers are expected and come last.
+pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>) {
+    if let Some(broken) = layers.iter().find(|layer| layer.verdict == Verdict::No) {
+        let state = if is_foreign(broken) {
+            ObjectState::Foreign
+        } else {
+            ObjectState::Broken
+        };
+        return (state, Some(broken));
+    }
+
+    let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown);
+    let is_unused = layers.first().is_some_and(Layer::is_unused);
+    // No evidence could decide the layers of an object that has no effect.
+    if is_live && !is_unused && unknown.is_some_and(|layer| !layer.has_code(LayerCode::NoConfiguration)) {
+        return (ObjectState::Unknown, unknown);
+    }
+    if let Some(warned) = layers.iter().find(|layer| layer.has_warning()) {
+        return (ObjectState::Warning, Some(warned));
+    }
+    if is_unused {
+        return (ObjectState::Unused, layers.first());
+    }
+    match unknown {
+        Some(layer) if layer.has_code(LayerCode::FilesOnly) => (ObjectState::Valid, unknown),
+        Some(_) => (ObjectState::Unknown, unknown),
+        None => (ObjectState::Serving, None),
+    }
+}
+
+/// Summarizes `layers` in a row. An unknown row also mentions the first warning.
+pub fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bool) -> StatusRow {
+    let (state, layer) = state_of(layers, is_live);
+    let finding = layer.and_then(first_problem);
+    let warning = if state == ObjectState::Unknown {
+        layers.iter().find(|layer| layer.has_warning()).and_then(first_problem)
+    } else {
+        None
+    };
+
+    let reason = layer.map_or("", Layer::reason);
+    let why = if state == ObjectState::Valid {
+        "based on files only".to_owned()
+    } else if state == ObjectState::Warning
+        && let Some(finding) = finding
+    {
+        finding.cause.clone()
+    } else if finding.is_none()
+        && let Some(warning) = warning
+    {
+        format!("{reason}; warning: {}", warning.cause)
+    } else {
+        reason.to_owned()
+    };
+
+    StatusRow {
+        object,
+        parent,
+        state,
+        layer: layer.map(|layer| layer.name),
+        why,
+        code: finding.or(warning).map(|finding| finding.code.clone()),
+    }
+}
+
+/// The layer's first error or warning.
+fn first_problem(layer: &Layer) -> Option<&Finding> {
+    layer.findings.iter().find(|finding| finding.severity != Severity::Info)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::facts::files_only_layer;
+
+    #[test]
+    fn status_row_takes_its_state_from_the_worst_layer() {
+        let subject = ReportedObject {
+            kind: "HTTPRoute".to_owned(),
+            namespace: "shop".to_owned(),
+            name: "home".to_owned(),
+            generation: None,
+            origin: None,
+        };
+        let layers = [
+            Layer::unknown(LayerName::Delivery, "nobody answers"),
+            Layer::no(LayerName::Warming, "cold", Vec::new()),
+        ];
+        let broken = row(subject.clone(), String::new(), &layers, true);
+        assert_eq!(
+            (broken.state, broken.layer, broken.why.as_str()),
+            (ObjectState::Broken, Some(LayerName::Warming), "cold")
+        );
+        let finding = catalogue::FOREIGN_CLASS.found(subject.clone(), "of another controller");
+        let foreign = row(
+            subject.clone(),
+            String::new(),
+            &[Layer::no(LayerName::Attachment, "not ours", vec![finding])],
+            true,
+        );
+        assert_eq!(
+            (foreign.state, foreign.code.as_deref()),
+            (ObjectState::Foreign, Some("EGX-1104"))
+        );
+        assert!(
+            ObjectState::Serving < ObjectState::Foreign,
+            "an object that serves at one parent serves"
+        );
+        let unknown = row(subject, String::new(), &layers[..1], true);
+        assert_eq!(
+            (unknown.state, unknown.why.as_str()),
+            (ObjectState::Unknown, "nobody answers")
+        );
+        let valid = row(
+            unknown.object,
+            String::new(),
+            &[files_only_layer(LayerName::Delivery)],
+            false,
+        );
+        assert_eq!(valid.state, ObjectState::Valid);
+    }
+
+    #[test]
+    fn warning_outranks_an_unknown_layer_only_without_live_evidence() {
+        let subject = gateway_fixtures::checkout_route();
+        let findings = vec![catalogue::NO_ADDRESS.found(subject.clone(), "it has no address")];
+        let layers = [
+            Layer::unknown(LayerName::Delivery, "1 of 2"),
+            Layer {
+                findings,
+                ..Layer::yes(LayerName::Warming, "")
+            },
+        ];
+        let live = row(subject, String::new(), &layers, true);
+        assert_eq!(
+            (live.state, live.why.as_str()),
+            (ObjectState::Unknown, "1 of 2; warning: it has no address")
+        );
+        assert_eq!(state_of(&layers, false).0, ObjectState::Warning);
+    }
+}

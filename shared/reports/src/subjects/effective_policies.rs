@@ -1,0 +1,378 @@
+//! Which policies apply to an object, what they are merged with and what they override, based on translation's
+//! decisions.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::raw_object::{RawId, RawKind};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::EffectivePolicy;
+use gateway_redaction as redaction;
+use gateway_translate::decision::{ListenerDecision, ParentOutcome, RouteFragment};
+use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+use gateway_translate::parent::Parent;
+use gateway_translate::policies::attachment::applied::KINDS;
+use gateway_translate::policies::attachment::apply::merge;
+use gateway_translate::policies::attachment::decision::PolicyDecision;
+use gateway_translate::policies::attachment::spec::INVALID;
+use serde_json::Value;
+
+use crate::facts::ExplainContext;
+
+/// Fields that control where a policy applies rather than its settings.
+const ATTACHMENT_FIELDS: [&str; 4] = ["targetRef", "targetRefs", "targetSelectors", "mergeType"];
+
+/// A policy as it applies somewhere, with its merge partner and overrides.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct AppliedPolicy<'t> {
+    policy: &'t RawId,
+    merged_with: Option<&'t RawId>,
+    overrides: BTreeSet<&'t RawId>,
+}
+
+/// The places at which each policy applies, such as `listener https`.
+type PlacesByPolicy<'t> = BTreeMap<AppliedPolicy<'t>, BTreeSet<String>>;
+
+impl AppliedPolicy<'_> {
+    /// Whether `policy` is the one that applies, is merged into it, or is overridden by it.
+    fn involves(&self, policy: &RawId) -> bool {
+        self.policy == policy || self.merged_with == Some(policy) || self.overrides.contains(policy)
+    }
+}
+
+/// The policies that apply to an object; for a policy, every entry in which it applies, is merged or is overridden.
+pub(crate) fn for_object(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<EffectivePolicy> {
+    let places = match kind {
+        ExplainKind::Route(kind) => places_in_route(context, &RouteId { kind, key: key.clone() }),
+        ExplainKind::Gateway | ExplainKind::ListenerSet => places_in_parent(context, kind, key),
+        ExplainKind::Raw(kind) => places_of_policy(context, &RawId { kind, key: key.clone() }),
+        ExplainKind::GatewayClass | ExplainKind::Used(_) => PlacesByPolicy::new(),
+    };
+
+    // The caller is already authorized for the queried object itself.
+    let may_read = |id: &RawId| {
+        let is_queried = ExplainKind::Raw(id.kind) == kind && id.key == *key;
+        is_queried || context.may_name(id.kind.row(), &id.key)
+    };
+    places
+        .into_iter()
+        .map(|(applied, places)| effective_policy(context, applied, places, may_read))
+        .collect()
+}
+
+/// The policies that apply to a Route.
+fn places_in_route<'t>(context: &ExplainContext<'t>, route: &RouteId) -> PlacesByPolicy<'t> {
+    let mut places = PlacesByPolicy::new();
+    if let Some(route) = context.outcome.translation.routes.get(route) {
+        for (applied, place) in route_policies(context, route) {
+            places.entry(applied).or_default().insert(place);
+        }
+    }
+    places
+}
+
+/// The policies that apply to the listeners of a Gateway or ListenerSet.
+fn places_in_parent<'t>(context: &ExplainContext<'t>, kind: ExplainKind, key: &ObjectKey) -> PlacesByPolicy<'t> {
+    let mut places = PlacesByPolicy::new();
+    for (gateway, listener) in all_listeners(context) {
+        if listener.parent.key != *key || listener.parent.kind.kind() != kind.kind() {
+            continue;
+        }
+        for applied in listener_policies(context, gateway, listener) {
+            places
+                .entry(applied)
+                .or_default()
+                .insert(format!("listener {}", listener.listener.name));
+        }
+    }
+    places
+}
+
+/// The listeners and Routes at which `policy` applies, is merged or is overridden.
+fn places_of_policy<'t>(context: &ExplainContext<'t>, policy: &RawId) -> PlacesByPolicy<'t> {
+    let mut places = PlacesByPolicy::new();
+    for (gateway, listener) in all_listeners(context) {
+        for applied in listener_policies(context, gateway, listener) {
+            if applied.involves(policy) {
+                let place = format!("listener {} of {}", listener.listener.name, listener.parent);
+                places.entry(applied).or_default().insert(place);
+            }
+        }
+    }
+
+    // All other Routes inherit their listeners' policies.
+    let translation = &context.outcome.translation;
+    let routes_with_policies: BTreeSet<&RouteId> = translation.policies.routes(policy.kind).collect();
+    for route in routes_with_policies
+        .into_iter()
+        .filter_map(|id| translation.routes.get(id))
+    {
+        let place = if context.may_name(route.kind.object_kind(), &route.key) {
+            format!("{} {}", route.kind.kind(), route.key)
+        } else {
+            "Routes that you may not list".to_owned()
+        };
+        for (applied, _) in route_policies(context, route) {
+            if applied.involves(policy) {
+                places.entry(applied).or_default().insert(place.clone());
+            }
+        }
+    }
+    places
+}
+
+/// Every listener of every fleet, with its Gateway.
+fn all_listeners<'t>(context: &ExplainContext<'t>) -> impl Iterator<Item = (&'t GatewayContext, &'t ListenerContext)> {
+    let fleets = context.outcome.translation.fleets.values();
+    let gateways = fleets.flat_map(|fleet| &fleet.gateways);
+    gateways.flat_map(|gateway| gateway.listeners.iter().map(move |listener| (&**gateway, listener)))
+}
+
+/// The policies of one kind that apply to a Route anywhere.
+pub(crate) fn ids_of_route(context: &ExplainContext<'_>, route: &RouteFragment, kind: RawKind) -> Vec<RawId> {
+    route_policies(context, route)
+        .into_iter()
+        .map(|(applied, _)| applied.policy)
+        .filter(|id| id.kind == kind)
+        .cloned()
+        .collect()
+}
+
+/// The policy of one kind that applies to a listener.
+pub(crate) fn id_of_listener(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+    kind: RawKind,
+) -> Option<RawId> {
+    listener_policies(context, gateway, listener)
+        .into_iter()
+        .map(|applied| applied.policy)
+        .find(|id| id.kind == kind)
+        .cloned()
+}
+
+/// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
+fn listener_policies<'t>(
+    context: &ExplainContext<'t>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> Vec<AppliedPolicy<'t>> {
+    let attached = attached_policies(context, gateway, listener);
+    let of_kind = |kind: RawKind| attached.iter().map(|(_, id)| *id).filter(move |id| id.kind == kind);
+
+    let mut applied = Vec::new();
+    for kind in KINDS.into_iter().chain([RawKind::ClientTrafficPolicy]) {
+        if let Some(closest) = of_kind(kind).next() {
+            applied.push(AppliedPolicy {
+                policy: closest,
+                merged_with: None,
+                overrides: of_kind(kind).filter(|other| *other != closest).collect(),
+            });
+        }
+    }
+    applied.extend(of_kind(RawKind::EnvoyPatchPolicy).map(unmerged));
+    applied
+}
+
+/// What a policy that covers a listener is attached to, the most specific target first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum AttachmentLevel {
+    Listener,
+    /// The Gateway or ListenerSet that declares the listener.
+    Parent,
+    /// The Gateway of the listener's ListenerSet.
+    Gateway,
+}
+
+/// The policies that cover a listener, the most specific first.
+fn attached_policies<'t>(
+    context: &ExplainContext<'t>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+) -> BTreeSet<(AttachmentLevel, &'t RawId)> {
+    let mut attached = BTreeSet::new();
+    let Some(fleet) = context.outcome.translation.fleets.get(&gateway.ir_key) else {
+        return attached;
+    };
+    let whole_gateway = Parent::gateway(gateway.gateway.key());
+
+    for decision in &fleet.policies {
+        if !holds_target(decision) || decision.is_partial {
+            continue;
+        }
+        let Some(target) = Parent::from_reference(&decision.ancestor, "") else {
+            continue;
+        };
+        let level = match &decision.ancestor.section_name {
+            Some(section) if target == listener.parent && *section == listener.listener.name => {
+                AttachmentLevel::Listener
+            }
+            None if target == listener.parent => AttachmentLevel::Parent,
+            None if target == whole_gateway => AttachmentLevel::Gateway,
+            _ => continue,
+        };
+        attached.insert((level, &decision.policy));
+    }
+    attached
+}
+
+/// The policies that apply to a Route, each with where it applies.
+fn route_policies<'t>(context: &ExplainContext<'t>, route: &'t RouteFragment) -> Vec<(AppliedPolicy<'t>, String)> {
+    let mut found = Vec::new();
+    for parent in &route.parents {
+        let ParentOutcome::Ours { gateway, listeners, .. } = &parent.outcome else {
+            continue;
+        };
+        let Some(gateway) = context.outcome.translation.gateway(gateway) else {
+            continue;
+        };
+        for decision in listeners.iter().filter(|decision| decision.is_attached()) {
+            let Some(listener) = gateway.listener(&decision.ir_name) else {
+                continue;
+            };
+            let place = format!("{}:{}", listener.parent.key, decision.listener);
+            let inherited = listener_policies(context, gateway, listener);
+            found.extend(rule_policies(route, decision, &inherited, &place));
+            for applied in inherited {
+                if applied.policy.kind == RawKind::ClientTrafficPolicy {
+                    found.push((applied, format!("clients of {place}")));
+                }
+            }
+        }
+    }
+
+    for decision in route.policies.iter().filter(|decision| applies_to_backends(decision)) {
+        found.push((unmerged(&decision.policy), "its backends".to_owned()));
+    }
+    found
+}
+
+/// The policies of each rule of `route` at one listener, which is described as `place`. `inherited` are the listener's.
+fn rule_policies<'t>(
+    route: &'t RouteFragment,
+    listener: &'t ListenerDecision,
+    inherited: &[AppliedPolicy<'t>],
+    place: &str,
+) -> Vec<(AppliedPolicy<'t>, String)> {
+    let mut found = Vec::new();
+    for (rule, policies) in listener.policies.iter().enumerate() {
+        let is_in_effect = |id: &RawId| {
+            policies
+                .iter()
+                .any(|other| other.policy == *id || other.merged_with.as_ref() == Some(id))
+        };
+        for applied in policies {
+            let overrides = competing_policies(route, inherited)
+                .filter(|id| id.kind == applied.policy.kind && !is_in_effect(id))
+                .collect();
+            let rules = if applies_to_every_rule(listener, &applied.policy) {
+                "every rule".to_owned()
+            } else {
+                format!("spec.rules[{rule}]")
+            };
+            let entry = AppliedPolicy {
+                policy: &applied.policy,
+                merged_with: applied.merged_with.as_ref(),
+                overrides,
+            };
+            found.push((entry, format!("{rules} at {place}")));
+        }
+    }
+    found
+}
+
+/// The policies that a rule's policy may override: all that cover its listener, and the Route's overridden ones.
+fn competing_policies<'t>(
+    route: &'t RouteFragment,
+    inherited: &[AppliedPolicy<'t>],
+) -> impl Iterator<Item = &'t RawId> {
+    let of_listener = inherited
+        .iter()
+        .flat_map(|applied| applied.overrides.iter().copied().chain([applied.policy]));
+    let overridden = route.policies.iter().filter(|decision| decision.overridden.is_some());
+    of_listener.chain(overridden.map(|decision| &decision.policy))
+}
+
+fn applies_to_every_rule(listener: &ListenerDecision, policy: &RawId) -> bool {
+    listener
+        .policies
+        .iter()
+        .all(|rule| rule.iter().any(|applied| applied.policy == *policy))
+}
+
+/// Whether a Route's decision is about a policy that applies to one of its backends.
+fn applies_to_backends(decision: &PolicyDecision) -> bool {
+    let is_tls_policy = decision.policy.kind == RawKind::BackendTlsPolicy && holds_target(decision);
+    let is_accepted_on_backend = decision.is_about_backend && !decision.is_partial && decision.faults.is_empty();
+    is_tls_policy || is_accepted_on_backend
+}
+
+const fn unmerged(policy: &RawId) -> AppliedPolicy<'_> {
+    AppliedPolicy {
+        policy,
+        merged_with: None,
+        overrides: BTreeSet::new(),
+    }
+}
+
+/// Whether the policy holds its target. An invalid policy still does, and so blocks others.
+fn holds_target(decision: &PolicyDecision) -> bool {
+    decision.faults.iter().all(|fault| fault.reason == INVALID)
+}
+
+/// A policy as reports show it. One that the caller may not read has neither a name nor settings.
+fn effective_policy(
+    context: &ExplainContext<'_>,
+    applied: AppliedPolicy<'_>,
+    places: BTreeSet<String>,
+    may_read: impl Fn(&RawId) -> bool,
+) -> EffectivePolicy {
+    let settings = effective_settings(context, &applied, &may_read);
+    let subject = |id: &RawId| {
+        let kind = ExplainKind::Raw(id.kind);
+        if may_read(id) {
+            context.subject_of(kind, &id.key)
+        } else {
+            context.subject_of(kind, &ObjectKey::new("", ""))
+        }
+    };
+
+    let AppliedPolicy {
+        policy,
+        merged_with,
+        overrides,
+    } = applied;
+    EffectivePolicy {
+        policy: subject(policy),
+        covers: places.into_iter().collect(),
+        merged_with: merged_with.map(subject),
+        overrides: overrides.into_iter().map(subject).collect(),
+        settings,
+    }
+}
+
+/// The merged and redacted settings of a policy; `None` if the caller may not read one of the merged policies.
+fn effective_settings(
+    context: &ExplainContext<'_>,
+    applied: &AppliedPolicy<'_>,
+    may_read: impl Fn(&RawId) -> bool,
+) -> Option<Value> {
+    let readable_spec = |id: &RawId| {
+        let policy = context.outcome.resources.raw_objects().with_id(id)?;
+        may_read(id).then_some(&policy.spec)
+    };
+    let spec = readable_spec(applied.policy)?;
+    let mut settings = match applied.merged_with {
+        // A merge that fails is reported as a fault of the policy.
+        Some(parent) => merge(readable_spec(parent)?, spec).ok()?,
+        None => spec.clone(),
+    };
+
+    if let Value::Object(fields) = &mut settings {
+        fields.retain(|name, _| !ATTACHMENT_FIELDS.contains(&name.as_str()));
+    }
+    redaction::redact_sensitive_values(&mut settings);
+    Some(settings)
+}

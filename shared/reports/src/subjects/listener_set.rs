@@ -1,0 +1,58 @@
+//! A ListenerSet, layer by layer: does its Gateway accept it, are its listeners valid, and what is served to their
+//! fleet?
+
+use std::sync::Arc;
+
+use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_findings::report::{Finding, Layer, LayerName};
+use gateway_findings::words::count;
+use gateway_translate::parent::Parent;
+
+use super::gateway::{conflict_layer, ir_layer};
+use crate::facts::{ExplainContext, provenance};
+use crate::layers::parent_fault::unattached_set;
+use crate::layers::{delivery, snapshot, traffic};
+
+/// The five layers of `set`.
+pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
+    let key = set.key();
+    if let Some((summary, finding)) = unattached_set(context, &key) {
+        return unattached_layers(summary, vec![finding]);
+    }
+    // `unattached_set` reports every set that has no translated Gateway.
+    let Some(gateway_context) = set
+        .gateway()
+        .and_then(|gateway| context.outcome.translation.gateway(&gateway))
+    else {
+        return unattached_layers(String::new(), Vec::new());
+    };
+
+    let subject = context.subject(ListenerSet::KIND, &key);
+    let parent = Parent::listener_set(key);
+    let gateway = gateway_context.gateway.key();
+    let listeners = gateway_context.listeners_of(&parent);
+    let attachment = conflict_layer(context, &gateway, listeners).unwrap_or_else(|| {
+        let summary = format!("{gateway}, {}", count(listeners.len(), "listener"));
+        Layer::yes(LayerName::Attachment, summary)
+    });
+
+    let ir_keys = [Arc::clone(&gateway_context.ir_key)];
+    let provenance = provenance::of_fleets(context, &ir_keys);
+    vec![
+        attachment,
+        ir_layer(context, gateway_context, &parent, &ir_keys),
+        snapshot::layer(context, &subject, &provenance),
+        delivery::layer(context, &subject, &provenance),
+        traffic::layer(context, &subject, &provenance),
+    ]
+}
+
+/// The five layers of a set that no Gateway accepts.
+fn unattached_layers(summary: String, findings: Vec<Finding>) -> Vec<Layer> {
+    let mut layers = vec![Layer::no(LayerName::Attachment, summary, findings)];
+    for name in LayerName::ALL.into_iter().skip(1) {
+        layers.push(Layer::unknown(name, "it isn't attached to a Gateway"));
+    }
+    layers
+}

@@ -1,0 +1,71 @@
+//! A Route, layer by layer.
+
+use gateway_findings::report::{Layer, LayerName, Verdict};
+use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
+
+use crate::direct::reconcile;
+use crate::facts::{ExplainContext, provenance};
+use crate::layers::parent_fault::other_controller;
+use crate::layers::{attachment, delivery, intermediate, snapshot, traffic};
+
+/// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
+pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
+    let mut judged = Vec::new();
+    let mut notes = Vec::new();
+    for parent in &route.parents {
+        match served_elsewhere(context, route, parent) {
+            Some(note) => notes.push(note),
+            None => judged.push(parent),
+        }
+    }
+
+    let mut layers = layers(context, route, &judged);
+    if let Some(attachment) = layers.first_mut() {
+        for note in notes {
+            attachment.summary = format!("{}; {note}", attachment.summary);
+        }
+    }
+    layers
+}
+
+/// Says what serves `parent`, if that is another controller or a mesh and `route` also names one of our Gateways. A
+/// Route may have several implementations, as during a migration.
+pub(crate) fn served_elsewhere(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parent: &ParentDecision,
+) -> Option<String> {
+    route.gateways().next()?;
+    match &parent.outcome {
+        ParentOutcome::ForeignClass { gateway, class } => {
+            other_controller(context, class).map(|controller| format!("Gateway {gateway} is managed by {controller}"))
+        }
+        // GEP-1294
+        ParentOutcome::ForeignKind if parent.parent.kind.as_deref() == Some("Service") => {
+            Some(format!("Service {} is left to a service mesh", parent.parent.name))
+        }
+        _ => None,
+    }
+}
+
+/// The five layers of `route`, considering only `parents`.
+pub(crate) fn layers(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Layer> {
+    let attachment = attachment::layer(context, route, parents);
+    let is_attached = parents.iter().any(|parent| parent.attachments().next().is_some());
+    let ir = if attachment.verdict == Verdict::No && !is_attached {
+        Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated")
+    } else {
+        intermediate::layer(context, route, parents)
+    };
+
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let provenance = provenance::of_route(context, parents);
+    let layers = vec![
+        attachment,
+        ir,
+        snapshot::layer(context, &subject, &provenance),
+        delivery::layer(context, &subject, &provenance),
+        traffic::layer(context, &subject, &provenance),
+    ];
+    reconcile::route_layers(context, route, parents, layers)
+}

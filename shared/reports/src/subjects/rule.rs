@@ -1,0 +1,324 @@
+//! The layers of one rule of a Route, or of one backend of a rule: the Route's layers without the findings on the
+//! others.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::MaybeKnown;
+use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_ir::destination::RouteDestination;
+use gateway_ir::metadata::ResourceMetadata;
+use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
+use serde_json::Value;
+
+use crate::facts::provenance::{self, Provenance};
+use crate::facts::{ExplainContext, files_only_layer};
+use crate::layers::traffic;
+
+/// The layers of the rule at `index`, given the layers of its whole Route at `parents`.
+pub fn layers(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[ParentDecision],
+    route_layers: &[Layer],
+    index: usize,
+) -> Vec<Layer> {
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let scope_of = |rule: usize| FindingScope::new(parents, rule, &format!("spec.rules[{rule}]"));
+    let this_rule = scope_of(index);
+    let other_rules: Vec<FindingScope<'_>> = rules(parents).filter(|rule| *rule != index).map(scope_of).collect();
+    // A finding that belongs to no rule is about the whole Route, so every rule has it.
+    let is_relevant = |finding: &Finding| {
+        this_rule.covers(finding, &subject) || !other_rules.iter().any(|other| other.covers(finding, &subject))
+    };
+
+    let mut layers = Vec::new();
+    for layer in route_layers {
+        layers.push(match layer.name {
+            LayerName::Attachment | LayerName::Ir => narrowed(layer, is_relevant),
+            LayerName::Snapshot | LayerName::Delivery => layer.clone(),
+            LayerName::Warming => clusters_layer(context, &subject, &provenance::of_rule(route, index)),
+        });
+    }
+    layers
+}
+
+/// A backend reference of a rule.
+pub struct RuleBackendRef {
+    /// The rule's index.
+    rule: usize,
+    /// Its field path in the Route.
+    path: String,
+    /// The kind it names.
+    pub kind: String,
+    /// The object it names.
+    pub key: ObjectKey,
+    /// The port, if it names one.
+    pub port: Option<i64>,
+}
+
+impl RuleBackendRef {
+    /// The backends, mirrors and authorization services of the rule at `index`, as it is written in a Route of
+    /// `namespace`.
+    pub fn read_from_rule(rule: &Value, index: usize, namespace: &str) -> Vec<Self> {
+        let mut references = Vec::new();
+        for (position, reference) in list_at(rule, "backendRefs").iter().enumerate() {
+            references.push(Self::read(
+                reference,
+                index,
+                &format!("backendRefs[{position}]"),
+                namespace,
+            ));
+        }
+        for (position, filter) in list_at(rule, "filters").iter().enumerate() {
+            for field in ["requestMirror", "externalAuth"] {
+                if let Some(reference) = filter.get(field).and_then(|settings| settings.get("backendRef")) {
+                    let path = format!("filters[{position}].{field}.backendRef");
+                    references.push(Self::read(reference, index, &path, namespace));
+                    break;
+                }
+            }
+        }
+        references
+    }
+
+    /// Reads the `reference` at `path` within the rule with the index `rule`.
+    fn read(reference: &Value, rule: usize, path: &str, namespace: &str) -> Self {
+        let string = |field: &str| reference.get(field).and_then(Value::as_str);
+        Self {
+            rule,
+            path: format!("spec.rules[{rule}].{path}"),
+            kind: string("kind").unwrap_or("Service").to_owned(),
+            key: ObjectKey::new(
+                string("namespace").unwrap_or(namespace),
+                string("name").unwrap_or_default(),
+            ),
+            port: reference.get("port").and_then(Value::as_i64),
+        }
+    }
+
+    /// Whether the IR element with this metadata was generated from the referenced backend.
+    fn is_source_of(&self, metadata: Option<&ResourceMetadata>) -> bool {
+        let Some(ResourceMetadata {
+            kind,
+            namespace,
+            name,
+            section_name,
+            ..
+        }) = metadata
+        else {
+            return false;
+        };
+        let is_same_object = *kind == self.kind && **namespace == *self.key.namespace && **name == *self.key.name;
+        is_same_object
+            && self
+                .port
+                .is_none_or(|port| section_name.is_empty() || *section_name == port.to_string())
+    }
+}
+
+/// The items of the list `field` of `object`; none if it is absent.
+fn list_at<'v>(object: &'v Value, field: &str) -> &'v [Value] {
+    object
+        .get(field)
+        .and_then(Value::as_array)
+        .map(Vec::as_slice)
+        .unwrap_or_default()
+}
+
+/// The attachment, IR and traffic layers of one backend of a rule, given the layers of its whole Route.
+pub fn backend_layers(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    route_layers: &[Layer],
+    backend: &RuleBackendRef,
+) -> Vec<Layer> {
+    let subject = context.subject(route.kind.kind(), &route.key);
+    let scope = FindingScope::new(&route.parents, backend.rule, &backend.path);
+    let mut layers = Vec::new();
+    for layer in route_layers {
+        if matches!(layer.name, LayerName::Attachment | LayerName::Ir) {
+            layers.push(narrowed(layer, |finding| {
+                scope.matches_path_or_cause(finding, &subject)
+            }));
+        }
+    }
+
+    let (clusters, is_alone) = clusters_of(route, backend);
+    layers.push(backend_traffic_layer(context, &subject, &clusters, is_alone));
+    layers
+}
+
+/// The traffic layer for a backend's `clusters`; `is_alone` means that they contain no other backend.
+pub(super) fn backend_traffic_layer(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    clusters: &Provenance,
+    is_alone: bool,
+) -> Layer {
+    let has_cluster = clusters.values().any(|generated| !generated.clusters.is_empty());
+    let layer = clusters_layer(context, subject, clusters);
+    match layer.verdict {
+        Verdict::Yes if !has_cluster => Layer::unknown(LayerName::Warming, "no proxy sends traffic to it"),
+        Verdict::Yes if !is_alone && !all_healthy(context, clusters) => {
+            let why = "it shares a cluster with other backends, and some endpoints are unhealthy";
+            Layer::unknown(LayerName::Warming, why)
+        }
+        _ => layer,
+    }
+}
+
+/// Whether the proxies have a rule's clusters, and whether those are healthy.
+fn clusters_layer(context: &ExplainContext<'_>, subject: &ReportedObject, clusters: &Provenance) -> Layer {
+    if context.live.is_none() {
+        return files_only_layer(LayerName::Warming);
+    }
+    if clusters.values().all(|generated| generated.clusters.is_empty()) {
+        return Layer::yes(LayerName::Warming, "Envoy responds directly");
+    }
+    traffic::layer(context, subject, clusters)
+}
+
+/// Matches the findings that belong to one rule or reference.
+struct FindingScope<'r> {
+    path: String,
+    causes: BTreeSet<&'r str>,
+    /// The reasons why policies close it, worded as in findings.
+    fail_closed_causes: BTreeSet<String>,
+}
+
+impl<'r> FindingScope<'r> {
+    /// The scope of the field at `path`, which is the rule with the index `rule` or a part of it.
+    fn new(parents: &'r [ParentDecision], rule: usize, path: &str) -> Self {
+        let mut causes = BTreeSet::new();
+        let mut fail_closed_causes = BTreeSet::new();
+        for parent in parents {
+            for fault in &parent.faults {
+                if fault.diagnostic.path.to_string().starts_with(path) {
+                    causes.insert(fault.diagnostic.message.as_str());
+                }
+            }
+            for closed in parent.listeners().iter().flat_map(|listener| &listener.closed) {
+                if closed.rule == rule {
+                    fail_closed_causes.insert(closed.because.to_string());
+                }
+            }
+        }
+        Self {
+            path: path.to_owned(),
+            causes,
+            fail_closed_causes,
+        }
+    }
+
+    /// Whether a finding on the Route `subject` belongs to this rule or reference.
+    fn covers(&self, finding: &Finding, subject: &ReportedObject) -> bool {
+        self.matches_path_or_cause(finding, subject) || self.fail_closed_causes.contains(&finding.cause)
+    }
+
+    /// Like `covers`, but ignores policies that close the whole rule.
+    fn matches_path_or_cause(&self, finding: &Finding, subject: &ReportedObject) -> bool {
+        let is_within = finding.path.as_ref().is_some_and(|path| path.starts_with(&self.path));
+        (is_within && finding.object == *subject) || self.causes.contains(finding.cause.as_str())
+    }
+}
+
+fn rules(parents: &[ParentDecision]) -> impl Iterator<Item = usize> {
+    0..parents.iter().map(|parent| parent.rules).max().unwrap_or_default()
+}
+
+/// A Route's layer, narrowed to the findings that match `is_relevant`.
+fn narrowed(layer: &Layer, is_relevant: impl Fn(&Finding) -> bool) -> Layer {
+    let findings: Vec<Finding> = layer
+        .findings
+        .iter()
+        .filter(|finding| is_relevant(finding))
+        .cloned()
+        .collect();
+    match findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Some(worst) => Layer::no(layer.name, worst.cause.clone(), findings),
+        // The errors belong to others, so this part passes. A layer that is broken without any finding stays broken.
+        None if layer.verdict == Verdict::No && !layer.findings.is_empty() => Layer {
+            findings,
+            ..Layer::yes(layer.name, "")
+        },
+        None => Layer {
+            findings,
+            ..layer.clone()
+        },
+    }
+}
+
+/// The clusters that contain a rule's backend, and whether it is the only backend in each.
+fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, bool) {
+    let mut provenance = Provenance::new();
+    let mut is_alone = true;
+    for parent in &route.parents {
+        let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
+            continue;
+        };
+        let clusters = &mut provenance.entry(Arc::clone(ir_key)).or_default().clusters;
+
+        for shared in listeners.iter().flat_map(|listener| &listener.clusters) {
+            if let Some(setting) = &shared.setting
+                && backend.is_source_of(setting.metadata.as_deref())
+            {
+                clusters.insert(shared.name.to_string());
+            }
+        }
+        for ir_route in provenance::routes_of(parent, backend.rule) {
+            let route_clusters: Vec<String> = provenance::clusters(ir_route).collect();
+            for destination in provenance::destinations(ir_route) {
+                is_alone &= add_destination_clusters(clusters, destination, &route_clusters, backend);
+            }
+        }
+        for destination in parent.layer4_routes().filter_map(|(_, route)| route.destination()) {
+            is_alone &= add_destination_clusters(clusters, destination, &[], backend);
+        }
+    }
+    (provenance, is_alone)
+}
+
+/// Adds to `clusters` those of `destination` that contain `backend`, and returns whether it is alone in them.
+/// `route_clusters` are all clusters of the destination's route, which show whether each backend has its own.
+fn add_destination_clusters(
+    clusters: &mut BTreeSet<String>,
+    destination: &RouteDestination,
+    route_clusters: &[String],
+    backend: &RuleBackendRef,
+) -> bool {
+    let mut is_alone = true;
+    for setting in &destination.settings {
+        if !backend.is_source_of(setting.metadata.as_deref()) {
+            continue;
+        }
+        let has_own_cluster = route_clusters.iter().any(|name| **name == *setting.name);
+        if has_own_cluster {
+            clusters.insert(setting.name.to_string());
+        } else {
+            clusters.extend(provenance::only_cluster(destination));
+            is_alone = destination.settings.len() == 1;
+        }
+    }
+    is_alone
+}
+
+/// Whether every endpoint of these clusters is healthy at every proxy that responded.
+fn all_healthy(context: &ExplainContext<'_>, clusters: &Provenance) -> bool {
+    for (ir_key, generated) in clusters {
+        let Ok(MaybeKnown::Is(proxies)) = context.fleet(ir_key).map(|fleet| &fleet.proxies) else {
+            return false;
+        };
+        for proxy in proxies {
+            let Some(MaybeKnown::Is(admin)) = &proxy.admin else {
+                continue;
+            };
+            let mut counts = generated.clusters.iter().filter_map(|name| admin.endpoints.get(name));
+            if counts.any(|count| count.healthy != count.total) {
+                return false;
+            }
+        }
+    }
+    true
+}

@@ -1,0 +1,168 @@
+//! Findings and suggestions for policy targets that don't exist.
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::{RawKind, RawObject};
+use gateway_findings::catalogue;
+use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::report::{Finding, ReportedObject};
+use serde_json::Value;
+
+use crate::facts::ExplainContext;
+use crate::layers::remedy;
+
+/// A target as written in the policy.
+struct NamedTarget<'p> {
+    path: String,
+    kind: ObjectKind,
+    key: ObjectKey,
+    section: Option<&'p str>,
+}
+
+impl NamedTarget<'_> {
+    /// `HTTPRoute shop/checkout`.
+    fn describe(&self) -> String {
+        format!("{} {}", self.kind.names().kind, self.key)
+    }
+}
+
+/// The targets that a policy names, of kinds that are known.
+fn named_targets(policy: &RawObject) -> Vec<NamedTarget<'_>> {
+    // An extension resource is stored whole, so its spec is one level down.
+    let spec = if policy.id.kind == RawKind::Extension {
+        policy.spec.get("spec")
+    } else {
+        Some(&policy.spec)
+    };
+    let Some(spec) = spec else { return Vec::new() };
+    let namespace = &policy.id.key.namespace;
+
+    let mut targets = Vec::new();
+    if let Some(reference) = spec.get("targetRef") {
+        targets.extend(read_target(reference, "spec.targetRef".to_owned(), namespace));
+    }
+    if let Some(references) = spec.get("targetRefs").and_then(Value::as_array) {
+        for (index, reference) in references.iter().enumerate() {
+            targets.extend(read_target(reference, format!("spec.targetRefs[{index}]"), namespace));
+        }
+    }
+    targets
+}
+
+/// Reads the `reference` at `path` of a policy in `namespace`; `None` if its kind isn't known.
+fn read_target<'p>(reference: &'p Value, path: String, namespace: &str) -> Option<NamedTarget<'p>> {
+    let kind = ObjectKind::named(reference.get("kind")?.as_str()?)?;
+    let name = reference.get("name")?.as_str()?;
+    let namespace = if kind.names().namespaced { namespace } else { "" };
+    Some(NamedTarget {
+        path,
+        kind,
+        key: ObjectKey::new(namespace, name),
+        section: reference.get("sectionName").and_then(Value::as_str),
+    })
+}
+
+/// The finding on a policy that is attached to nothing of ours.
+pub(super) fn attached_to_nothing(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+) -> Finding {
+    if let Some(finding) = missing_targets(context, subject, policy, "so the policy has no effect").next() {
+        return finding;
+    }
+    let cause = "none of its targets is served by this controller, so the policy has no effect";
+    catalogue::ATTACHED_TO_NOTHING
+        .found(subject.clone(), cause)
+        .fix(catalogue::ATTACHED_TO_NOTHING.fix)
+}
+
+/// A finding for each target of `policy` that doesn't exist. Each cause ends with `effect`.
+pub(super) fn missing_targets(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+    effect: &str,
+) -> impl Iterator<Item = Finding> {
+    let resources = &context.outcome.resources;
+    named_targets(policy)
+        .into_iter()
+        .filter(move |target| resources.metadata(target.kind.names().kind, &target.key).is_none())
+        .map(move |target| missing_target(context, subject, &target, effect))
+}
+
+fn missing_target(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    missing: &NamedTarget<'_>,
+    effect: &str,
+) -> Finding {
+    let NamedTarget {
+        path,
+        kind,
+        key,
+        section: _,
+    } = missing;
+    let names = kind.names();
+    let target = missing.describe();
+    let mut finding = catalogue::ATTACHED_TO_NOTHING
+        .found(subject.clone(), format!("there is no {target}, {effect}"))
+        .at(format!("{path}.name"))
+        .fixes(remedy::similar_objects(context, subject, path, names.kind, key));
+
+    let existing = context.outcome.resources.keys(names.kind);
+    let namesakes = context.visible(
+        names.plural,
+        existing.into_iter().filter(|other| other.name == key.name),
+    );
+    if let Some(namesake) = namesakes.first() {
+        let kind = names.kind;
+        finding = finding.fix(format!(
+            "{kind} {namesake} exists, but a policy must be in the same namespace as its target"
+        ));
+    }
+    finding.fix(format!("create {target}, or refer to an existing target"))
+}
+
+/// Fixes for the first `sectionName` that doesn't exist and is similar to the name of a listener, rule or port.
+pub(super) fn similar_section_fixes(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    policy: &RawObject,
+) -> Vec<Fix> {
+    for NamedTarget {
+        path,
+        kind,
+        key,
+        section,
+    } in named_targets(policy)
+    {
+        let Some(section) = section else { continue };
+        let object = context.outcome.resources.get(kind.names().kind, &key);
+        let Some(manifest) = object.and_then(|object| object.manifest().ok()) else {
+            continue;
+        };
+        let names = section_names(&manifest);
+        if names.contains(&section) {
+            continue;
+        }
+        let fixes = candidates::for_misspelled(section, names, |name| {
+            Fix::set(subject, &format!("{path}.sectionName"), name).did_you_mean(name)
+        });
+        if !fixes.is_empty() {
+            return fixes;
+        }
+    }
+    Vec::new()
+}
+
+/// The names of the listeners, rules or ports in a manifest.
+fn section_names(manifest: &Value) -> Vec<&str> {
+    let mut names = Vec::new();
+    for list in ["/spec/listeners", "/spec/rules", "/spec/ports"] {
+        if let Some(sections) = manifest.pointer(list).and_then(Value::as_array) {
+            names.extend(sections.iter().filter_map(|section| section.get("name")?.as_str()));
+        }
+    }
+    names
+}

@@ -1,0 +1,319 @@
+//! Findings for TLS handshakes with a backend that fail, and the BackendTLSPolicy that a backend needs.
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::raw_object::{PolicyTarget, RawKind};
+use gateway_evidence::certificate::Certificate;
+use gateway_evidence::requests::{EndpointProbe, OutcomeGroup};
+use gateway_findings::catalogue::BACKEND_TLS_FAILS;
+use gateway_findings::fix::{self, Fix};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_ir::tls::TlsUpstreamConfig;
+use serde_json::{Value, json};
+use x509_parser::pem::Pem;
+
+use super::rule::{RuleBackend, ServedRule};
+use crate::facts::{ExplainContext, value_at};
+
+/// A name that `certificate` is valid for.
+fn hostname(certificate: &Certificate, backend: &ReportedObject) -> String {
+    match certificate.names.first() {
+        Some(name) => name.replacen('*', &backend.name, 1),
+        None => backend.name.clone(),
+    }
+}
+
+/// A reference to the ConfigMap in `namespace` that has the CA of `certificate`.
+fn ca_reference(context: &ExplainContext<'_>, namespace: &str, certificate: &Certificate) -> Option<Value> {
+    let mut candidates = Vec::new();
+    for map in context.outcome.resources.config_maps().in_namespace(namespace) {
+        if context.may_name(ObjectKind::ConfigMap, &map.key())
+            && let Some(pem) = map.data.get("ca.crt")
+        {
+            candidates.push((&map.metadata.name, pem));
+        }
+    }
+
+    let name = match candidates.as_slice() {
+        // In a cluster, the agent keeps only the keys of a ConfigMap that nothing refers to.
+        [(only, pem)] if pem.is_empty() => only,
+        _ => candidates
+            .iter()
+            .find(|(_, pem)| has_issuer_of(pem, certificate))
+            .map(|(name, _)| name)?,
+    };
+    Some(json!([{"group": "", "kind": "ConfigMap", "name": name}]))
+}
+
+/// Whether one of the certificates in `pem` has issued `certificate`.
+fn has_issuer_of(pem: &str, certificate: &Certificate) -> bool {
+    let mut blocks = Pem::iter_from_buffer(pem.as_bytes()).map_while(Result::ok);
+    blocks.any(|block| {
+        block
+            .parse_x509()
+            .is_ok_and(|ca| ca.subject().to_string() == certificate.issuer)
+    })
+}
+
+/// The fix that creates a BackendTLSPolicy for a backend that presents `certificate`.
+pub(super) fn create_policy_fix(
+    context: &ExplainContext<'_>,
+    backend: &RuleBackend<'_>,
+    certificate: &Certificate,
+) -> Fix {
+    let ReportedObject { namespace, name, .. } = &backend.object;
+    let hostname = hostname(certificate, &backend.object);
+    let ca = ca_reference(context, namespace, certificate);
+    let validation = match &ca {
+        Some(ca) => json!({"hostname": hostname, "caCertificateRefs": ca}),
+        None => json!({"hostname": hostname, "wellKnownCACertificates": "System"}),
+    };
+
+    let names = RawKind::BackendTlsPolicy.names();
+    let fix = Fix::create(json!({
+        "apiVersion": names.api_version(),
+        "kind": names.kind,
+        "metadata": {"name": name, "namespace": namespace},
+        "spec": {"targetRefs": [target_reference(backend)], "validation": validation},
+    }));
+    if ca.is_some() {
+        fix
+    } else {
+        fix.with("or with `caCertificateRefs` if the issuer is a private CA")
+    }
+}
+
+/// A policy's reference to `backend`. It names the port if it can, since other ports of a Service may be plain.
+fn target_reference(backend: &RuleBackend<'_>) -> Value {
+    let ReportedObject { kind, name, .. } = &backend.object;
+    let group = ObjectKind::named(kind).map(|kind| kind.names().group);
+    let mut target = json!({"group": group, "kind": kind, "name": name});
+    if let Some(port_path) = backend.port_path()
+        && let Some(port_name) = value_at(&backend.manifest, &format!("{port_path}.name"))
+        && let Some(fields) = target.as_object_mut()
+    {
+        fields.insert("sectionName".to_owned(), port_name.clone());
+    }
+    target
+}
+
+/// The BackendTLSPolicy of `backend`.
+fn policy(rule: &ServedRule<'_>, backend: &ReportedObject) -> Option<ReportedObject> {
+    let names_backend =
+        |target: &PolicyTarget| matches!(target, PolicyTarget::Named { name, .. } if **name == *backend.name);
+    for id in rule.policies(RawKind::BackendTlsPolicy) {
+        if let Some(policy) = rule.context.outcome.resources.raw_objects().with_id(&id)
+            && *id.key.namespace == *backend.namespace
+            && policy.targets.iter().any(names_backend)
+        {
+            return Some(rule.context.subject_of(ExplainKind::Raw(id.kind), &id.key));
+        }
+    }
+    None
+}
+
+/// The finding for a backend that closes connections because Envoy has no client certificate for it.
+pub(super) fn lacks_certificate(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    probe: &EndpointProbe,
+) -> Option<Finding> {
+    let settings = backend.setting.tls.as_deref()?;
+    if !probe.wants_certificate || !settings.tls.client_certificates.is_empty() {
+        return None;
+    }
+    let owner = policy(rule, &backend.object).unwrap_or_else(|| backend.object.clone());
+    Some(requires_client_certificate(owner, &backend.object.to_string()))
+}
+
+/// The finding on `owner` that the backend `name` rejects Envoy as a client.
+fn requires_client_certificate(owner: ReportedObject, name: &str) -> Finding {
+    BACKEND_TLS_FAILS.found(owner, format!("{name} requires a client certificate that it trusts")).fix(
+        "set `spec.tls.backend.clientCertificateRef` of the Gateway, or `spec.backendTLS.clientCertificateRef` of its \
+         EnvoyProxy",
+    )
+}
+
+/// The finding for a handshake that fails. `certificate` is the one that the backend presents, if the agent saw it.
+pub(super) fn handshake_failure(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+    certificate: Option<&Certificate>,
+) -> Finding {
+    let handshake = FailedHandshake::new(rule, backend, certificate);
+    let outcome = &responses.outcome;
+    let error = format!("{} {}", outcome.reason, outcome.details)
+        .replace('_', " ")
+        .to_lowercase();
+    let mentions = |phrases: &[&str]| phrases.iter().any(|phrase| error.contains(phrase));
+
+    if mentions(&["wrong version number", "http request"]) {
+        handshake.plain_backend()
+    } else if mentions(&["expired"]) {
+        handshake.expired_certificate()
+    } else if mentions(&["san list", "san matcher", "subject alt"]) {
+        handshake.wrong_name()
+    } else if mentions(&["certificate verify failed"]) {
+        handshake.untrusted_issuer()
+    } else if mentions(&["certificate required", "alert bad certificate", "alert unknown ca"]) {
+        requires_client_certificate(handshake.owner, &handshake.backend_name)
+    } else if mentions(&[
+        "protocol version",
+        "unsupported protocol",
+        "handshake failure",
+        "no shared cipher",
+    ]) {
+        handshake.no_common_parameters()
+    } else {
+        handshake.other_failure()
+    }
+}
+
+/// What is known about a handshake that fails. Each method gives the finding for one cause.
+struct FailedHandshake<'a> {
+    context: &'a ExplainContext<'a>,
+    /// The backend, if the requests failed at a single one.
+    backend: Option<&'a RuleBackend<'a>>,
+    backend_name: String,
+    certificate: Option<&'a Certificate>,
+    /// The object that has the TLS settings: a BackendTLSPolicy, or else the backend, or else the Route.
+    owner: ReportedObject,
+    /// The path of those settings.
+    settings_path: &'static str,
+    /// The field among them that has the server name.
+    server_name_field: &'static str,
+}
+
+impl<'a> FailedHandshake<'a> {
+    fn new(rule: &ServedRule<'a>, backend: Option<&'a RuleBackend<'a>>, certificate: Option<&'a Certificate>) -> Self {
+        let mut handshake = Self {
+            context: rule.context,
+            backend,
+            backend_name: "a backend".to_owned(),
+            certificate,
+            owner: rule.subject(),
+            // Without a policy, the settings are those of a Backend.
+            settings_path: "spec.tls",
+            server_name_field: "sni",
+        };
+        if let Some(backend) = backend {
+            handshake.backend_name = backend.object.to_string();
+            handshake.owner = backend.object.clone();
+            if let Some(policy) = policy(rule, &backend.object) {
+                handshake.owner = policy;
+                handshake.settings_path = "spec.validation";
+                handshake.server_name_field = "hostname";
+            }
+        }
+        handshake
+    }
+
+    fn settings(&self) -> Option<&TlsUpstreamConfig> {
+        self.backend?.setting.tls.as_deref()
+    }
+
+    fn finding(&self, cause: String) -> Finding {
+        BACKEND_TLS_FAILS.found(self.owner.clone(), cause)
+    }
+
+    fn plain_backend(&self) -> Finding {
+        self.finding(format!(
+            "{} speaks plain HTTP, and Envoy connects with TLS",
+            self.backend_name
+        ))
+        .fix(format!(
+            "remove the TLS settings in {}, or use the backend's TLS port",
+            self.owner
+        ))
+    }
+
+    fn expired_certificate(&self) -> Finding {
+        let mut cause = format!("the certificate of {} expired", self.backend_name);
+        if let Some(certificate) = self.certificate {
+            cause = format!("{cause} on {}", certificate.not_after);
+        }
+        self.finding(cause)
+            .fix("renew the backend's certificate, and reload the backend")
+    }
+
+    fn wrong_name(&self) -> Finding {
+        // Envoy verifies `subjectAltNames` if they are set, and else the server name.
+        let has_alt_names = self.settings().is_some_and(|tls| !tls.subject_alt_names.is_empty());
+        let field = if has_alt_names {
+            "subjectAltNames"
+        } else {
+            self.server_name_field
+        };
+        let path = format!("{}.{field}", self.settings_path);
+        let expected = match self.settings().and_then(|tls| tls.sni.as_ref()) {
+            Some(server_name) if !has_alt_names => server_name.clone(),
+            _ => format!("a name in {path}"),
+        };
+
+        let mut finding = self.finding(format!(
+            "the certificate of {} isn't valid for {expected}",
+            self.backend_name
+        ));
+        if let Some(certificate) = self.certificate {
+            finding.cause = format!("{}; it is for {}", finding.cause, list(&certificate.names, "and"));
+            if !has_alt_names && let Some(backend) = self.backend {
+                finding = finding.fix(Fix::set(&self.owner, &path, hostname(certificate, &backend.object)));
+            }
+        }
+        finding
+            .fix(format!(
+                "make `{path}` and the names (SANs) of the backend's certificate agree"
+            ))
+            .at(path)
+    }
+
+    fn untrusted_issuer(&self) -> Finding {
+        let Self {
+            backend_name,
+            owner,
+            settings_path,
+            ..
+        } = self;
+        let uses_system_cas = self.settings().is_some_and(|tls| tls.use_system_trust_store);
+        let references_path = format!("{settings_path}.caCertificateRefs");
+        let path = if uses_system_cas {
+            format!("{settings_path}.wellKnownCACertificates")
+        } else {
+            references_path.clone()
+        };
+
+        let mut finding = self.finding(format!(
+            "the certificate of {backend_name} isn't signed by a CA that {owner} trusts"
+        ));
+        if let Some(certificate) = self.certificate {
+            finding.cause = format!("{}; its issuer is {}", finding.cause, certificate.issuer);
+            if let Some(ca) = ca_reference(self.context, &owner.namespace, certificate) {
+                let mut changes = Vec::new();
+                if uses_system_cas {
+                    changes.push(fix::remove(&path));
+                }
+                changes.push(fix::set(&references_path, ca));
+                finding = finding.fix(Fix::patch(owner, changes));
+            }
+        }
+        let advice =
+            format!("put the issuer's certificate into a ConfigMap as `ca.crt`, and name it in `{references_path}`");
+        finding.fix(advice).at(path)
+    }
+
+    fn no_common_parameters(&self) -> Finding {
+        let name = &self.backend_name;
+        let cause =
+            format!("{name} and Envoy have no TLS version or cipher in common, or it requires a client certificate");
+        self.finding(cause)
+            .fix("set `spec.backendTLS.maxVersion: \"1.3\"` or `ciphers` in the Gateway's EnvoyProxy")
+    }
+
+    fn other_failure(&self) -> Finding {
+        self.finding(format!("the TLS handshake with {} fails", self.backend_name))
+            .fix("read the backend's log; Envoy's own error is in the evidence")
+    }
+}

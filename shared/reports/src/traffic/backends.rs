@@ -1,0 +1,549 @@
+//! Findings for requests that fail at a backend: its own errors, connections, protocols and health.
+
+use gateway_api::raw_object::RawKind;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::requests::{EndpointProbe, OutcomeGroup, RequestOutcome};
+use gateway_findings::catalogue::{self, FindingType};
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::list;
+use gateway_ir::destination::{AppProtocol, DestinationEndpoint, DestinationSetting};
+use gateway_resources::ServiceOwner;
+use gateway_translate::decision::RouteKind;
+use serde_json::{Value, json};
+
+use super::rule::{RuleBackend, ServedRule, Setting, addresses};
+use super::{backend_tls, stages};
+use crate::facts::{ExplainContext, value_at};
+
+/// A finding that says what the backend `does`. It is on the backend, or on the Route if the requests failed at
+/// several.
+fn backend_finding(
+    definition: FindingType,
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    does: &str,
+) -> Finding {
+    match backend {
+        Some(backend) => definition.found(backend.object.clone(), format!("{} {does}", backend.object)),
+        None => definition
+            .found(rule.subject(), format!("a backend {does}"))
+            .at(rule.path("backendRefs")),
+    }
+}
+
+/// What the agent found at one of the endpoints.
+pub(super) fn probe<'f>(
+    context: &ExplainContext<'f>,
+    endpoints: impl IntoIterator<Item = impl AsRef<str>>,
+) -> Option<&'f EndpointProbe> {
+    endpoints
+        .into_iter()
+        .find_map(|address| context.live?.probes.get(address.as_ref()))
+}
+
+/// The pods of the Service `backend` that have one of these addresses.
+pub(super) fn pods(context: &ExplainContext<'_>, backend: &ReportedObject, endpoints: &[String]) -> Vec<String> {
+    if backend.kind != "Service" {
+        return Vec::new();
+    }
+    let hosts: Vec<&str> = endpoints.iter().filter_map(|address| host_of(address)).collect();
+
+    let mut pods = Vec::new();
+    for slice in context
+        .outcome
+        .resources
+        .slices_of(ServiceOwner::Service, &backend.object_key())
+    {
+        for endpoint in &slice.endpoints {
+            if endpoint
+                .addresses
+                .iter()
+                .any(|address| hosts.contains(&address.as_str()))
+                && let Some(pod) = &endpoint.target_ref
+                && let Some(name) = &pod.name
+            {
+                pods.push(name.clone());
+            }
+        }
+    }
+    pods
+}
+
+/// The IP address in `10.1.0.4:8080` or `[fd00::4]:8080`.
+fn host_of(address: &str) -> Option<&str> {
+    let (host, _port) = address.rsplit_once(':')?;
+    Some(host.trim_matches(['[', ']']))
+}
+
+/// Adds the pods behind `responses`, and how to read their log.
+fn with_log(finding: Finding, context: &ExplainContext<'_>, responses: &OutcomeGroup) -> Finding {
+    let pods = pods(context, &finding.object, &responses.endpoints);
+    let Some(pod) = pods.first() else {
+        return finding.fix("read the application's log");
+    };
+    let logs = ShellCommand::new("kubectl logs")
+        .argument(pod)
+        .namespace(&finding.object.namespace);
+    let fix = format!("read the application's log: {logs}");
+    finding.fact("pods", list(&pods, "and")).fix(fix)
+}
+
+/// The finding for a backend that responds with an error status.
+pub(super) fn application_error(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
+    let definition = if responses.cause() == Cause::GrpcError {
+        catalogue::GRPC_ERROR
+    } else {
+        catalogue::BACKEND_ERROR
+    };
+    let status = stages::status(&responses.outcome);
+    let does = format!("itself responds with {status}; the gateway works");
+    let finding = backend_finding(definition, rule, backend, &does);
+    with_log(finding, rule.context, responses)
+}
+
+/// The finding for a backend whose errors `responseOverride` turns into another status.
+pub(super) fn hidden_errors(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
+    let does = "itself responds with 5xx, which `responseOverride` hides";
+    let finding = backend_finding(catalogue::BACKEND_ERROR, rule, backend, does);
+    with_log(finding, rule.context, responses)
+}
+
+/// The finding for requests that get no connection to a backend, with the connect timeout if that is what ended them.
+pub(super) fn connect_failure(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
+    let finding = unreachable(
+        rule.context,
+        rule.subject(),
+        &rule.path("backendRefs"),
+        backend,
+        responses,
+    );
+    if !is_connect_timeout(&responses.outcome) {
+        return finding;
+    }
+    let timeout = match rule.setting(RawKind::BackendTrafficPolicy, "spec.timeout.tcp.connectTimeout") {
+        Some(setting) => format!("{} in {} of {}", setting.value_text(), setting.path, setting.object),
+        None => "10s, the default".to_owned(),
+    };
+    finding.fact("connect timeout", timeout)
+}
+
+fn is_connect_timeout(outcome: &RequestOutcome) -> bool {
+    outcome.details.contains("connection_timeout")
+}
+
+/// What a backend does with the connections that have this `outcome`.
+fn describe_connect_failure(outcome: &RequestOutcome) -> &'static str {
+    let reason = outcome.reason.to_lowercase().replace(' ', "_");
+    if is_connect_timeout(outcome) {
+        "doesn't respond to connections"
+    } else if reason.contains("connection_refused") {
+        "refuses connections"
+    } else {
+        "can't be reached"
+    }
+}
+
+/// The finding for a backend that Envoy gets no connection to. Without a single backend, it is on `route`, at the field
+/// `references_path`.
+pub(super) fn unreachable(
+    context: &ExplainContext<'_>,
+    route: ReportedObject,
+    references_path: &str,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
+    let endpoints = list(&responses.endpoints, "and");
+    let does = describe_connect_failure(&responses.outcome);
+    let is_timeout = is_connect_timeout(&responses.outcome);
+    let advice = if is_timeout {
+        format!("allow traffic from the Envoy proxies to {endpoints} in NetworkPolicies and firewalls")
+    } else {
+        format!("start the application at {endpoints}")
+    };
+    let Some(backend) = backend else {
+        let cause = format!("a backend {does} at {endpoints}");
+        return catalogue::NO_CONNECTION
+            .found(route, cause)
+            .at(references_path)
+            .fix(advice);
+    };
+
+    let object = &backend.object;
+    let mut finding = catalogue::NO_CONNECTION.found(object.clone(), format!("{object} {does} at {endpoints}"));
+    if let Some((path, name)) = dns_name(backend) {
+        finding.cause = format!("{}, which {name} resolves to in DNS", finding.cause);
+        return finding
+            .at(path)
+            .fix(format!("check the DNS record of {name}"))
+            .fix(advice);
+    }
+    if !is_timeout && let Some(path) = backend.address_path() {
+        let finding = finding
+            .fix(format!("{advice}, or correct `{path}` of {object}"))
+            .at(path);
+        return with_log(finding, context, responses);
+    }
+    finding.fix(advice)
+}
+
+/// The finding for a backend that expects TLS and gets plain HTTP.
+pub(super) fn expects_tls(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    responses: &OutcomeGroup,
+) -> Option<Finding> {
+    if backend.setting.tls.is_some() {
+        return None;
+    }
+    let certificate = probe(rule.context, &responses.endpoints)?.certificate.as_ref()?;
+    let names = list(&certificate.names, "and");
+    let finding = wrong_protocol(rule, backend, "speaks TLS, and Envoy sends it plain HTTP")
+        .fact("certificate", format!("for {names}, issued by {}", certificate.issuer))
+        .fix(backend_tls::create_policy_fix(rule.context, backend, certificate));
+    Some(finding)
+}
+
+fn wrong_protocol(rule: &ServedRule<'_>, backend: &RuleBackend<'_>, does: &str) -> Finding {
+    backend_finding(catalogue::WRONG_PROTOCOL, rule, Some(backend), does)
+}
+
+/// The finding for a backend that speaks HTTP without the PROXY header that Envoy sends it.
+pub(super) fn rejects_proxy_header(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    responses: &OutcomeGroup,
+) -> Option<Finding> {
+    if !probe(rule.context, &responses.endpoints)?.http1 {
+        return None;
+    }
+    let setting = rule.setting(RawKind::BackendTrafficPolicy, "spec.proxyProtocol")?;
+    let cause = format!(
+        "Envoy sends a PROXY protocol header, and {} doesn't expect one",
+        backend.object
+    );
+    let finding = catalogue::WRONG_PROTOCOL
+        .found(setting.object.clone(), cause)
+        .fix(Fix::remove(&setting.object, &setting.path))
+        .fix("enable the PROXY protocol in the backend")
+        .at(setting.path);
+    Some(finding)
+}
+
+/// The finding for a backend whose endpoint is the listener that the rule is attached to.
+pub(super) fn routing_loop(rule: &ServedRule<'_>) -> Option<Finding> {
+    // A rewritten request may be meant for another Route.
+    if rule.ir.url_rewrite.is_some() {
+        return None;
+    }
+    let fleets = rule
+        .context
+        .live?
+        .fleets
+        .keys()
+        .filter_map(|ir_key| rule.context.infra(ir_key));
+    let gateway_addresses: Vec<&String> = fleets.flat_map(|infra| &infra.addresses).collect();
+    let is_the_listener = |endpoint: &DestinationEndpoint| {
+        i32::try_from(endpoint.port) == Ok(rule.listener.port) && gateway_addresses.contains(&&endpoint.host)
+    };
+
+    let mut settings = rule.settings().into_iter().map(|(_, setting)| setting);
+    let looping = settings.find(|setting| setting.endpoints.iter().any(is_the_listener))?;
+    let backend = RuleBackend::from_setting(rule.context, looping)?;
+    let does = "leads back to the Gateway's own listener, so requests loop";
+    let finding = backend_finding(catalogue::ENVOY_ERROR, rule, Some(&backend), does);
+    Some(finding.fix(format!("give {} the application's address and port", backend.object)))
+}
+
+/// The field that makes Envoy use HTTP/2 for a backend.
+struct Http2Field {
+    path: String,
+    /// Its value for HTTP/2 without TLS.
+    h2c_value: Value,
+}
+
+fn http2_field(backend: &RuleBackend<'_>) -> Option<Http2Field> {
+    if backend.object.kind == "Backend" {
+        return Some(Http2Field {
+            path: "spec.appProtocols".to_owned(),
+            h2c_value: json!(["gateway.envoyproxy.io/h2c"]),
+        });
+    }
+    Some(Http2Field {
+        path: format!("{}.appProtocol", backend.port_path()?),
+        h2c_value: json!("kubernetes.io/h2c"),
+    })
+}
+
+/// Whether Envoy uses HTTP/2 for `backend`.
+fn gets_http2(backend: &RuleBackend<'_>) -> bool {
+    matches!(backend.setting.protocol, Some(AppProtocol::Http2 | AppProtocol::Grpc))
+}
+
+/// The fix for a backend that closes a reused connection just as Envoy sends a request on it.
+fn retry_on_reset(rule: &ServedRule<'_>) -> Option<Fix> {
+    if rule.ir.retry.is_some() || rule.setting(RawKind::BackendTrafficPolicy, "spec.retry").is_some() {
+        return None;
+    }
+    let retry = json!({"numRetries": 2, "retryOn": {"triggers": ["reset"]}});
+    Some(
+        rule.set_in_policy("spec.retry", retry)
+            .with("if its requests are safe to repeat"),
+    )
+}
+
+/// The finding for a backend that resets requests. `is_partial` means that others succeed.
+pub(super) fn reset(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+    is_partial: bool,
+) -> Finding {
+    let outcome = &responses.outcome;
+    let probe = probe(rule.context, &responses.endpoints);
+    let speaks_http1 = probe.is_some_and(|probe| probe.http1);
+    let does = describe_reset(outcome, speaks_http1, backend.is_some_and(gets_http2));
+    let finding = backend_finding(catalogue::BACKEND_RESETS, rule, backend, does);
+    let finding = with_log(finding, rule.context, responses);
+
+    // A few clean resets are most likely of reused connections that the backend has just closed.
+    if is_partial && !is_protocol_error(outcome) && !outcome.is_cut() && !outcome.is_upgrade {
+        return finding.fixes(retry_on_reset(rule)).fix(
+            "if it closes idle or long-used connections, set `timeout.http.connectionIdleTimeout` or \
+             `circuitBreaker.maxRequestsPerConnection` of a BackendTrafficPolicy below its limits",
+        );
+    }
+
+    // Otherwise the backend may speak another protocol.
+    let Some(backend) = backend else { return finding };
+    let Some(http2) = http2_field(backend) else {
+        return finding;
+    };
+    if let Some(mismatch) = protocol_mismatch(rule, backend, responses, &http2) {
+        return mismatch;
+    }
+    if backend.setting.tls.is_some() || gets_http2(backend) || speaks_http1 {
+        return finding;
+    }
+
+    // The agent can't reach the endpoint, or doesn't recognize its protocol.
+    let use_http2 = Fix::set(&backend.object, &http2.path, http2.h2c_value).with("if it speaks HTTP/2 or gRPC");
+    finding
+        .fix(format!(
+            "if it speaks TLS, add a BackendTLSPolicy for {}",
+            backend.object
+        ))
+        .fix("if it expects the PROXY protocol, set `spec.proxyProtocol` in a BackendTrafficPolicy")
+        .fix(use_http2.by_hand())
+}
+
+/// Whether Envoy couldn't parse the backend's response.
+fn is_protocol_error(outcome: &RequestOutcome) -> bool {
+    outcome.flags.contains("UPE")
+}
+
+/// What a backend does that resets requests with this `outcome`. `speaks_http1` is what a probe has found.
+fn describe_reset(outcome: &RequestOutcome, speaks_http1: bool, gets_http2: bool) -> &'static str {
+    if outcome.is_cut() {
+        "closes the connection before its response is complete"
+    } else if outcome.details.contains("remote_re") {
+        "resets the stream without a response"
+    } else if !is_protocol_error(outcome) {
+        "closes the connection without a response"
+    } else if !speaks_http1 {
+        "doesn't respond with valid HTTP"
+    } else if gets_http2 {
+        "resets the HTTP/2 stream with a protocol error, or sends invalid response headers"
+    } else {
+        // Envoy logs the same for both.
+        "sends response headers that are invalid, or over Envoy's limit of 80 KiB or 100 headers"
+    }
+}
+
+/// The finding for a backend that resets requests because Envoy uses a protocol that it doesn't speak.
+fn protocol_mismatch(
+    rule: &ServedRule<'_>,
+    backend: &RuleBackend<'_>,
+    responses: &OutcomeGroup,
+    http2: &Http2Field,
+) -> Option<Finding> {
+    if let Some(finding) = expects_tls(rule, backend, responses) {
+        return Some(finding);
+    }
+    let path = &http2.path;
+    let is_http2_configured = value_at(&backend.manifest, path).is_some();
+    if responses.outcome.is_upgrade && gets_http2(backend) && is_http2_configured {
+        let does = format!("doesn't accept WebSockets over HTTP/2, which Envoy uses because of `{path}`");
+        return Some(
+            wrong_protocol(rule, backend, &does)
+                .at(path)
+                .fix(Fix::remove(&backend.object, path)),
+        );
+    }
+
+    // A probe shows only the HTTP versions that an endpoint speaks without TLS.
+    if backend.setting.tls.is_some() {
+        return None;
+    }
+    let probe = probe(rule.context, &responses.endpoints)?;
+    if !gets_http2(backend) && probe.h2c && !probe.http1 {
+        let does = "speaks only HTTP/2 (h2c or gRPC), and Envoy sends it HTTP/1.1";
+        let use_http2 = Fix::set(&backend.object, path, http2.h2c_value.clone());
+        return Some(wrong_protocol(rule, backend, does).at(path).fix(use_http2));
+    }
+    if gets_http2(backend) && probe.http1 && !probe.h2c {
+        if rule.route.kind == RouteKind::Grpc {
+            let does = "speaks only HTTP/1.1, and a GRPCRoute needs HTTP/2";
+            return Some(wrong_protocol(rule, backend, does).fix("use the backend's gRPC port, or an HTTPRoute"));
+        }
+        if is_http2_configured {
+            let does = "speaks only HTTP/1.1, and Envoy sends it HTTP/2";
+            return Some(
+                wrong_protocol(rule, backend, does)
+                    .at(path)
+                    .fix(Fix::remove(&backend.object, path)),
+            );
+        }
+    }
+    None
+}
+
+/// The finding for a backend without a healthy endpoint. `endpoints` is how many Envoy has, if that is known.
+pub(super) fn unhealthy(rule: &ServedRule<'_>, settings: &[&DestinationSetting], endpoints: Option<usize>) -> Finding {
+    let active_check = health_check_setting(rule, "active");
+    let passive_check = health_check_setting(rule, "passive");
+    let backends: Vec<RuleBackend<'_>> = settings
+        .iter()
+        .filter_map(|setting| RuleBackend::from_setting(rule.context, setting))
+        .collect();
+
+    // Without a health check, an endpoint that Envoy has is healthy.
+    let has_no_endpoint = match endpoints {
+        Some(number) => number == 0,
+        None => active_check.is_none() && passive_check.is_none(),
+    };
+    if has_no_endpoint && let Some(finding) = backends.iter().find_map(unresolved) {
+        return finding;
+    }
+
+    let definition = catalogue::NO_HEALTHY_ENDPOINT;
+    let names = list(backends.iter().map(|backend| backend.object.to_string()), "and");
+    if has_only_unready_endpoints(settings) {
+        let finding = definition.found(rule.subject(), format!("no endpoint of {names} is ready"));
+        finding.fix(format!("check why no pod of {names} is ready"))
+    } else if let Some(check) = active_check {
+        failed_health_check(rule, settings, check, &names)
+    } else if let Some(check) = passive_check {
+        ejected_endpoints(check, &names)
+    } else if rule.ir.is_dynamic_resolver() {
+        let cause = "the hosts of the requests don't resolve in DNS, or resolve to blocked addresses";
+        definition
+            .found(rule.subject(), cause)
+            .fix("check the Host header of the requests")
+    } else {
+        definition
+            .found(rule.subject(), format!("Envoy has no endpoint for {names}"))
+            .fix(definition.fix)
+    }
+}
+
+/// A `field` within `spec.healthCheck` of the rule's BackendTrafficPolicy.
+fn health_check_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
+    rule.setting(RawKind::BackendTrafficPolicy, &format!("spec.healthCheck.{field}"))
+}
+
+/// Whether the backends have endpoints, and none of them is ready.
+fn has_only_unready_endpoints(settings: &[&DestinationSetting]) -> bool {
+    let mut endpoints = settings.iter().flat_map(|setting| &setting.endpoints).peekable();
+    endpoints.peek().is_some() && endpoints.all(|endpoint| endpoint.draining)
+}
+
+/// The finding for an active health `check` that fails at every endpoint of the backends with these `names`.
+fn failed_health_check(
+    rule: &ServedRule<'_>,
+    settings: &[&DestinationSetting],
+    check: Setting,
+    names: &str,
+) -> Finding {
+    let (description, path) = match health_check_setting(rule, "active.http.path") {
+        Some(http_path) => (
+            format!("the health check of {}", http_path.value_text()),
+            http_path.path,
+        ),
+        None => ("the active health check".to_owned(), check.path),
+    };
+    let mut cause = format!("{description} fails at every endpoint of {names}");
+    if let Some(probe) = probe(rule.context, settings.iter().flat_map(|setting| addresses(setting)))
+        && let Some(result) = &probe.health
+    {
+        cause = format!("{cause}: it gets {result}");
+    }
+
+    let fields = match health_check_setting(rule, "active.http.hostname") {
+        Some(hostname) => format!("`{path}` or `hostname` ({})", hostname.value_text()),
+        None => format!("`{path}`"),
+    };
+    let fix = format!(
+        "correct {fields} of {}, or make the application pass the check",
+        check.object
+    );
+    catalogue::NO_HEALTHY_ENDPOINT
+        .found(check.object, cause)
+        .at(path)
+        .fix(fix)
+}
+
+/// The finding for a passive health `check` that has ejected every endpoint of the backends with these `names`.
+fn ejected_endpoints(check: Setting, names: &str) -> Finding {
+    let Setting { object, path, value: _ } = check;
+    catalogue::NO_HEALTHY_ENDPOINT
+        .found(
+            object,
+            format!("outlier detection has ejected every endpoint of {names} after errors"),
+        )
+        .fix("read the application's log; endpoints return after `baseEjectionTime`")
+        .fix(format!(
+            "lower `{path}.maxEjectionPercent` to keep some endpoints in use"
+        ))
+        .at(path)
+}
+
+/// The first DNS name of a Backend, with its path.
+fn dns_name<'b>(backend: &'b RuleBackend<'_>) -> Option<(String, &'b str)> {
+    let endpoints = value_at(&backend.manifest, "spec.endpoints")?.as_array()?;
+    for (index, endpoint) in endpoints.iter().enumerate() {
+        if let Some(name) = endpoint.pointer("/fqdn/hostname").and_then(Value::as_str) {
+            return Some((format!("spec.endpoints[{index}].fqdn.hostname"), name));
+        }
+    }
+    None
+}
+
+/// The finding for a Backend whose DNS name doesn't resolve, if it has one.
+pub(super) fn unresolved(backend: &RuleBackend<'_>) -> Option<Finding> {
+    let object = &backend.object;
+    let (path, name) = dns_name(backend)?;
+    let finding = catalogue::NO_HEALTHY_ENDPOINT
+        .found(
+            object.clone(),
+            format!("the DNS name {name} of {object} doesn't resolve"),
+        )
+        .fix(format!(
+            "correct `{path}`, or create the DNS record; use the full name of a Service"
+        ))
+        .at(path);
+    Some(finding)
+}

@@ -1,0 +1,108 @@
+//! What came before the recent requests: the last configuration change, an outage, and successes that weren't logged.
+
+use std::borrow::Cow;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::counters::LastIncrease;
+use gateway_evidence::live::AdminFacts;
+use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleRequests};
+use gateway_findings::catalogue::NOT_RECOVERED;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::age;
+
+use super::rule::ServedRule;
+use super::stages;
+use crate::facts::ExplainContext;
+use crate::facts::provenance::clusters;
+
+/// Adds the last change of one of `objects`, by kind, before `responses` began.
+pub(super) fn with_last_change(
+    finding: Finding,
+    context: &ExplainContext<'_>,
+    responses: &OutcomeGroup,
+    objects: impl Fn() -> Vec<(String, ObjectKey)>,
+) -> Finding {
+    let Some(change) = last_change_before(context, responses.first, objects) else {
+        return finding;
+    };
+    let object = if context.may_name(change.kind.row(), &change.key) {
+        context.subject_of(change.kind, &change.key).to_string()
+    } else {
+        format!("a {}", change.kind.kind())
+    };
+    let interval = age((change.age - responses.first) / 1000);
+    finding.fact("changed", format!("{object}, {interval} before this began"))
+}
+
+/// The last change of one of `objects` that is at least `min_age` milliseconds old.
+fn last_change_before<'f>(
+    context: &ExplainContext<'f>,
+    min_age: u64,
+    objects: impl Fn() -> Vec<(String, ObjectKey)>,
+) -> Option<&'f ObjectChange> {
+    let mut earlier = context
+        .live?
+        .changes
+        .iter()
+        .filter(|change| change.age >= min_age)
+        .peekable();
+    // Listing the objects is costly, so don't if nothing has changed.
+    earlier.peek()?;
+    let objects = objects();
+    earlier
+        .filter(|change| {
+            objects
+                .iter()
+                .any(|(kind, key)| kind == change.kind.kind() && *key == change.key)
+        })
+        .min_by_key(|change| change.age)
+}
+
+/// The finding for a Route whose last requests or connections failed, and that has had none since.
+pub(super) fn not_recovered(route: ReportedObject, unit: &str, outage: &OutcomeGroup) -> Finding {
+    let cause = format!(
+        "no {unit} has succeeded since an outage: the last one {} {} ago",
+        stages::stop(outage).outcome,
+        age(outage.last / 1000)
+    );
+    stages::with_evidence(NOT_RECOVERED.found(route, cause), outage).fix(NOT_RECOVERED.fix)
+}
+
+/// The `requests` of `rule`, corrected by the success counters of its clusters. A busy proxy logs only a few successes
+/// of a quiet rule.
+pub(super) fn with_counters<'r>(
+    requests: &'r RuleRequests,
+    rule: &ServedRule<'_>,
+    admins: &[&AdminFacts],
+) -> Cow<'r, RuleRequests> {
+    let mut corrected = Cow::Borrowed(requests);
+    if requests.sampling <= 1 || admins.is_empty() || clusters(rule.ir).next().is_none() {
+        return corrected;
+    }
+    let mut increases: Vec<&LastIncrease> = Vec::new();
+    for cluster in clusters(rule.ir) {
+        increases.extend(admins.iter().filter_map(|admin| admin.counters.successes.get(&cluster)));
+    }
+
+    // All times are ages, so the lower one is later.
+    let last_failure = requests.last_failures.first();
+    let has_later_success = last_failure.is_some_and(|failure| {
+        increases
+            .iter()
+            .any(|increase| increase.at_most.is_some_and(|age| age <= *failure))
+    });
+    let has_missed_no_success = match requests.last_failures.iter().take(3).next_back() {
+        // No counter has grown during the last three failures.
+        Some(failure) => increases.iter().all(|increase| increase.at_least >= *failure),
+        None => increases.is_empty(),
+    };
+
+    if has_later_success {
+        let corrected = corrected.to_mut();
+        corrected.outage = None;
+        corrected.successes_in_a_row = requests.successes_in_a_row.max(1);
+    } else if has_missed_no_success {
+        corrected.to_mut().sampling = 1;
+    }
+    corrected
+}

@@ -1,0 +1,224 @@
+//! Findings for the connections of TCP and TLS Routes.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::requests::{OutcomeGroup, RuleRequests, TrafficHealth};
+use gateway_findings::catalogue::{self, FindingType};
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_translate::decision::RouteFragment;
+
+use super::backends::{Destination, only_rule_finding};
+use crate::facts::ExplainContext;
+use crate::facts::traffic::RuleFinding;
+use crate::layers::endpoints::failing_endpoints;
+use crate::traffic::rule::{RuleBackend, addresses};
+use crate::traffic::{backends, history, stages};
+
+/// What is counted.
+const UNIT: &str = "connection";
+
+/// `connections`, with short replies as successes if their endpoint is known to speak TLS: resumed sessions are short.
+pub(crate) fn with_probes<'c>(context: &ExplainContext<'_>, connections: &'c RuleRequests) -> Cow<'c, RuleRequests> {
+    let is_resumed = |group: &OutcomeGroup| {
+        group.cause() == Cause::ShortReply
+            && backends::probe(context, &group.endpoints).is_some_and(|probe| probe.certificate.is_some())
+    };
+    if !connections.others.iter().any(is_resumed) {
+        return Cow::Borrowed(connections);
+    }
+
+    let mut corrected = connections.clone();
+    for resumed in corrected.others.extract_if(.., |group| is_resumed(group)) {
+        corrected.succeeded += resumed.count;
+    }
+    corrected.streak.length = 0;
+    Cow::Owned(corrected)
+}
+
+/// The endpoint to probe, if a passthrough route may lead to a port without TLS.
+pub(in crate::traffic) fn endpoint_to_probe(
+    route: &RouteFragment,
+    ir_key: &str,
+    connections: &RuleRequests,
+) -> Option<String> {
+    let short_replies = connections
+        .others
+        .iter()
+        .find(|group| group.cause() == Cause::ShortReply)?;
+    let mut configured = Destination::in_fleet(route, ir_key)
+        .settings
+        .into_iter()
+        .flat_map(addresses);
+    configured.find(|address| short_replies.endpoints.contains(address))
+}
+
+/// The findings for the `connections` of `route` in one fleet.
+pub(in crate::traffic) fn rule_findings(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    ir_key: &Arc<str>,
+    connections: &RuleRequests,
+) -> Vec<RuleFinding> {
+    let connections = with_probes(context, connections);
+    let destination = Destination::in_fleet(route, ir_key);
+    let subject = context.subject(route.kind.kind(), &route.key);
+    // A connection is only logged when it ends, so open ones may have succeeded after those that failed to connect.
+    // Such failures count as an outage only if the endpoints' counters agree.
+    let counters_agree = may_refuse_connections(context, ir_key, &destination);
+    let is_current = |group: &OutcomeGroup| counters_agree || group.cause() != Cause::Connect;
+
+    let mut findings = Vec::new();
+    if let Some(outage) = &connections.outage
+        && is_current(outage)
+    {
+        let finding = history::not_recovered(subject.clone(), UNIT, outage);
+        findings.push(only_rule_finding(ir_key, finding, None));
+    }
+
+    for (rank, group) in connections.judged_outcomes().enumerate() {
+        let backend = destination.backend(context, &group.endpoints);
+        let proof = plain_backend_finding(context, &subject, backend.as_ref(), group);
+        let Some(severity) = severity(&connections, group, rank, proof.is_some(), is_current(group)) else {
+            continue;
+        };
+        let finding = proof.unwrap_or_else(|| finding_for_outcome(context, &subject, backend.as_ref(), group));
+        let finding = with_counts(Finding { severity, ..finding }, &connections, group);
+        let finding =
+            history::with_last_change(finding, context, group, || involved_objects(&subject, backend.as_ref()));
+        findings.push(only_rule_finding(ir_key, finding, backend));
+    }
+    findings
+}
+
+/// Whether a proxy's counters show a failing endpoint of `destination`, or no counters are known.
+fn may_refuse_connections(context: &ExplainContext<'_>, ir_key: &str, destination: &Destination<'_>) -> bool {
+    let admins = context.admin_facts(ir_key);
+    for admin in &admins {
+        for cluster in &destination.clusters {
+            if failing_endpoints(admin, cluster).next().is_some() {
+                return true;
+            }
+        }
+    }
+    admins.is_empty()
+}
+
+/// How severe `group` is, the outcome with this `rank` by frequency; `None` if it needs no finding. `is_proven` means
+/// that a probe shows that no client can succeed, and `is_current` that no open connection disproves it.
+fn severity(
+    connections: &RuleRequests,
+    group: &OutcomeGroup,
+    rank: usize,
+    is_proven: bool,
+    is_current: bool,
+) -> Option<Severity> {
+    let health = connections.health();
+    let is_outage = group.failed && health == TrafficHealth::Failing && is_current;
+    if is_outage || (is_proven && connections.succeeded == 0) {
+        return Some(Severity::Error);
+    }
+    let is_notable_failure = group.failed && connections.has_notable_failures();
+    let is_main_outcome = rank == 0 && connections.serves_none();
+    (is_notable_failure || is_main_outcome || is_proven).then_some(Severity::Warning)
+}
+
+/// Adds how many of `connections` are in `group`, and the evidence.
+fn with_counts(mut finding: Finding, connections: &RuleRequests, group: &OutcomeGroup) -> Finding {
+    let share = stages::describe_share(UNIT, connections, group);
+    let verb = if group.failed { "failed" } else { "ended that way" };
+    finding.cause = format!("{}; {share} {verb}", finding.cause);
+    stages::with_evidence(finding, group)
+}
+
+/// The Route and its backend, each with its kind.
+fn involved_objects(route: &ReportedObject, backend: Option<&RuleBackend<'_>>) -> Vec<(String, ObjectKey)> {
+    let mut objects = vec![(route.kind.clone(), route.object_key())];
+    if let Some(backend) = backend {
+        objects.push((backend.object.kind.clone(), backend.key()));
+    }
+    objects
+}
+
+/// The object to blame for a backend's behavior, and the backend's name in messages.
+fn blamed_backend(route: &ReportedObject, backend: Option<&RuleBackend<'_>>) -> (ReportedObject, String) {
+    match backend {
+        Some(backend) => (backend.object.clone(), backend.object.to_string()),
+        None => (route.clone(), "the backend".to_owned()),
+    }
+}
+
+/// The finding for the short replies of a passthrough route, if a probe proves that the backend doesn't speak TLS.
+fn plain_backend_finding(
+    context: &ExplainContext<'_>,
+    route: &ReportedObject,
+    backend: Option<&RuleBackend<'_>>,
+    group: &OutcomeGroup,
+) -> Option<Finding> {
+    let probe = backends::probe(context, &group.endpoints)?;
+    if group.cause() != Cause::ShortReply || !(probe.http1 || probe.h2c) {
+        return None;
+    }
+    let (object, name) = blamed_backend(route, backend);
+    let cause = format!("{name} doesn't speak TLS on this port, and the listener passes TLS through");
+    let mut finding = catalogue::WRONG_PROTOCOL.found(object, cause);
+    finding.path = backend.and_then(RuleBackend::address_path);
+    Some(finding.fix("use the backend's TLS port, or end TLS at the listener"))
+}
+
+/// The table from cause to finding.
+fn finding_for_outcome(
+    context: &ExplainContext<'_>,
+    route: &ReportedObject,
+    backend: Option<&RuleBackend<'_>>,
+    group: &OutcomeGroup,
+) -> Finding {
+    let (object, name) = blamed_backend(route, backend);
+    match group.cause() {
+        Cause::ShortReply => {
+            let cause = format!("{name} sends less than a TLS handshake takes, so it may not speak TLS");
+            with_standard_fix(catalogue::NO_REPLY, object, cause)
+        }
+        Cause::NoReply => catalogue::NO_REPLY
+            .found(object, format!("{name} sends nothing back"))
+            .fix("this is intended if the protocol has no replies")
+            .fix(catalogue::NO_REPLY.fix),
+        Cause::Connect => backends::unreachable(context, route.clone(), "spec.rules[0].backendRefs", backend, group),
+        Cause::Tls => {
+            let cause = format!("the TLS handshake with {name} fails");
+            with_standard_fix(catalogue::BACKEND_TLS_FAILS, object, cause)
+        }
+        Cause::NoHealthyUpstream => backend.and_then(backends::unresolved).unwrap_or_else(|| {
+            let cause = format!("Envoy has no healthy endpoint for {name}");
+            with_standard_fix(catalogue::NO_HEALTHY_ENDPOINT, object, cause)
+        }),
+        Cause::Overflow => catalogue::CIRCUIT_BREAKER
+            .found(
+                route.clone(),
+                "the circuit breaker is open: `maxConnections` is reached",
+            )
+            .fix("scale the backend, or raise `spec.circuitBreaker.maxConnections` in a BackendTrafficPolicy"),
+        Cause::IdleConnection => catalogue::NO_SUCCESS
+            .found(
+                route.clone(),
+                "the idle timeout closes connections within a minute of their start",
+            )
+            .fix("if clients pause for longer, raise `spec.timeout.tcp.idleTimeout` in the ClientTrafficPolicy"),
+        Cause::Denied => catalogue::ALL_DENIED
+            .found(
+                route.clone(),
+                "an authorization rule or the default action of its SecurityPolicy denies connections",
+            )
+            .fix("if that isn't intended, correct `spec.authorization` of the SecurityPolicy"),
+        _ => {
+            let cause = format!("connections stop at the {} stage", stages::stop(group).stage.label());
+            with_standard_fix(catalogue::NO_SUCCESS, route.clone(), cause)
+        }
+    }
+}
+
+fn with_standard_fix(definition: FindingType, object: ReportedObject, cause: String) -> Finding {
+    definition.found(object, cause).fix(definition.fix)
+}

@@ -1,0 +1,453 @@
+//! Findings for requests that run into a limit: timeouts, circuit breakers, sizes, and the denials of policies.
+
+use gateway_api::duration::Duration;
+use gateway_api::kubernetes::quantity::Quantity;
+use gateway_api::raw_object::RawKind::{
+    self, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
+};
+use gateway_evidence::cause::Cause;
+use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
+use gateway_findings::catalogue;
+use gateway_findings::fix::{self, Fix};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder;
+use gateway_translate::decision::RouteKind;
+use serde_json::{Map, Value, json};
+
+use super::refusals::filter_setting;
+use super::rule::{ServedRule, Setting};
+
+/// Envoy's default request timeout, in seconds.
+const REQUEST_TIMEOUT: i64 = 15;
+/// Envoy's default for each limit of a circuit breaker.
+const CIRCUIT_BREAKER: u64 = 1024;
+/// The limits in `spec.circuitBreaker` that have that default.
+const CIRCUIT_BREAKER_FIELDS: [&str; 3] = ["maxParallelRequests", "maxPendingRequests", "maxConnections"];
+/// The default of `bodyToExtAuth.maxRequestBytes`.
+const EXT_AUTH_BODY: u64 = 32_768;
+
+/// The field of a BackendTrafficPolicy that has the request timeout.
+const POLICY_REQUEST_TIMEOUT: &str = "spec.timeout.http.requestTimeout";
+/// The field of a BackendTrafficPolicy or ClientTrafficPolicy that has the stream idle timeout.
+const STREAM_IDLE_TIMEOUT: &str = "spec.timeout.http.streamIdleTimeout";
+/// The field of a ClientTrafficPolicy that limits what Envoy buffers of a body.
+const BUFFER: &str = "spec.connection.bufferLimit";
+/// The field of a BackendTrafficPolicy that replaces that limit, also for responses.
+const ROUTE_BUFFER: &str = "spec.requestBuffer.limit";
+
+/// The first advice for requests over a limit. Any client can send one, so raising the limit never comes first.
+pub(super) const MAY_BE_INTENDED: &str =
+    "this may be intended: the limit protects the gateway, and any client can exceed it";
+/// The condition for raising such a limit.
+pub(super) const ONLY_IF_NEEDED: &str = "only if your own clients need that";
+
+/// A longer timeout than `seconds`, as manifests write it.
+fn longer_timeout(seconds: i64) -> String {
+    format!("{}s", seconds.saturating_mul(2).clamp(REQUEST_TIMEOUT, 99_999))
+}
+
+/// The finding for requests that the timeout with this `cause` ends.
+pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
+    let timeout = ExpiredTimeout {
+        cause,
+        cuts_response: outcome.is_cut(),
+    };
+    let finding = if let Some(setting) = timeout_setting(rule, cause) {
+        let seconds = setting.duration().map_or(0, Duration::as_secs);
+        timeout
+            .finding(setting.object.clone(), &setting.value_text())
+            .fix(Fix::set(&setting.object, &setting.path, timeout.raised(seconds)))
+            .at(setting.path)
+    } else if cause == Cause::IdleTimeout {
+        timeout
+            .finding(rule.subject(), "5m (the default)")
+            .fix(rule.set_in_policy(STREAM_IDLE_TIMEOUT, "1h".into()))
+    } else {
+        default_request_timeout(rule, &timeout)
+    };
+    finding.fix(timeout.backend_advice())
+}
+
+/// A timeout that ends requests.
+struct ExpiredTimeout {
+    cause: Cause,
+    /// Whether the response had begun.
+    cuts_response: bool,
+}
+
+impl ExpiredTimeout {
+    /// The finding on `object`, where the timeout has `value`.
+    fn finding(&self, object: ReportedObject, value: &str) -> Finding {
+        let name = match self.cause {
+            Cause::PerTryTimeout => "per-try timeout",
+            Cause::IdleTimeout => "stream idle timeout",
+            Cause::StreamDuration => "maximum stream duration",
+            _ => "request timeout",
+        };
+        let cause = if self.cuts_response {
+            format!("the backend responds, and the {name} of {value} cuts the stream in progress")
+        } else {
+            format!("the backend doesn't respond within the {name} of {value}")
+        };
+        catalogue::TIMEOUT.found(object, cause)
+    }
+
+    /// Whether it ends a response that the backend is still sending.
+    fn cuts_active_stream(&self) -> bool {
+        self.cuts_response && self.cause != Cause::IdleTimeout
+    }
+
+    /// The value to suggest instead of `seconds`.
+    fn raised(&self, seconds: i64) -> String {
+        if self.cuts_active_stream() {
+            // A stream has an unknown length, so only disabling the timeout is enough.
+            "0s".to_owned()
+        } else {
+            longer_timeout(seconds)
+        }
+    }
+
+    /// What to change in the backend instead of the timeout.
+    fn backend_advice(&self) -> &'static str {
+        if self.cuts_active_stream() {
+            "make the backend end its streams sooner"
+        } else if self.cuts_response {
+            "make the backend send heartbeats"
+        } else {
+            "find out why the backend is slow"
+        }
+    }
+}
+
+/// The field that sets the timeout with this `cause`; `None` if it has its default.
+fn timeout_setting(rule: &ServedRule<'_>, cause: Cause) -> Option<Setting> {
+    match cause {
+        Cause::PerTryTimeout => {
+            if rule.ir.retry.is_some()
+                && let Some(setting) = rule.field("timeouts.backendRequest")
+            {
+                return Some(setting);
+            }
+            rule.setting(BackendTrafficPolicy, "spec.retry.perRetry.timeout")
+        }
+        Cause::IdleTimeout => rule
+            .setting(BackendTrafficPolicy, STREAM_IDLE_TIMEOUT)
+            .or_else(|| rule.setting(ClientTrafficPolicy, STREAM_IDLE_TIMEOUT)),
+        Cause::StreamDuration => rule
+            .setting(BackendTrafficPolicy, "spec.timeout.http.maxStreamDuration")
+            .or_else(|| rule.setting(ClientTrafficPolicy, "spec.connection.connectionLimit.maxStreamDuration")),
+        _ => {
+            // Either field of the rule can become the route's timeout.
+            for field in ["timeouts.backendRequest", "timeouts.request"] {
+                if let Some(setting) = rule.field(field)
+                    && setting.duration() == rule.ir.timeout
+                {
+                    return Some(setting);
+                }
+            }
+            rule.setting(BackendTrafficPolicy, POLICY_REQUEST_TIMEOUT)
+        }
+    }
+}
+
+/// The finding for a request `timeout` that no field sets.
+fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> Finding {
+    let (seconds, origin) = match rule.ir.request_timeout() {
+        Some(derived) => (derived.as_secs(), "the time for all tries"),
+        None => (REQUEST_TIMEOUT, "the default"),
+    };
+    let finding = timeout.finding(rule.subject(), &format!("{seconds}s ({origin})"));
+    let raised = timeout.raised(seconds.max(REQUEST_TIMEOUT * 2));
+
+    // Only the rules of an HTTPRoute have timeouts.
+    if rule.route.kind != RouteKind::Http {
+        return finding.fix(rule.set_in_policy(POLICY_REQUEST_TIMEOUT, raised.into()));
+    }
+    let path = rule.path("timeouts.request");
+    let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
+    finding
+        .fix(Fix::set_within(&rule.subject(), &manifest, &path, raised))
+        .at(path)
+}
+
+pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Finding {
+    let finding = catalogue::TIMEOUT.found(rule.subject(), "clients disconnect while they wait for the backend");
+    finding.fix("find out why the backend is slow, or raise the clients' own timeout")
+}
+
+/// The finding for requests that an open circuit breaker rejects. It is at the lowest limit that a policy sets.
+pub(super) fn overflow(rule: &ServedRule<'_>) -> Finding {
+    let mut limits = Vec::new();
+    for field in CIRCUIT_BREAKER_FIELDS.into_iter().chain(["perEndpoint.maxConnections"]) {
+        limits.extend(rule.setting(BackendTrafficPolicy, &format!("spec.circuitBreaker.{field}")));
+    }
+    limits.sort_by_key(|limit| limit.value.as_u64());
+    let Some(lowest) = limits.first() else {
+        return default_circuit_breaker(rule);
+    };
+
+    let mut descriptions = Vec::new();
+    let mut changes = Vec::new();
+    for limit in &limits {
+        let field = limit.path.trim_start_matches("spec.circuitBreaker.");
+        descriptions.push(format!("{field} is {}", limit.value_text()));
+        if limit.object == lowest.object {
+            let doubled = limit.value.as_u64().unwrap_or_default().saturating_mul(2);
+            changes.push(fix::set(&limit.path, doubled.max(CIRCUIT_BREAKER)));
+        }
+    }
+    let cause = format!("the circuit breaker is open: {}", list(descriptions, "and"));
+    catalogue::CIRCUIT_BREAKER
+        .found(lowest.object.clone(), cause)
+        .at(&lowest.path)
+        .fix(Fix::patch(&lowest.object, changes))
+        .fix("scale the backend, so that requests end sooner")
+}
+
+/// The finding for an open circuit breaker whose limits no policy sets.
+fn default_circuit_breaker(rule: &ServedRule<'_>) -> Finding {
+    let mut raised = Map::new();
+    for field in CIRCUIT_BREAKER_FIELDS {
+        raised.insert(field.to_owned(), Value::from(4 * CIRCUIT_BREAKER));
+    }
+    let cause =
+        format!("the circuit breaker is open: more than {CIRCUIT_BREAKER} requests (the default) are open at once");
+    catalogue::CIRCUIT_BREAKER
+        .found(rule.subject(), cause)
+        .fix(rule.set_in_policy("spec.circuitBreaker", Value::Object(raised)))
+}
+
+/// The value of a size `limit`, which is a number or a quantity such as `32Ki`.
+fn bytes(limit: &Setting) -> Option<u64> {
+    if let Some(number) = limit.value.as_u64() {
+        return Some(number);
+    }
+    let quantity = Quantity(limit.value.as_str()?.to_owned());
+    quantity.value()?.try_into().ok()
+}
+
+/// The limit for a body that is sent to the external authorization service.
+fn ext_auth_body(rule: &ServedRule<'_>) -> Option<Setting> {
+    const BODY: &str = "spec.extAuth.bodyToExtAuth";
+    let path = format!("{BODY}.maxRequestBytes");
+    if let Some(limit) = rule.setting(SecurityPolicy, &path) {
+        return Some(limit);
+    }
+    let body = rule.setting(SecurityPolicy, BODY)?;
+    Some(Setting {
+        object: body.object,
+        path,
+        value: EXT_AUTH_BODY.into(),
+    })
+}
+
+/// How much of a body Envoy buffers if no policy sets a limit.
+fn default_buffer(rule: &ServedRule<'_>) -> String {
+    match rule.ir.grpc_json_transcoder {
+        Some(_) => format!(
+            "{}Mi (the default with a transcoder)",
+            GrpcJsonTranscoder::BUFFER_LIMIT >> 20
+        ),
+        None => "32Ki (the default)".to_owned(),
+    }
+}
+
+fn raise_default_buffer(rule: &ServedRule<'_>) -> Fix {
+    let limit = if rule.ir.grpc_json_transcoder.is_some() {
+        "16Mi"
+    } else {
+        "1Mi"
+    };
+    rule.set_in_policy("spec.requestBuffer", json!({"limit": limit, "mode": "LimitOnly"}))
+}
+
+/// Adds to `finding` that Envoy didn't retry `responses`, because it keeps a body only up to the buffer limit.
+pub(super) fn with_abandoned_retry(mut finding: Finding, rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Finding {
+    if !is_retry_abandoned(rule, &responses.outcome) {
+        return finding;
+    }
+    let (limit, fix) = match buffer_limit(rule) {
+        Some(limit) => {
+            let advice = format!("raise `{}` of {} to retry larger bodies", limit.path, limit.object);
+            (limit.value_text(), Fix::from(advice))
+        }
+        None => (
+            default_buffer(rule),
+            raise_default_buffer(rule).with("to retry larger bodies"),
+        ),
+    };
+    finding.cause = format!(
+        "{}; Envoy gave up the retry, as it does for a request body over {limit}",
+        finding.cause
+    );
+    finding.fix(fix)
+}
+
+/// Whether Envoy should have retried the requests with this `outcome`, but hadn't kept their body.
+fn is_retry_abandoned(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> bool {
+    let Some(retry) = rule.ir.effective_retry() else {
+        return false;
+    };
+    // A body that Envoy buffers in full can always be sent again.
+    let is_fully_buffered = rule
+        .ir
+        .traffic
+        .as_ref()
+        .is_some_and(|traffic| traffic.buffers_requests());
+    if retry.retries() == 0 || is_fully_buffered {
+        return false;
+    }
+
+    let RequestOutcome {
+        status, flags, details, ..
+    } = outcome;
+    // Envoy sets a flag when the retries are used up, or a circuit breaker stops them.
+    let is_stopped = flags.split(',').any(|flag| matches!(flag, "URX" | "UO"));
+    let is_retriable = details == "via_upstream" && retry.is_triggered_by_status(*status);
+    (is_retriable && !is_stopped) || details == "request_payload_exceeded_retry_buffer_limit"
+}
+
+/// The field that limits what Envoy buffers of a body.
+fn buffer_limit(rule: &ServedRule<'_>) -> Option<Setting> {
+    rule.setting(BackendTrafficPolicy, ROUTE_BUFFER)
+        .or_else(|| rule.setting(ClientTrafficPolicy, BUFFER))
+}
+
+/// The finding for a request body, a response body or response headers over a limit.
+pub(super) fn too_large(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
+    if outcome.details.contains("header") {
+        let cause = "the response headers are over Envoy's limit of 80 KiB (60 KiB for HTTP/2) or 100 headers";
+        let finding = catalogue::TOO_LARGE.found(rule.subject(), cause);
+        finding.fix("make the backend send smaller headers, such as fewer cookies")
+    } else if cause == Cause::Response {
+        response_body_too_large(rule)
+    } else {
+        request_body_too_large(rule)
+    }
+}
+
+fn request_body_too_large(rule: &ServedRule<'_>) -> Finding {
+    let mut limits = Vec::new();
+    limits.extend(rule.setting(BackendTrafficPolicy, ROUTE_BUFFER));
+    limits.extend(ext_auth_body(rule));
+    limits.extend(filter_setting(rule, "externalAuth.forwardBody.maxSize"));
+    // The lowest limit is reached first.
+    let lowest = limits.into_iter().min_by_key(bytes);
+
+    match lowest.or_else(|| rule.setting(ClientTrafficPolicy, BUFFER)) {
+        Some(limit) => over_limit("request", &limit)
+            .fix(MAY_BE_INTENDED)
+            .fix(raise_limit(&limit).with(ONLY_IF_NEEDED)),
+        None => over_default_buffer("request", rule)
+            .fix(MAY_BE_INTENDED)
+            .fixes(default_buffer_fixes(rule, ONLY_IF_NEEDED)),
+    }
+}
+
+fn response_body_too_large(rule: &ServedRule<'_>) -> Finding {
+    match buffer_limit(rule) {
+        Some(limit) => over_limit("response", &limit).fix(raise_limit(&limit)),
+        None => over_default_buffer("response", rule)
+            .fixes(default_buffer_fixes(rule, "the limit also applies to responses")),
+    }
+}
+
+/// The finding, without fixes, that the body of a `message` (a request or a response) is over `limit`.
+fn over_limit(message: &str, limit: &Setting) -> Finding {
+    let cause = format!("the {message} body is larger than the limit of {}", limit.value_text());
+    catalogue::TOO_LARGE.found(limit.object.clone(), cause).at(&limit.path)
+}
+
+/// The same for a rule without a configured limit.
+fn over_default_buffer(message: &str, rule: &ServedRule<'_>) -> Finding {
+    let cause = format!(
+        "a filter buffers the {message} body, which is larger than {}",
+        default_buffer(rule)
+    );
+    catalogue::TOO_LARGE.found(rule.subject(), cause)
+}
+
+/// The two ways to raise the default buffer limit. The first gets the `remark`.
+fn default_buffer_fixes(rule: &ServedRule<'_>, remark: &str) -> [Fix; 2] {
+    [
+        raise_default_buffer(rule).with(remark),
+        format!("raise `{BUFFER}` in a ClientTrafficPolicy for the Gateway").into(),
+    ]
+}
+
+/// The fix that raises a size `limit`. The log doesn't have the size, and a limit protects memory, so it is one step
+/// up.
+fn raise_limit(limit: &Setting) -> Fix {
+    const MEBIBYTE: u64 = 1 << 20;
+    let fourfold = bytes(limit).unwrap_or_default().saturating_mul(4);
+    let mebibytes = fourfold.div_ceil(MEBIBYTE).clamp(1, 2047);
+    let raised = if limit.value.is_number() {
+        Value::from(mebibytes * MEBIBYTE)
+    } else {
+        Value::from(format!("{mebibytes}Mi"))
+    };
+    Fix::set(&limit.object, &limit.path, raised).with("or more")
+}
+
+/// A feature that makes Envoy itself respond with an error.
+struct ErrorSource {
+    /// The part of the response code details that shows it.
+    details: &'static str,
+    cause: &'static str,
+    /// The kind of policy that configures it, and the field.
+    policy: RawKind,
+    path: &'static str,
+    /// Whether its errors are on purpose, so that the fix is to remove it.
+    is_deliberate: bool,
+}
+
+const ERROR_SOURCES: [ErrorSource; 4] = [
+    ErrorSource {
+        details: "fault_filter",
+        cause: "fault injection aborts requests",
+        policy: BackendTrafficPolicy,
+        path: "spec.faultInjection",
+        is_deliberate: true,
+    },
+    ErrorSource {
+        details: "admission_control",
+        cause: "admission control rejects requests after errors",
+        policy: BackendTrafficPolicy,
+        path: "spec.admissionControl",
+        is_deliberate: false,
+    },
+    ErrorSource {
+        details: "lua",
+        cause: "a Lua script responds with an error",
+        policy: EnvoyExtensionPolicy,
+        path: "spec.lua",
+        is_deliberate: false,
+    },
+    ErrorSource {
+        details: "wasm",
+        cause: "a Wasm module fails or isn't loaded",
+        policy: EnvoyExtensionPolicy,
+        path: "spec.wasm",
+        is_deliberate: false,
+    },
+];
+
+/// The finding for an error response from Envoy itself, on the policy that causes it if that is known.
+pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
+    const READ_LOG: &str = "read the proxy's log: kubectl gateway logs";
+    for source in &ERROR_SOURCES {
+        if outcome.details.contains(source.details)
+            && let Some(Setting { object, path, value: _ }) = rule.setting(source.policy, source.path)
+        {
+            let fix = if source.is_deliberate {
+                Fix::remove(&object, &path)
+            } else {
+                Fix::from(READ_LOG)
+            };
+            return catalogue::ENVOY_ERROR.found(object, source.cause).at(path).fix(fix);
+        }
+    }
+    let cause = format!("Envoy itself responds: {}", outcome.details);
+    catalogue::ENVOY_ERROR.found(rule.subject(), cause).fix(READ_LOG)
+}

@@ -1,0 +1,312 @@
+//! Findings for requests that get no success although nothing is down: denials, refused preflight requests, and a
+//! backend's redirects and 4xx. Any client can cause these, so they are warnings.
+
+use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, SecurityPolicy};
+use gateway_evidence::cause::Cause;
+use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
+use gateway_findings::catalogue::{ALL_DENIED, NO_SUCCESS, PREFLIGHT_REFUSED};
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+
+use super::rule::{RuleBackend, ServedRule, Setting};
+use super::stages;
+
+const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
+const CLIENT_IP_DETECTION: &str = "spec.clientIPDetection";
+const CLIENT_IP_DETECTION_FIX: &str = "only if every client passes a load balancer that sets X-Forwarded-For, set \
+    `spec.clientIPDetection.xForwardedFor` in a ClientTrafficPolicy; a client that connects directly can forge the header";
+
+/// The first filter of the rule that sets `field`, such as `urlRewrite`, to something other than 0.
+pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setting> {
+    let filter_count = rule.field("filters")?.value.as_array()?.len();
+    (0..filter_count)
+        .filter_map(|index| rule.field(&format!("filters[{index}].{field}")))
+        .find(|setting| setting.value != 0)
+}
+
+const OIDC_LOGIN_FAILS: &str = "the OIDC login fails";
+
+/// A part of the response code details of a denial, what it means, and the field of the SecurityPolicy that causes it.
+const DENIALS: &[(&str, &str, &str)] = &[
+    ("Jwt_is_missing", "they have no token", "jwt.providers"),
+    (
+        "missing_api_key",
+        "they have no API key in the places of `extractFrom`",
+        "apiKeyAuth.extractFrom",
+    ),
+    (
+        "no_credential_for_basic_auth",
+        "they have no user and password",
+        "basicAuth",
+    ),
+    (
+        "oauth.missing_credentials",
+        "they have no session, and no login completes",
+        "oidc",
+    ),
+    (
+        "issuer",
+        "the token's issuer isn't the `issuer` of a provider",
+        "jwt.providers",
+    ),
+    (
+        "Audiences",
+        "the token's audience isn't among the `audiences` of its provider",
+        "jwt.providers",
+    ),
+    ("expired", "the token has expired", "jwt.providers"),
+    ("Jwks", "the JWKS has no key for the token", "jwt.providers"),
+    (
+        "jwt_authn",
+        "the token can't be verified with the JWKS",
+        "jwt.providers",
+    ),
+    (
+        "rbac",
+        "an authorization rule or the default action denies them",
+        "authorization",
+    ),
+    ("ext_authz", "the external authorization service denies them", "extAuth"),
+    (
+        "api_key",
+        "the API key isn't in the policy's Secrets",
+        "apiKeyAuth.credentialRefs",
+    ),
+    (
+        "basic_auth",
+        "the user or password isn't in the policy's Secret",
+        "basicAuth.users",
+    ),
+    ("csrf", "the origin isn't allowed", "csrf"),
+    ("oauth", OIDC_LOGIN_FAILS, "oidc"),
+];
+
+/// Why requests are denied, and the setting that denies them.
+fn denial(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<(&'static str, Setting)> {
+    if cause == Cause::RateLimited {
+        let limit = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
+        return Some(("the rate limit is exceeded", limit));
+    }
+    if outcome.details.contains("ext_authz")
+        && let Some(filter) = filter_setting(rule, "externalAuth")
+    {
+        let why = match rule.setting(SecurityPolicy, "spec.extAuth") {
+            Some(_) => "its external authorization service, or that of its SecurityPolicy, denies them",
+            None => "the external authorization service denies them",
+        };
+        return Some((why, filter));
+    }
+
+    for &(part, why, field) in DENIALS {
+        if outcome.details.contains(part)
+            && let Some(setting) = rule.setting(SecurityPolicy, &format!("spec.{field}"))
+        {
+            return Some((why, setting));
+        }
+    }
+
+    // The OIDC filter has many details of its own, so it is assumed for any other denial except a script's.
+    if outcome.details.contains("lua") {
+        return None;
+    }
+    Some((OIDC_LOGIN_FAILS, rule.setting(SecurityPolicy, "spec.oidc")?))
+}
+
+/// The finding for requests that a policy denies; `None` if no policy of the rule is known to.
+pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<Finding> {
+    let (why, setting) = denial(rule, cause, outcome)?;
+    let Setting { object, path, value: _ } = &setting;
+    let mut finding = ALL_DENIED
+        .found(object.clone(), format!("{object} denies requests: {why}"))
+        .at(path);
+
+    if outcome.details.contains("Jwt_is_missing")
+        && let Some(location) = token_location(rule, &setting)
+    {
+        finding.cause = format!(
+            "{} in {}, and the policy ignores other places",
+            finding.cause,
+            location.value_text()
+        );
+        let fix = Fix::remove(object, &location.path).with("if clients send the token in the Authorization header");
+        finding = finding.at(location.path).fix(fix);
+    }
+    finding = finding.fix(format!(
+        "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
+    ));
+
+    if selects_by_address(&setting) && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none() {
+        let address = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
+        finding = finding.fact("address", address).fix(CLIENT_IP_DETECTION_FIX);
+    }
+    Some(finding)
+}
+
+/// The first `extractFrom` among the JWT `providers` of the rule.
+fn token_location(rule: &ServedRule<'_>, providers: &Setting) -> Option<Setting> {
+    let provider_count = providers.value.as_array()?.len();
+    (0..provider_count)
+        .find_map(|index| rule.setting(SecurityPolicy, &format!("spec.jwt.providers[{index}].extractFrom")))
+}
+
+/// Whether authorization rules or rate limits depend on the client's address.
+fn selects_by_address(setting: &Setting) -> bool {
+    let json = setting.value.to_string();
+    json.contains("\"clientCIDRs\"") || json.contains("\"sourceCIDR\"")
+}
+
+/// The finding for preflight requests whose response doesn't allow their origin.
+pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>, outcome: &RequestOutcome) -> Finding {
+    // Envoy's CORS filter has responded.
+    if outcome.details == "cors_response"
+        && let Some(origins) = allowed_origins(rule)
+    {
+        let why = format!(
+            "the origin of their CORS preflight requests isn't among {}",
+            origins.value_text()
+        );
+        let Setting { object, path, value: _ } = origins;
+        let fix = format!("add the origin to `{path}` of {object}; its scheme and port must match too");
+        return preflight_finding(object, &why).at(path).fix(fix);
+    }
+
+    // Another filter has responded.
+    if outcome.details != "via_upstream"
+        && let Some((_, Setting { object, path, value: _ })) = denial(rule, Cause::Denied, outcome)
+    {
+        let why = format!("{object} denies CORS preflight requests, which never have credentials");
+        let fix = format!("add `spec.cors` with the allowed origins to {object}");
+        return preflight_finding(object, &why).at(path).fix(fix);
+    }
+
+    let from = match backend {
+        Some(backend) => format!(" from {}", backend.object),
+        None => String::new(),
+    };
+    let why = format!("the response to CORS preflight requests{from} doesn't allow their origin");
+    preflight_finding(rule.subject(), &why).fix("allow the origin in the application, or add a CORS filter to the rule")
+}
+
+/// The `allowOrigins` of the rule's CORS filter, or else of its SecurityPolicy.
+fn allowed_origins(rule: &ServedRule<'_>) -> Option<Setting> {
+    filter_setting(rule, "cors.allowOrigins").or_else(|| rule.setting(SecurityPolicy, "spec.cors.allowOrigins"))
+}
+
+fn preflight_finding(object: ReportedObject, why: &str) -> Finding {
+    PREFLIGHT_REFUSED.found(object, format!("browsers can't use the Route: {why}"))
+}
+
+/// The finding for requests whose upgrade Envoy refuses.
+fn upgrade_refused(rule: &ServedRule<'_>) -> Finding {
+    if let Some(Setting { object, path, value: _ }) = rule.setting(BackendTrafficPolicy, "spec.requestBuffer") {
+        let remove = Fix::remove(&object, &path).with("or give the WebSocket path its own rule without it");
+        return NO_SUCCESS
+            .found(object, "`requestBuffer` disables upgrades such as WebSockets")
+            .at(path)
+            .fix(remove);
+    }
+    let cause = "clients ask for an upgrade that the rule doesn't allow";
+    let fix = "add the clients' `Upgrade` type to `spec.httpUpgrade` of a BackendTrafficPolicy";
+    match rule.setting(BackendTrafficPolicy, "spec.httpUpgrade") {
+        Some(setting) => NO_SUCCESS.found(setting.object, cause).at(setting.path).fix(fix),
+        None => NO_SUCCESS.found(rule.subject(), cause).fix(fix),
+    }
+}
+
+/// The finding for requests of any other outcome: where they stopped, and what they got.
+pub(super) fn no_success(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+) -> Finding {
+    let name = match backend {
+        Some(backend) => backend.object.to_string(),
+        None => "the backend".to_owned(),
+    };
+    let status = stages::status(&responses.outcome);
+    let finding = match responses.cause() {
+        Cause::Redirect => only_redirects(rule, &name),
+        Cause::ClientError | Cause::BadRequest => only_client_errors(rule, &name, &status),
+        Cause::Replaced => replaced_responses(rule, &name),
+        Cause::DirectResponse => on_route(rule, "the rule has a direct response with an error status"),
+        Cause::NoReply => on_route(rule, format!("{name} closes each WebSocket before it sends anything")),
+        Cause::NotUpgraded => on_route(
+            rule,
+            format!("{name} responds to WebSocket handshakes with {status} instead of 101"),
+        )
+        .at(rule.path("backendRefs"))
+        .fix("route the WebSocket path to a backend that accepts WebSockets"),
+        Cause::UpgradeRefused => upgrade_refused(rule),
+        Cause::SlowClient => slow_clients(rule),
+        Cause::Cancelled => on_route(rule, "clients cancel their requests before a response"),
+        _ => {
+            let stage = stages::stop(responses).stage.label();
+            on_route(rule, format!("requests stop at the {stage} stage"))
+        }
+    };
+    finding.fix("if that isn't intended, run `kubectl gateway trace URL --live` with a client's request")
+}
+
+/// A finding on the Route of `rule` that its requests get no success.
+fn on_route(rule: &ServedRule<'_>, cause: impl Into<String>) -> Finding {
+    NO_SUCCESS.found(rule.subject(), cause)
+}
+
+/// The finding for the `backend` that only redirects. Behind a plain listener, it may redirect to HTTPS for ever.
+fn only_redirects(rule: &ServedRule<'_>, backend: &str) -> Finding {
+    let finding = on_route(rule, format!("{backend} responds with redirects, so clients may loop"));
+    let mut listeners = rule.context.outcome.translation.xds.values().flat_map(|xds| &xds.http);
+    let is_plain = listeners.any(|listener| *listener.core.name == *rule.listener.ir_name && listener.tls.is_none());
+    if !is_plain || rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_some() {
+        return finding;
+    }
+    finding
+        .fact(
+            "scheme",
+            "Envoy sets x-forwarded-proto to http, whatever the client sent",
+        )
+        .fix("if the backend redirects to HTTPS, serve the Route on an HTTPS listener")
+        .fix(CLIENT_IP_DETECTION_FIX)
+}
+
+/// The finding for the `backend` that only responds with a `status` that blames the client. A rewrite may be the cause.
+fn only_client_errors(rule: &ServedRule<'_>, backend: &str, status: &str) -> Finding {
+    let Some(Setting { object, path, value }) = filter_setting(rule, "urlRewrite") else {
+        return on_route(rule, format!("{backend} itself responds with {status}")).at(rule.path("backendRefs"));
+    };
+    let mut parts = Vec::new();
+    if value.get("path").is_some() {
+        parts.push("path");
+    }
+    if value.get("hostname").is_some() {
+        parts.push("host");
+    }
+    let rewritten = list(parts, "and");
+
+    let remove_filter = Fix::remove(&object, path.trim_end_matches(".urlRewrite"));
+    on_route(
+        rule,
+        format!("{backend} responds with {status}, and the rule rewrites the {rewritten}"),
+    )
+    .at(path)
+    .fix(remove_filter.with(&format!("if the backend expects the original {rewritten}")))
+}
+
+fn replaced_responses(rule: &ServedRule<'_>, backend: &str) -> Finding {
+    let Some(setting) = rule.setting(BackendTrafficPolicy, "spec.responseOverride") else {
+        return on_route(rule, format!("Envoy replaces the responses of {backend}"));
+    };
+    let cause = format!("`responseOverride` replaces the responses of {backend}");
+    NO_SUCCESS.found(setting.object, cause).at(setting.path)
+}
+
+fn slow_clients(rule: &ServedRule<'_>) -> Finding {
+    let Some(timeout) = rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT) else {
+        return on_route(rule, "clients stop sending before their request is complete");
+    };
+    let cause = format!("clients don't send their whole request within {}", timeout.value_text());
+    NO_SUCCESS.found(timeout.object, cause).at(timeout.path).fix(format!(
+        "raise `{RECEIVED_TIMEOUT}`, only if your own clients need that"
+    ))
+}

@@ -1,0 +1,389 @@
+//! One route rule as a proxy serves it: its backends, and the object and field behind each of its settings.
+
+use std::sync::Arc;
+
+use gateway_api::duration::Duration;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::{RawId, RawKind};
+use gateway_evidence::requests::{OutcomeGroup, RuleId};
+use gateway_findings::fix::{Fix, flow_yaml};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::ReportedObject;
+use gateway_ir::destination::DestinationSetting;
+use gateway_ir::metadata::ResourceMetadata;
+use gateway_ir::route::http::HttpRoute;
+use gateway_translate::decision::{ListenerDecision, ParentDecision, ParentOutcome, RouteFragment};
+use serde_json::{Value, json};
+
+use crate::facts::{ExplainContext, value_at};
+use crate::subjects::effective_policies;
+
+/// A rule at one listener.
+#[derive(Clone, Copy)]
+pub struct ServedRule<'f> {
+    /// The inputs of the answer.
+    pub context: &'f ExplainContext<'f>,
+    /// Its Route.
+    pub route: &'f RouteFragment,
+    /// Its index in the Route.
+    pub index: usize,
+    pub(crate) listener: &'f ListenerDecision,
+    /// One of its IR routes.
+    pub ir: &'f HttpRoute,
+}
+
+/// A field that an object sets.
+#[derive(Clone, Debug)]
+pub struct Setting {
+    /// The object that sets it.
+    pub object: ReportedObject,
+    pub(crate) path: String,
+    pub(crate) value: Value,
+}
+
+impl Setting {
+    /// The value, if it is a duration.
+    pub(super) fn duration(&self) -> Option<Duration> {
+        self.value.as_str()?.parse().ok()
+    }
+
+    /// The value as a manifest has it.
+    pub(crate) fn value_text(&self) -> String {
+        flow_yaml(&self.value).replace('"', "")
+    }
+}
+
+/// A backend of a rule.
+#[derive(Clone, Debug)]
+pub(super) struct RuleBackend<'f> {
+    pub(super) setting: &'f DestinationSetting,
+    /// The Service, ServiceImport or Backend.
+    pub(super) object: ReportedObject,
+    pub(super) manifest: Value,
+}
+
+impl<'f> RuleBackend<'f> {
+    /// The backend that `setting` is made from; `None` if that object doesn't exist.
+    pub(super) fn from_setting(context: &ExplainContext<'_>, setting: &'f DestinationSetting) -> Option<Self> {
+        let ResourceMetadata {
+            kind, name, namespace, ..
+        } = setting.metadata.as_deref()?;
+        let key = ObjectKey::new(namespace, name);
+        let manifest = context.outcome.resources.get(kind, &key)?.manifest().ok()?;
+        Some(Self {
+            setting,
+            object: context.subject(kind, &key),
+            manifest,
+        })
+    }
+
+    /// The object's key.
+    pub(super) fn key(&self) -> ObjectKey {
+        self.object.object_key()
+    }
+
+    /// The path of the field that decides the addresses and ports of its endpoints.
+    pub(super) fn address_path(&self) -> Option<String> {
+        if self.object.kind != "Backend" {
+            return Some(format!("{}.targetPort", self.port_path()?));
+        }
+        let is_service = value_at(&self.manifest, "spec.kubernetesService").is_some();
+        let path = if is_service {
+            "spec.kubernetesService"
+        } else {
+            "spec.endpoints"
+        };
+        Some(path.to_owned())
+    }
+
+    /// The path of the port of a Service or ServiceImport.
+    pub(super) fn port_path(&self) -> Option<String> {
+        let number: Option<u64> = self.setting.metadata.as_ref()?.section_name.parse().ok();
+        let ports = value_at(&self.manifest, "spec.ports")?.as_array()?;
+        let index = ports
+            .iter()
+            .position(|port| port.get("port").is_some_and(|port| port.as_u64() == number))?;
+        Some(format!("spec.ports[{index}]"))
+    }
+
+    /// Whether a backendRef has this backend's name and, if both have a port, its port.
+    pub(super) fn is_named_by(&self, reference: &Value) -> bool {
+        let has_name = reference.get("name").and_then(Value::as_str) == Some(self.object.name.as_str());
+        let has_port = match (reference.get("port"), &self.setting.metadata) {
+            (Some(port), Some(metadata)) if !metadata.section_name.is_empty() => {
+                port.as_u64() == metadata.section_name.parse().ok()
+            }
+            _ => true,
+        };
+        has_name && has_port
+    }
+}
+
+/// The addresses of a backend's endpoints, as Envoy logs them.
+pub(super) fn addresses(setting: &DestinationSetting) -> impl Iterator<Item = String> {
+    setting.endpoints.iter().map(|endpoint| {
+        let is_ipv6 = endpoint.host.contains(':');
+        if is_ipv6 {
+            format!("[{}]:{}", endpoint.host, endpoint.port)
+        } else {
+            format!("{}:{}", endpoint.host, endpoint.port)
+        }
+    })
+}
+
+/// The parents of `route` that the fleet `ir_key` serves.
+pub(super) fn parents_in_fleet<'f>(route: &'f RouteFragment, ir_key: &str) -> impl Iterator<Item = &'f ParentDecision> {
+    route
+        .parents
+        .iter()
+        .filter(move |parent| matches!(&parent.outcome, ParentOutcome::Ours { ir_key: key, .. } if **key == *ir_key))
+}
+
+/// The one of `settings` that `matches`; `None` if none or several do.
+fn only_match<'f>(
+    settings: &[(&Arc<str>, &'f DestinationSetting)],
+    matches: impl Fn(&DestinationSetting) -> bool,
+) -> Option<&'f DestinationSetting> {
+    let mut found = settings
+        .iter()
+        .map(|(_, setting)| *setting)
+        .filter(|setting| matches(setting));
+    let first = found.next()?;
+    found.next().is_none().then_some(first)
+}
+
+impl<'f> ServedRule<'f> {
+    /// The rules of `route` in the fleet `ir_key`, once for each of their Envoy routes.
+    pub(crate) fn in_fleet(
+        context: &'f ExplainContext<'f>,
+        route: &'f RouteFragment,
+        ir_key: &str,
+    ) -> impl Iterator<Item = Self> {
+        parents_in_fleet(route, ir_key).flat_map(move |parent| Self::at_parent(context, route, parent))
+    }
+
+    /// The rules of `route` under one of its parents, once for each of their Envoy routes.
+    pub(crate) fn at_parent(
+        context: &'f ExplainContext<'f>,
+        route: &'f RouteFragment,
+        parent: &'f ParentDecision,
+    ) -> impl Iterator<Item = Self> {
+        parent.attachments().flat_map(move |(listener, _, routes)| {
+            routes.iter().filter_map(move |ir| {
+                let (_, index) = RuleId::parse(&ir.name)?;
+                Some(Self {
+                    context,
+                    route,
+                    index,
+                    listener,
+                    ir,
+                })
+            })
+        })
+    }
+
+    /// The rule that an Envoy route or cluster is named after, preferably at the Gateway's `listener`.
+    pub fn from_envoy_name(
+        context: &'f ExplainContext<'f>,
+        ir_key: &str,
+        name: &str,
+        listener: Option<&str>,
+    ) -> Option<Self> {
+        let (id, index) = RuleId::parse(name)?;
+        let route = context.outcome.translation.routes.get(&id)?;
+        let candidates = Self::in_fleet(context, route, ir_key).filter(|rule| rule.index == index);
+        // `false` sorts first, so the listener counts most, and then the exact name.
+        candidates.min_by_key(|rule| {
+            let is_other_listener = listener.is_some_and(|listener| rule.listener.listener != listener);
+            let is_other_name = *rule.ir.name != *name;
+            (is_other_listener, is_other_name)
+        })
+    }
+
+    /// The Route.
+    pub fn subject(&self) -> ReportedObject {
+        self.context.subject(self.route.kind.kind(), &self.route.key)
+    }
+
+    /// The path of a field of the rule.
+    pub(crate) fn path(&self, field: &str) -> String {
+        format!("spec.rules[{}].{field}", self.index)
+    }
+
+    /// A field of the rule itself.
+    pub(crate) fn field(&self, field: &str) -> Option<Setting> {
+        let manifest = self.context.route_manifest(self.route.kind, &self.route.key);
+        let path = self.path(field);
+        Some(Setting {
+            object: self.subject(),
+            value: value_at(&manifest, &path)?.clone(),
+            path,
+        })
+    }
+
+    /// The policies of a kind that apply, the most specific first.
+    pub(crate) fn policies(&self, kind: RawKind) -> Vec<RawId> {
+        if matches!(kind, RawKind::ClientTrafficPolicy | RawKind::BackendTlsPolicy) {
+            return effective_policies::ids_of_route(self.context, self.route, kind);
+        }
+        let Some(rule_policies) = self.listener.policies.get(self.index) else {
+            return Vec::new();
+        };
+        let mut ids = Vec::new();
+        for applied in rule_policies.iter().filter(|applied| applied.policy.kind == kind) {
+            ids.push(applied.policy.clone());
+            ids.extend(applied.merged_with.clone());
+        }
+        ids
+    }
+
+    /// The Route, and the policies and backends of the rule, each with its kind.
+    pub(super) fn objects(&self) -> Vec<(String, ObjectKey)> {
+        let policy_kinds = [
+            RawKind::SecurityPolicy,
+            RawKind::BackendTrafficPolicy,
+            RawKind::EnvoyExtensionPolicy,
+            RawKind::ClientTrafficPolicy,
+            RawKind::BackendTlsPolicy,
+        ];
+        let mut objects = Vec::new();
+        for id in policy_kinds.into_iter().flat_map(|kind| self.policies(kind)) {
+            objects.push((id.kind.names().kind.to_owned(), id.key));
+        }
+        for (_, setting) in self.settings() {
+            if let Some(backend) = &setting.metadata {
+                objects.push((backend.kind.clone(), ObjectKey::new(&backend.namespace, &backend.name)));
+            }
+        }
+        objects.push((self.route.kind.kind().to_owned(), self.route.key.clone()));
+        objects
+    }
+
+    /// The policies of `kind` on the backends whose shared clusters the rule uses.
+    fn policies_of_backends(&self, kind: RawKind) -> Vec<RawId> {
+        let Some(destination) = &self.ir.destination else {
+            return Vec::new();
+        };
+        let mut ids = Vec::new();
+        for reference in &destination.backend_cluster_refs {
+            let cluster = self
+                .listener
+                .clusters
+                .iter()
+                .find(|cluster| cluster.name == reference.name);
+            let Some(metadata) = cluster.and_then(|cluster| cluster.metadata.as_ref()) else {
+                continue;
+            };
+            for policy in metadata
+                .policies
+                .iter()
+                .filter(|policy| policy.kind == kind.names().kind)
+            {
+                let key = ObjectKey::new(&policy.namespace, &policy.name);
+                ids.push(RawId { kind, key });
+            }
+        }
+        ids
+    }
+
+    /// The field at `path` of the most specific policy of `kind` that sets it.
+    pub fn setting(&self, kind: RawKind, path: &str) -> Option<Setting> {
+        let path_in_spec = path.strip_prefix("spec.")?;
+        for id in self.policies_of_backends(kind).into_iter().chain(self.policies(kind)) {
+            if let Some(policy) = self.context.outcome.resources.raw_objects().with_id(&id)
+                && let Some(value) = value_at(&policy.spec, path_in_spec)
+            {
+                return Some(Setting {
+                    object: self.context.subject_of(ExplainKind::Raw(kind), &id.key),
+                    path: path.to_owned(),
+                    value: value.clone(),
+                });
+            }
+        }
+        None
+    }
+
+    /// The fix that sets a field of the rule's BackendTrafficPolicy, and creates the policy if there is none.
+    pub(super) fn set_in_policy(&self, path: &str, value: Value) -> Fix {
+        let kind = RawKind::BackendTrafficPolicy;
+        if let Some(id) = self.policies(kind).first()
+            && let Some(policy) = self.context.outcome.resources.raw_objects().with_id(id)
+        {
+            let object = self.context.subject_of(ExplainKind::Raw(kind), &id.key);
+            return Fix::set_within(&object, &policy.manifest(), path, value);
+        }
+        self.create_policy(kind, path, value)
+    }
+
+    /// The fix that creates a policy of `kind` for the Route, with `value` at `path`.
+    fn create_policy(&self, kind: RawKind, path: &str, value: Value) -> Fix {
+        // `spec.a.b` becomes `{spec: {a: {b: value}}}`.
+        let mut policy = value;
+        for field in path.rsplit('.') {
+            policy = json!({field: policy});
+        }
+
+        let route = self.route.kind.object_kind().names();
+        let key = &self.route.key;
+        if let Some(Value::Object(spec)) = policy.get_mut("spec") {
+            let target = json!({"group": route.group, "kind": route.kind, "name": &*key.name});
+            spec.insert("targetRefs".to_owned(), json!([target]));
+        }
+        Fix::create(json!({
+            "apiVersion": kind.names().api_version(),
+            "kind": kind.names().kind,
+            "metadata": {"name": &*key.name, "namespace": &*key.namespace},
+            "spec": policy.get("spec"),
+        }))
+    }
+
+    /// The settings of the rule's backends, each with its cluster if it has its own.
+    pub(crate) fn settings(&self) -> Vec<(&'f Arc<str>, &'f DestinationSetting)> {
+        let Some(destination) = self.ir.destination.as_deref() else {
+            return Vec::new();
+        };
+        let mut settings: Vec<_> = destination
+            .settings
+            .iter()
+            .map(|setting| (&setting.name, setting))
+            .collect();
+        for shared in &self.listener.clusters {
+            let is_used = destination
+                .backend_cluster_refs
+                .iter()
+                .any(|reference| reference.name == shared.name);
+            if is_used && let Some(setting) = &shared.setting {
+                settings.push((&shared.name, setting));
+            }
+        }
+        settings
+    }
+
+    /// The backend that `responses` came from, if it is a single one.
+    pub(super) fn backend(&self, responses: &OutcomeGroup) -> Option<RuleBackend<'f>> {
+        RuleBackend::from_setting(self.context, self.responding_setting(responses)?)
+    }
+
+    /// Identifies the backend of `responses` by their cluster, or else by their endpoints.
+    fn responding_setting(&self, responses: &OutcomeGroup) -> Option<&'f DestinationSetting> {
+        let settings = self.settings();
+        if let [(_, only)] = settings.as_slice() {
+            return Some(only);
+        }
+        if let Some((_, setting)) = settings
+            .iter()
+            .find(|(cluster, _)| ***cluster == *responses.outcome.cluster)
+        {
+            return Some(setting);
+        }
+
+        let logged = &responses.endpoints;
+        let has_address = |setting: &DestinationSetting| addresses(setting).any(|address| logged.contains(&address));
+        // Envoy logs the address that a name resolved to, so only the port of such a backend can match.
+        let has_port = |setting: &DestinationSetting| {
+            let mut suffixes = setting.endpoints.iter().map(|endpoint| format!(":{}", endpoint.port));
+            suffixes.any(|suffix| logged.iter().any(|address| address.ends_with(&suffix)))
+        };
+        only_match(&settings, has_address).or_else(|| only_match(&settings, has_port))
+    }
+}

@@ -1,0 +1,269 @@
+//! The verdict, cause and fix of a request: what `explain` finds for the rule and the listener that the request meets.
+
+use std::sync::Arc;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue::{LISTENER_WARMING, NO_HEALTHY_ENDPOINT, NOT_RECOVERED, USELESS_REDIRECT};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Finding, Layer, LayerName, Severity, Verdict};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::traffic::RuleFinding;
+use gateway_reports::traced_layers;
+use gateway_reports::traffic::findings::rule_findings;
+use gateway_reports::traffic::rule::ServedRule;
+use gateway_translate::engine::assembly::RouteId;
+
+use crate::report::{ExpectedResponse, Trace, TracedBackend};
+
+/// `trace` with the cause and the fixes of `finding`.
+pub(crate) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
+    Trace {
+        cause: Some(format!("{} ({})", finding.cause, finding.code)),
+        fix: finding.fix.clone(),
+        ..trace
+    }
+}
+
+/// Whether `finding` may be about the rule with this index, in a Route of the kind `route_kind`.
+fn is_about_rule(finding: &Finding, route_kind: &str, index: usize) -> bool {
+    match &finding.path {
+        Some(path) if finding.object.kind == route_kind && path.starts_with("spec.rules[") => {
+            path.starts_with(&format!("spec.rules[{index}]"))
+        }
+        _ => true,
+    }
+}
+
+/// Whether `finding` says that Envoy has no endpoint, while it uses the unready ones in panic mode.
+fn is_overruled(finding: &Finding, trace: &Trace) -> bool {
+    finding.code == NO_HEALTHY_ENDPOINT.code()
+        && !trace.backends.is_empty()
+        && trace.backends.iter().all(|backend| backend.panic_mode)
+}
+
+/// The Gateway of `trace`, and the IR name of its listener.
+fn listener(trace: &Trace) -> Option<(ObjectKey, String)> {
+    let gateway = trace.gateway.as_ref()?.object_key();
+    let name = format!("{gateway}/{}", trace.listener);
+    Some((gateway, name))
+}
+
+/// The layers of the rule that takes the request; none if no Route does.
+fn rule_layers(context: &ExplainContext<'_>, trace: &Trace) -> Option<Vec<Layer>> {
+    let winner = trace.winner()?;
+    let object = winner.object.as_ref()?;
+    let index = winner.rule.unwrap_or_default();
+    let id = RouteId {
+        kind: ExplainKind::parse(&object.kind)?.route()?,
+        key: object.object_key(),
+    };
+    let route = context.outcome.translation.routes.get(&id)?;
+    let (_, listener_name) = listener(trace)?;
+
+    let mut layers = traced_layers::of_rule(context, route, index, &trace.fleet, &listener_name);
+    for layer in &mut layers {
+        layer
+            .findings
+            .retain(|finding| is_about_rule(finding, &object.kind, index) && !is_overruled(finding, trace));
+    }
+    Some(layers)
+}
+
+/// The first error, with its layer.
+fn first_error(layers: &[Layer]) -> Option<(LayerName, &Finding)> {
+    for layer in layers {
+        if let Some(error) = layer
+            .findings
+            .iter()
+            .find(|finding| finding.severity == Severity::Error)
+        {
+            return Some((layer.name, error));
+        }
+    }
+    None
+}
+
+/// Adds the cause for a request that the configuration makes fail.
+pub(crate) fn with_configuration_cause(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    match first_error(&rule_layers(context, &trace).unwrap_or_default()) {
+        Some((_, finding)) => with_cause(finding, trace),
+        None => Trace {
+            cause: Some(trace.answer.text.clone()),
+            ..trace
+        },
+    }
+}
+
+/// Adds the verdict and the findings that `explain` has for the rule and the listener.
+pub(crate) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    let (mut trace, layers) = with_findings(context, trace);
+    // Without an agent, `gateway-offline` says how far the translation describes the proxies.
+    if context.cluster_read().is_some() {
+        return trace;
+    }
+    if let Some((layer, error)) = first_error(&layers) {
+        return with_error(trace, layer, error);
+    }
+
+    trace.unknown = match layers.iter().find(|layer| layer.verdict == Verdict::Unknown) {
+        Some(layer) if context.live.is_some() && trace.succeeds() => Some(layer.reason().to_owned()),
+        _ => None,
+    };
+    trace
+}
+
+/// Makes `error`, which was found in `layer`, the cause, unless the request already fails for another reason.
+fn with_error(mut trace: Trace, layer: LayerName, error: &Finding) -> Trace {
+    if error.code == LISTENER_WARMING.code() {
+        trace.answer = ExpectedResponse::without_status("no connection");
+        trace.sent = None;
+        return with_cause(error, trace);
+    }
+
+    // An invalid listener is the reason why there is no route or no connection.
+    let is_invalid_listener = matches!(layer, LayerName::Attachment | LayerName::Ir) && trace.winner().is_none();
+    if !trace.succeeds() && !is_invalid_listener {
+        return trace;
+    }
+
+    match layer {
+        LayerName::Snapshot | LayerName::Delivery => {
+            trace.answer.text.push_str(", once the proxies have this configuration");
+        }
+        LayerName::Warming if trace.answer.status.is_none() => {
+            trace.answer = ExpectedResponse::without_status("a failure is expected");
+        }
+        LayerName::Attachment | LayerName::Ir | LayerName::Warming => {}
+    }
+    with_cause(error, trace)
+}
+
+/// Adds the findings for a request that was just sent and succeeded. That disproves an error, or reduces it to a warning.
+pub(crate) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    let (mut trace, layers) = with_findings(context, trace);
+    let disproved: Vec<&Finding> = layers
+        .iter()
+        .filter(|layer| layer.name == LayerName::Warming)
+        .flat_map(|layer| &layer.findings)
+        .filter(|finding| finding.severity == Severity::Error || finding.code == NOT_RECOVERED.code())
+        .collect();
+
+    for findings in [&mut trace.findings, &mut trace.listener_findings] {
+        findings.retain(|finding| !disproved.contains(&finding));
+        for finding in findings {
+            finding.severity = Severity::Warning;
+        }
+    }
+    trace
+}
+
+/// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
+fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<Layer>) {
+    let listener_layers = match listener(&trace) {
+        Some((gateway, name)) => traced_layers::of_listener(context, &gateway, &name),
+        None => Vec::new(),
+    };
+    let rule_layers = rule_layers(context, &trace);
+
+    let mut listed: Vec<&Finding> = Vec::new();
+    for finding in rule_layers.iter().flatten().flat_map(|layer| &layer.findings) {
+        // Each proxy may report the same finding.
+        let is_listed = listed
+            .iter()
+            .any(|other| other.code == finding.code && other.cause == finding.cause);
+        if finding.severity != Severity::Info && !is_listed {
+            listed.push(finding);
+            trace.findings.push(finding.clone());
+        }
+    }
+
+    for finding in listener_layers.iter().flat_map(|layer| &layer.findings) {
+        // An error of the listener that affects the rule is among the rule's findings.
+        let is_relevant =
+            finding.severity == Severity::Warning || (finding.severity == Severity::Error && rule_layers.is_none());
+        let is_listed = listed.iter().any(|other| other.code == finding.code);
+        if is_relevant && !is_listed {
+            listed.push(finding);
+            trace.listener_findings.push(finding.clone());
+        }
+    }
+    (trace, rule_layers.unwrap_or(listener_layers))
+}
+
+/// Adds the cause for a request whose redirects don't end.
+pub(crate) fn with_redirect_loop_cause(context: &ExplainContext<'_>, why: &str, trace: Trace) -> Trace {
+    let layers = rule_layers(context, &trace).unwrap_or_default();
+    let mut findings = layers.iter().flat_map(|layer| &layer.findings);
+    if let Some(finding) = findings.find(|finding| finding.code == USELESS_REDIRECT.code()) {
+        return with_cause(finding, trace);
+    }
+    Trace {
+        cause: Some(format!("the redirect loops: {why} ({})", USELESS_REDIRECT.code())),
+        fix: vec!["narrow the match of a rule that redirects, or change its target".into()],
+        ..trace
+    }
+}
+
+/// Adds what recent requests and the health of endpoints show about a request that is forwarded.
+pub(crate) fn with_traffic_findings(ir_key: &Arc<str>, rule: &ServedRule<'_>, mut trace: Trace) -> Trace {
+    let route = RouteId {
+        kind: rule.route.kind,
+        key: rule.route.key.clone(),
+    };
+    let Some(route_findings) = rule_findings(rule.context).get(&route) else {
+        return trace;
+    };
+    let findings: Vec<&RuleFinding> = route_findings
+        .iter()
+        .filter(|found| found.ir_key == *ir_key && found.rule == rule.index)
+        .filter(|found| found.status.is_some() || !is_overruled(&found.finding, &trace))
+        .collect();
+
+    if let Some(stopping) = findings.iter().find(|found| found.stops_rule) {
+        return with_stopped_rule(stopping, trace);
+    }
+    for found in findings {
+        add_backend_note(found, &mut trace.backends);
+    }
+    trace
+}
+
+/// Whether `found` names the object of `backend`.
+fn is_about_backend(found: &RuleFinding, backend: &TracedBackend) -> bool {
+    let Some(object) = &found.backend else {
+        return false;
+    };
+    backend.name.split(':').next() == Some(object.to_string().as_str())
+}
+
+/// Adds `found` to the notes of the backends that it names, or of all if it names none of them.
+fn add_backend_note(found: &RuleFinding, backends: &mut [TracedBackend]) {
+    let names_a_backend = backends.iter().any(|backend| is_about_backend(found, backend));
+    for backend in backends {
+        if !names_a_backend || is_about_backend(found, backend) {
+            backend
+                .notes
+                .push(format!("{} ({})", found.finding.cause, found.finding.code));
+        }
+    }
+}
+
+/// `trace` with the answer and the cause of `stopping`, a finding that makes the rule's requests fail.
+fn with_stopped_rule(stopping: &RuleFinding, mut trace: Trace) -> Trace {
+    for backend in &mut trace.backends {
+        if is_about_backend(stopping, backend) {
+            backend.trouble = Some("requests fail".to_owned());
+        }
+    }
+
+    let has_failing_backend = trace.backends.iter().any(|backend| backend.trouble.is_some());
+    let (status, text) = match stopping.status {
+        Some(0) => (None, "no response, based on recent requests".to_owned()),
+        Some(status) => (Some(status.into()), format!("{status}, based on recent requests")),
+        None if has_failing_backend => (Some(503), "503 from Envoy: no healthy upstream".to_owned()),
+        None => (None, "an error from Envoy".to_owned()),
+    };
+    trace.answer.status = status;
+    trace.answer.text = text;
+    with_cause(&stopping.finding, trace)
+}

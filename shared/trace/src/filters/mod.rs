@@ -1,0 +1,766 @@
+//! Predicts what each HTTP filter does with a request, in filter chain order. Results that depend on a counter, script
+//! or external service are reported as unknown.
+
+mod authorization;
+mod cors;
+mod credentials;
+mod effect;
+pub mod owner;
+mod token;
+
+use std::collections::HashMap;
+use std::net::IpAddr;
+
+use envoy_types::pb::envoy::config::common::mutation_rules::v3::header_mutation::Action as Mutation;
+use envoy_types::pb::envoy::config::core::v3::header_value_option::HeaderAppendAction;
+use envoy_types::pb::envoy::config::route::v3::route::Action;
+use envoy_types::pb::envoy::config::route::v3::{FilterConfig, RetryPolicy, Route};
+use envoy_types::pb::envoy::extensions::filters::common::fault::v3::FaultDelay;
+use envoy_types::pb::envoy::extensions::filters::common::fault::v3::fault_delay::FaultDelaySecifier;
+use envoy_types::pb::envoy::extensions::filters::http::api_key_auth::v3::ApiKeyAuthPerRoute;
+use envoy_types::pb::envoy::extensions::filters::http::bandwidth_limit::v3::BandwidthLimit;
+use envoy_types::pb::envoy::extensions::filters::http::buffer::v3::BufferPerRoute;
+use envoy_types::pb::envoy::extensions::filters::http::buffer::v3::buffer_per_route::Override;
+use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
+use envoy_types::pb::envoy::extensions::filters::http::fault::v3::fault_abort::ErrorType;
+use envoy_types::pb::envoy::extensions::filters::http::fault::v3::{FaultAbort, HttpFault};
+use envoy_types::pb::envoy::extensions::filters::http::header_mutation::v3::HeaderMutation;
+use envoy_types::pb::envoy::extensions::filters::http::health_check::v3::HealthCheck;
+use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::per_route_config::RequirementSpecifier;
+use envoy_types::pb::envoy::extensions::filters::http::jwt_authn::v3::{
+    JwtAuthentication, JwtProvider, JwtRequirement, PerRouteConfig,
+};
+use envoy_types::pb::envoy::extensions::filters::http::local_ratelimit::v3::LocalRateLimit;
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_filter::ConfigType;
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::{
+    HttpConnectionManager, HttpFilter,
+};
+use envoy_types::pb::envoy::r#type::v3::fractional_percent::DenominatorType;
+use envoy_types::pb::envoy::r#type::v3::{FractionalPercent, TokenBucket};
+use envoy_types::pb::google::protobuf::{Any, Duration};
+use gateway_api::security_policy::authorization::AuthorizationAction;
+use gateway_reports::traffic::rule::ServedRule;
+use gateway_xds::http_filter_effects;
+use prost::Message;
+use serde_json::Value;
+
+use self::authorization::AuthorizationInput;
+pub(crate) use self::authorization::authorize_connection;
+pub(crate) use self::cors::{PREFLIGHT_FIX, rejected_preflight};
+use self::credentials::{has_basic_credentials, has_key};
+use self::effect::{FilterEffect, Refusal};
+use crate::action::weighted_clusters;
+use crate::client::{with_external_address, writes_external_address};
+use crate::matching::header_mismatch;
+use crate::report::FilterStep;
+use crate::request::Request;
+
+/// The result of running the filter chain.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub(crate) struct ChainResult {
+    /// The effects of the filters that have any.
+    pub(crate) effects: Vec<FilterStep>,
+    /// The local reply of a filter, if one stops the request.
+    pub(crate) reply: Option<FilterReply>,
+}
+
+/// The local reply with which a filter stops a request.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct FilterReply {
+    pub(crate) status: u32,
+    pub(crate) why: String,
+    /// Set if the reply isn't what the client can have meant.
+    pub(crate) refusal: Option<Refusal>,
+    /// A fix for a reply that may be intended.
+    pub(crate) hint: Option<String>,
+}
+
+/// A request at the start of the filter chain.
+#[derive(Clone, Copy)]
+pub(crate) struct ChainInput<'a> {
+    pub(crate) request: &'a Request,
+    /// The route that it matched.
+    pub(crate) route: Option<&'a Route>,
+    /// The rule of that route.
+    pub(crate) rule: Option<&'a ServedRule<'a>>,
+    /// The client address that policies use, if it is known.
+    pub(crate) client: Option<IpAddr>,
+    /// The time, in seconds since 1970.
+    pub(crate) now: Option<i64>,
+}
+
+/// A filter, with the request and route it applies to.
+struct FilterContext<'a> {
+    filter: &'a HttpFilter,
+    /// The route's per-filter config.
+    per_route: Option<&'a Any>,
+    input: ChainInput<'a>,
+    /// The effects of the filters before it.
+    before: &'a [FilterStep],
+    /// The claims that those accepted, by provider.
+    claims: &'a HashMap<String, Value>,
+}
+
+impl FilterContext<'_> {
+    /// The filter's own config.
+    fn filter_config<M: Message + Default>(&self) -> Option<M> {
+        let Some(ConfigType::TypedConfig(config)) = &self.filter.config_type else {
+            return None;
+        };
+        M::decode(&*config.value).ok()
+    }
+
+    /// The route's per-filter config.
+    fn route_config<M: Message + Default>(&self) -> Option<M> {
+        M::decode(&*self.per_route?.value).ok()
+    }
+}
+
+/// How a kind of filter is evaluated.
+enum Evaluator {
+    /// Evaluated from its config for every route.
+    Always(fn(&FilterContext<'_>) -> Vec<FilterEffect>),
+    /// Evaluated from its config, if the route has per-filter config for it.
+    PerRoute(fn(&FilterContext<'_>) -> Vec<FilterEffect>),
+    /// Not reported.
+    Unreported,
+}
+
+/// The kinds whose effect is read from their config. For the others, their own description is all there is to say.
+const EVALUATORS: &[(&str, Evaluator)] = &[
+    ("health_check", Evaluator::Always(health_check)),
+    ("fault", Evaluator::PerRoute(fault)),
+    ("cors", Evaluator::PerRoute(cors)),
+    ("header_mutation", Evaluator::Always(header_mutation)),
+    ("api_key_auth", Evaluator::PerRoute(api_key)),
+    ("basic_auth", Evaluator::PerRoute(basic_auth)),
+    ("jwt_authn", Evaluator::PerRoute(token)),
+    ("rbac", Evaluator::PerRoute(rbac)),
+    ("pre_auth_rbac", Evaluator::PerRoute(pre_auth_rbac)),
+    ("misdirected", Evaluator::Always(misdirected)),
+    ("malformed_host", Evaluator::Always(malformed_host)),
+    (
+        "stateful_session",
+        Evaluator::PerRoute(|_| {
+            vec![FilterEffect::certain(
+                "keeps a client on the same endpoint (session persistence)",
+            )]
+        }),
+    ),
+    ("buffer", Evaluator::PerRoute(buffer)),
+    ("geoip", Evaluator::Unreported),
+    ("local_ratelimit", Evaluator::PerRoute(local_limit)),
+    ("bandwidth_limit", Evaluator::PerRoute(bandwidth)),
+    ("grpc_web", Evaluator::Always(grpc_web)),
+    ("grpc_stats", Evaluator::Unreported),
+    (
+        "credential_injector",
+        Evaluator::PerRoute(|_| vec![FilterEffect::certain("adds a credential for the backend")]),
+    ),
+    (
+        "compressor",
+        Evaluator::PerRoute(|_| {
+            vec![FilterEffect::certain(
+                "compresses the response if the client accepts it",
+            )]
+        }),
+    ),
+    ("dynamic_forward_proxy", Evaluator::Unreported),
+    ("alternate_protocols_cache", Evaluator::Unreported),
+    ("router", Evaluator::Always(router)),
+];
+
+/// Runs the filters of `manager` on a request, stopping at the first local reply.
+pub(crate) fn run_chain(manager: &HttpConnectionManager, input: ChainInput<'_>) -> ChainResult {
+    let request = &with_external_address(input.request, input.client);
+    let input = ChainInput { request, ..input };
+    let mut result = ChainResult::default();
+    let mut claims = HashMap::new();
+
+    for filter in &manager.http_filters {
+        let per_route = PerRouteSetting::find(input.route, &filter.name);
+        if !is_enabled(filter, per_route.config) {
+            continue;
+        }
+        let context = FilterContext {
+            filter,
+            per_route: per_route.config,
+            input,
+            before: &result.effects,
+            claims: &claims,
+        };
+        let effects = effects(&context);
+        if owner::kind_of(&filter.name) == "jwt_authn"
+            && let Some((required, providers)) = jwt_requirement(&context)
+        {
+            claims = token::accepted_claims(&required, &providers, request, input.now);
+        }
+
+        for mut effect in effects {
+            if per_route.is_partial {
+                effect.does.push_str(" (only for the backendRefs that have the filter)");
+            }
+            result.record(filter, effect, input);
+            if result.reply.is_some() {
+                return result;
+            }
+        }
+    }
+    result
+}
+
+impl ChainResult {
+    /// Adds one effect of `filter`, and its local reply if it has one.
+    fn record(&mut self, filter: &HttpFilter, effect: FilterEffect, input: ChainInput<'_>) {
+        let FilterEffect {
+            does,
+            unsure,
+            local_reply,
+            refusal,
+            details,
+            hint,
+        } = effect;
+        if let Some(status) = local_reply {
+            self.reply = Some(FilterReply {
+                status,
+                why: format!("a filter {does}"),
+                refusal: refusal.or_else(|| preflight_refusal(input.request, status)),
+                hint,
+            });
+        }
+        self.effects.push(FilterStep {
+            filter: filter.name.clone(),
+            does,
+            unsure,
+            policy: input.rule.and_then(|rule| owner::policy(rule, &filter.name)),
+            details,
+        });
+    }
+}
+
+/// The refusal if `request` is a CORS preflight request, and `status` denies it.
+fn preflight_refusal(request: &Request, status: u32) -> Option<Refusal> {
+    if !matches!(status, 401 | 403) || !request.is_preflight() {
+        return None;
+    }
+    Some(Refusal {
+        cause: rejected_preflight(status),
+        fix: PREFLIGHT_FIX.to_owned(),
+    })
+}
+
+/// What a route sets for one filter.
+#[derive(Default)]
+struct PerRouteSetting<'a> {
+    /// The per-filter config of the route, or else of its first weighted cluster that has one.
+    config: Option<&'a Any>,
+    /// Whether only some of the weighted clusters have one.
+    is_partial: bool,
+}
+
+impl<'a> PerRouteSetting<'a> {
+    fn find(route: Option<&'a Route>, filter: &str) -> Self {
+        let Some(route) = route else {
+            return Self::default();
+        };
+        if let Some(config) = route.typed_per_filter_config.get(filter) {
+            return Self {
+                config: Some(config),
+                is_partial: false,
+            };
+        }
+
+        let clusters = weighted_clusters(route);
+        let configs: Vec<&Any> = clusters
+            .iter()
+            .filter_map(|cluster| cluster.typed_per_filter_config.get(filter))
+            .collect();
+        Self {
+            config: configs.first().copied(),
+            is_partial: !configs.is_empty() && configs.len() < clusters.len(),
+        }
+    }
+}
+
+/// Whether `filter` runs. A per-route config turns it on, unless that is a `FilterConfig` that disables it.
+fn is_enabled(filter: &HttpFilter, per_route: Option<&Any>) -> bool {
+    let Some(config) = per_route else {
+        return !filter.disabled;
+    };
+    let is_disabled_by_route = config.type_url.ends_with(".FilterConfig")
+        && FilterConfig::decode(&*config.value).is_ok_and(|wrapper| wrapper.disabled);
+    !is_disabled_by_route
+}
+
+/// What one filter does with the request.
+fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let has_route_config = context.per_route.is_some();
+
+    // A filter that assists another one is named after that one, so only its config shows what it is.
+    if let Some(ConfigType::TypedConfig(config)) = &context.filter.config_type {
+        if config.type_url.ends_with(".header_mutation.v3.HeaderMutation") && has_route_config {
+            return header_mutation(context);
+        }
+        if config.type_url.ends_with(".set_filter_state.v3.Config") && context.filter.disabled {
+            return Vec::new();
+        }
+    }
+
+    let kind = owner::kind_of(&context.filter.name);
+    if let Some((_, evaluator)) = EVALUATORS.iter().find(|(known, _)| *known == kind) {
+        return match evaluator {
+            Evaluator::Always(evaluate) => evaluate(context),
+            Evaluator::PerRoute(evaluate) if has_route_config => evaluate(context),
+            Evaluator::PerRoute(_) | Evaluator::Unreported => Vec::new(),
+        };
+    }
+    match http_filter_effects().find(|(known, _)| *known == kind) {
+        Some((_, does)) if has_route_config => vec![FilterEffect::unsure(does)],
+        Some(_) => Vec::new(),
+        // A custom filter, added by a patch.
+        None => vec![FilterEffect::unsure("is unknown to this agent")],
+    }
+}
+
+fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(config) = context.filter_config::<HealthCheck>() else {
+        return Vec::new();
+    };
+    let request = context.input.request;
+    let is_health_check = !config.headers.is_empty()
+        && config
+            .headers
+            .iter()
+            .all(|header| header_mismatch(header, request).is_none());
+    let passes_through = config.pass_through_mode.is_some_and(|mode| mode.value);
+    if !is_health_check || passes_through {
+        return Vec::new();
+    }
+    vec![FilterEffect::local_reply(
+        200,
+        "responds directly to health checks on this path",
+    )]
+}
+
+fn fault(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(HttpFault { delay, abort, .. }) = context.route_config() else {
+        return Vec::new();
+    };
+    let mut effects = Vec::new();
+    if let Some(effect) = delay.as_ref().and_then(injected_delay) {
+        effects.push(effect);
+    }
+    if let Some(abort) = &abort {
+        effects.push(injected_abort(abort));
+    }
+    effects
+}
+
+fn injected_delay(delay: &FaultDelay) -> Option<FilterEffect> {
+    let Some(FaultDelaySecifier::FixedDelay(time)) = &delay.fault_delay_secifier else {
+        return None;
+    };
+    let share = percentage_of(delay.percentage.as_ref());
+    let does = format!("{} by {} (`faultInjection`)", share.describe("delays"), seconds(time));
+    if share.is_whole() {
+        Some(FilterEffect::certain(does))
+    } else {
+        Some(FilterEffect::unsure(does))
+    }
+}
+
+fn injected_abort(abort: &FaultAbort) -> FilterEffect {
+    let share = percentage_of(abort.percentage.as_ref());
+    let error = match abort.error_type {
+        Some(ErrorType::HttpStatus(status)) => status.to_string(),
+        Some(ErrorType::GrpcStatus(status)) => format!("the gRPC status {status}"),
+        Some(ErrorType::HeaderAbort(_)) | None => "an error".to_owned(),
+    };
+    let does = format!("{} with {error} (`faultInjection`)", share.describe("aborts"));
+    match abort.error_type {
+        Some(ErrorType::HttpStatus(status)) if share.is_whole() => FilterEffect::local_reply(status, does),
+        _ => FilterEffect::unsure(does),
+    }
+}
+
+/// A share of all requests, in percent.
+struct Percentage(f64);
+
+impl Percentage {
+    fn is_whole(&self) -> bool {
+        self.0 >= 100.0
+    }
+
+    /// `delays the request`, or `delays 5 % of such requests`.
+    fn describe(&self, verb: &str) -> String {
+        if self.is_whole() {
+            format!("{verb} the request")
+        } else {
+            format!("{verb} {} % of such requests", self.0)
+        }
+    }
+}
+
+fn percentage_of(percent: Option<&FractionalPercent>) -> Percentage {
+    let Some(percent) = percent else { return Percentage(0.0) };
+    let whole = match percent.denominator() {
+        DenominatorType::Hundred => 1.0,
+        DenominatorType::TenThousand => 100.0,
+        DenominatorType::Million => 10_000.0,
+    };
+    Percentage(f64::from(percent.numerator) / whole)
+}
+
+fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(policy) = context.route_config::<CorsPolicy>() else {
+        return Vec::new();
+    };
+    let Some(result) = cors::evaluate(&policy, context.input.request) else {
+        return Vec::new();
+    };
+
+    let is_forwarded = context
+        .input
+        .route
+        .is_some_and(|route| matches!(route.action, Some(Action::Route(_))));
+    if !is_forwarded {
+        return vec![FilterEffect::certain(
+            "adds no CORS headers, because the route redirects or responds directly",
+        )];
+    }
+    vec![FilterEffect {
+        local_reply: result.responds_directly.then_some(200),
+        refusal: result.refusal,
+        ..FilterEffect::certain(result.description)
+    }]
+}
+
+fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let keeps_headers = |step: &FilterStep| {
+        matches!(
+            owner::kind_of(&step.filter),
+            "cors" | "fault" | "buffer" | "misdirected"
+        )
+    };
+    let input = AuthorizationInput {
+        request: context.input.request,
+        client: context.input.client,
+        claims: context.claims,
+        is_changed: !context.before.iter().all(keeps_headers),
+    };
+    let rules = context
+        .input
+        .rule
+        .and_then(|rule| rule.ir.security.as_ref()?.authorization.as_deref());
+    vec![authorization::effect(rules, &input, "returns 403 to")]
+}
+
+fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let input = AuthorizationInput {
+        request: context.input.request,
+        client: context.input.client,
+        claims: context.claims,
+        is_changed: false,
+    };
+    let rules = context
+        .input
+        .rule
+        .and_then(|rule| rule.ir.security.as_ref()?.authorization_before_login());
+    match rules.and_then(|rules| authorization::decision(&rules, &input)) {
+        Some((AuthorizationAction::Deny, _)) => {
+            let does = "denies the client's address by `authorization`, before any login";
+            vec![FilterEffect::local_reply(403, does)]
+        }
+        Some((AuthorizationAction::Allow, _)) | None => Vec::new(),
+    }
+}
+
+fn malformed_host(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    if gateway_xds::is_well_formed_host(&context.input.request.authority) {
+        return Vec::new();
+    }
+    vec![FilterEffect::local_reply(
+        421,
+        "rejects a malformed Host, which a backend could take for a protected one",
+    )]
+}
+
+/// This filter never stops a traced request, because that uses HTTP/1.1.
+fn misdirected(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let request = context.input.request;
+    if request.sni().eq_ignore_ascii_case(request.host()) {
+        return Vec::new();
+    }
+    let does = "returns 421 over HTTP/2 and HTTP/3 if the host and the server name (SNI) belong to different listeners";
+    vec![FilterEffect::certain(does)]
+}
+
+fn header_mutation(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(mutations) = context
+        .filter_config::<HeaderMutation>()
+        .and_then(|config| config.mutations)
+    else {
+        return Vec::new();
+    };
+    let mut effects = Vec::new();
+    for mutation in mutations.request_mutations {
+        if let Some(action) = mutation.action
+            && !writes_external_address(&action)
+        {
+            effects.push(FilterEffect::certain(describe_mutation(action, "request")));
+        }
+    }
+    for mutation in mutations.response_mutations {
+        if let Some(action) = mutation.action {
+            effects.push(FilterEffect::certain(describe_mutation(action, "response")));
+        }
+    }
+    effects
+}
+
+/// Describes a change to the headers of `message`, which is `request` or `response`.
+fn describe_mutation(mutation: Mutation, message: &str) -> String {
+    let option = match mutation {
+        Mutation::Append(option) => option,
+        Mutation::Remove(name) => return format!("removes {name} from the {message}"),
+        Mutation::RemoveOnMatch(_) => return format!("removes matching headers from the {message}"),
+    };
+    let action = option.append_action();
+    let header = option.header.unwrap_or_default();
+    let header = format!("{} {}", header.key, header.value);
+    match action {
+        HeaderAppendAction::AppendIfExistsOrAdd => format!("adds {header} to the {message}"),
+        HeaderAppendAction::AddIfAbsent => format!("adds {header} to the {message} if it is absent"),
+        HeaderAppendAction::OverwriteIfExistsOrAdd => format!("sets {header} in the {message}"),
+        HeaderAppendAction::OverwriteIfExists => format!("sets {header} in the {message} if it is present"),
+    }
+}
+
+fn grpc_web(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    match context.input.request.header("content-type") {
+        Some(content_type) if content_type.starts_with("application/grpc-web") => {
+            vec![FilterEffect::certain("converts gRPC-Web to gRPC")]
+        }
+        _ => Vec::new(),
+    }
+}
+
+fn api_key(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(ApiKeyAuthPerRoute { key_sources, .. }) = context.route_config() else {
+        return Vec::new();
+    };
+    vec![if has_key(&key_sources, context.input.request) {
+        FilterEffect::unsure("requires an API key, and returns 401 if it is invalid")
+    } else {
+        FilterEffect::local_reply(401, "requires an API key, and the request has none")
+    }]
+}
+
+fn basic_auth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    vec![if has_basic_credentials(context.input.request) {
+        FilterEffect::unsure("requires a username and password, and returns 401 if they are invalid")
+    } else {
+        FilterEffect::local_reply(401, "requires a username and password, and the request has none")
+    }]
+}
+
+/// What the JWT filter requires for the route, and its providers.
+fn jwt_requirement(context: &FilterContext<'_>) -> Option<(JwtRequirement, HashMap<String, JwtProvider>)> {
+    let JwtAuthentication {
+        providers,
+        mut requirement_map,
+        ..
+    } = context.filter_config()?;
+    let RequirementSpecifier::RequirementName(name) = context.route_config::<PerRouteConfig>()?.requirement_specifier?
+    else {
+        return None;
+    };
+    Some((requirement_map.remove(&name)?, providers))
+}
+
+fn token(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some((required, providers)) = jwt_requirement(context) else {
+        return vec![FilterEffect::unsure(token::REQUIRED)];
+    };
+    match token::effect(&required, &providers, context.input.request, context.input.now) {
+        Some(effect) => vec![effect],
+        None => Vec::new(),
+    }
+}
+
+fn buffer(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(BufferPerRoute {
+        r#override: Some(Override::Buffer(buffer)),
+    }) = context.route_config()
+    else {
+        return Vec::new();
+    };
+    let limit = buffer.max_request_bytes.map_or(0, |bytes| bytes.value);
+    vec![FilterEffect::certain(format!(
+        "buffers the whole body, and returns 413 if it exceeds {limit} bytes"
+    ))]
+}
+
+fn local_limit(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(LocalRateLimit {
+        token_bucket: Some(default_bucket),
+        descriptors,
+        ..
+    }) = context.route_config()
+    else {
+        return Vec::new();
+    };
+    let mut rule_rates: Vec<String> = descriptors
+        .iter()
+        .filter_map(|descriptor| descriptor.token_bucket.as_ref())
+        .map(describe_rate)
+        .collect();
+    rule_rates.dedup();
+
+    let mut limits = Vec::new();
+    if !rule_rates.is_empty() {
+        limits.push(format!("{} if a rule selects them", rule_rates.join(" or ")));
+    }
+    // The largest number stands for no limit.
+    if default_bucket.max_tokens < u32::MAX {
+        limits.push(describe_rate(&default_bucket));
+    }
+    if limits.is_empty() {
+        return Vec::new();
+    }
+
+    let limits = limits.join(", otherwise ");
+    vec![FilterEffect::unsure(format!(
+        "allows {limits}, and returns 429 above that"
+    ))]
+}
+
+/// `10 requests per 60 s`.
+fn describe_rate(bucket: &TokenBucket) -> String {
+    let interval = bucket.fill_interval.as_ref().map(seconds).unwrap_or_default();
+    format!("{} requests per {interval}", bucket.max_tokens)
+}
+
+fn bandwidth(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(BandwidthLimit {
+        limit_kbps: Some(limit),
+        ..
+    }) = context.route_config()
+    else {
+        return Vec::new();
+    };
+    // The filter's name ends with `/request` or `/response`.
+    let direction = context.filter.name.rsplit('/').next().unwrap_or_default();
+    vec![FilterEffect::certain(format!(
+        "limits the {direction} to {} KiB/s",
+        limit.value
+    ))]
+}
+
+/// The router's mirroring, timeout and retries for a forwarded request.
+fn router(context: &FilterContext<'_>) -> Vec<FilterEffect> {
+    let Some(route) = context.input.route else {
+        return Vec::new();
+    };
+    let Some(Action::Route(action)) = &route.action else {
+        return Vec::new();
+    };
+
+    let mut descriptions = Vec::new();
+    // If the route buffers all requests, the buffer filter reports the limit.
+    let is_buffered = context
+        .before
+        .iter()
+        .any(|step| owner::kind_of(&step.filter) == "buffer");
+    if !is_buffered && let Some(limit) = route.request_body_buffer_limit {
+        let bytes = limit.value;
+        descriptions.push(format!(
+            "streams the body, of which filters and retries may buffer {bytes} bytes"
+        ));
+    }
+    for mirror in &action.request_mirror_policies {
+        descriptions.push(format!("mirrors the request to {}", mirror.cluster));
+    }
+    if let Some(timeout) = &action.timeout
+        && (timeout.seconds > 0 || timeout.nanos > 0)
+    {
+        descriptions.push(format!(
+            "returns 504 if the backend takes more than {}",
+            seconds(timeout)
+        ));
+    }
+    if let Some(policy) = &action.retry_policy {
+        descriptions.push(describe_retries(policy));
+    }
+    descriptions.into_iter().map(FilterEffect::certain).collect()
+}
+
+fn describe_retries(policy: &RetryPolicy) -> String {
+    let times = policy.num_retries.map_or(1, |retries| retries.value);
+    if times == 0 {
+        return "doesn't retry".to_owned();
+    }
+
+    let reasons: Vec<&str> = policy
+        .retry_on
+        .split(',')
+        .filter(|reason| *reason != "retriable-status-codes")
+        .collect();
+    let statuses: Vec<String> = policy.retriable_status_codes.iter().map(u32::to_string).collect();
+    let mut triggers = vec![reasons.join(", "), statuses.join(", ")];
+    triggers.retain(|trigger| !trigger.is_empty());
+    format!("retries up to {times} times on {}", triggers.join(", "))
+}
+
+/// `2.5 s`.
+fn seconds(time: &Duration) -> String {
+    let part = format!("{:09}", time.nanos);
+    let part = part.trim_end_matches('0');
+    if part.is_empty() {
+        format!("{} s", time.seconds)
+    } else {
+        format!("{}.{part} s", time.seconds)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_generated_filter_has_either_an_evaluator_or_a_description() {
+        assert!(http_filter_effects().count() > 20);
+        for (name, does) in http_filter_effects() {
+            assert_eq!(
+                EVALUATORS.iter().any(|(known, _)| *known == name),
+                does.is_empty(),
+                "{name}"
+            );
+        }
+    }
+
+    #[test]
+    fn seconds_are_formatted_without_trailing_zeros() {
+        assert_eq!(
+            seconds(&Duration {
+                seconds: 2,
+                nanos: 500_000_000
+            }),
+            "2.5 s"
+        );
+        assert_eq!(seconds(&Duration { seconds: 15, nanos: 0 }), "15 s");
+    }
+
+    #[test]
+    fn fractional_percent_is_described_without_rounding() {
+        let of = |numerator, denominator: DenominatorType| {
+            percentage_of(Some(&FractionalPercent {
+                numerator,
+                denominator: denominator.into(),
+            }))
+            .describe("answers")
+        };
+        assert_eq!(of(5000, DenominatorType::Million), "answers 0.5 % of such requests");
+        assert_eq!(of(100, DenominatorType::Hundred), "answers the request");
+    }
+}

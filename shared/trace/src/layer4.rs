@@ -1,0 +1,128 @@
+//! Traces a connection or a datagram through a TCP, TLS or UDP route.
+
+use gateway_ir::security::authorization::Authorization;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::provenance::source_object;
+use gateway_xds::table::XdsResources;
+
+use crate::connection::ForwardingChain;
+use crate::entry_point::EntryPoint;
+use crate::report::{RouteCandidate, Trace};
+use crate::request::{Protocol, Request};
+use crate::{backend, cause, filters};
+
+/// What a trace needs of a TCP, TLS or UDP route.
+struct IrRoute<'f> {
+    name: &'f str,
+    authorization: Option<&'f Authorization>,
+}
+
+/// The route behind the filter chain `chain`, or behind a UDP listener.
+fn find_route<'f>(context: &ExplainContext<'f>, entry: &EntryPoint, chain: &str, is_udp: bool) -> Option<IrRoute<'f>> {
+    let ir = context.outcome.translation.xds.get(&entry.ir_key)?;
+    if is_udp {
+        let mut listeners = ir.udp.iter().filter(|listener| listener.core.port == entry.port);
+        let route = listeners.find_map(|listener| listener.route.as_ref())?;
+        return Some(IrRoute {
+            name: &route.name,
+            authorization: route.authorization.as_ref(),
+        });
+    }
+
+    let listeners = ir.tcp.iter().filter(|listener| listener.core.port == entry.port);
+    let route = listeners
+        .flat_map(|listener| &listener.routes)
+        .find(|route| route.name == chain)?;
+    Some(IrRoute {
+        name: &route.name,
+        authorization: route.authorization.as_ref(),
+    })
+}
+
+/// The trace of traffic that `chain` forwards.
+pub(crate) fn forwarded(
+    context: &ExplainContext<'_>,
+    table: &XdsResources,
+    entry: &EntryPoint,
+    chain: &ForwardingChain,
+    mut trace: Trace,
+) -> Trace {
+    let is_udp = trace.request.protocol == Protocol::Udp;
+    let Some(route) = find_route(context, entry, &chain.name, is_udp) else {
+        trace
+            .fix
+            .push("attach a Route to the listener, with the Gateway in its `parentRefs`".into());
+        let cause = format!("the listener on port {} has no Route", trace.request.port);
+        return trace.without_answer(describe_loss(is_udp), cause);
+    };
+    trace.considered.push(RouteCandidate {
+        object: source_object(context, route.name).map(|(object, _)| object),
+        rule: None,
+        matches: describe_match(chain, &trace.request),
+        taken: true,
+        fits: true,
+        unsure: false,
+        why: String::new(),
+    });
+
+    if trace.request.secure {
+        let change = if chain.terminates_tls {
+            "terminates TLS"
+        } else {
+            "passes TLS through to the backend"
+        };
+        trace.changes.push(change.to_owned());
+    }
+
+    if let Some(authorization) = route.authorization {
+        let (step, is_denied) = filters::authorize_connection(authorization, &trace.request);
+        trace.filters.push(step);
+        if is_denied {
+            let cause = "a SecurityPolicy denies the client's address".to_owned();
+            return trace.without_answer(describe_loss(is_udp), cause);
+        }
+    }
+
+    let percent = u32::try_from(100 / chain.clusters.len().max(1)).unwrap_or_default();
+    trace.backends = chain
+        .clusters
+        .iter()
+        .flat_map(|cluster| backend::backends(context, &entry.ir_key, table, cluster, percent, false))
+        .collect();
+    with_answer_from_backends(context, is_udp, trace)
+}
+
+/// Sets the answer: the traffic is lost if no backend works, and is forwarded otherwise.
+fn with_answer_from_backends(context: &ExplainContext<'_>, is_udp: bool, mut trace: Trace) -> Trace {
+    if trace.backends.iter().all(|backend| backend.trouble.is_some()) {
+        let trouble = trace.backends.iter().find_map(|backend| backend.trouble.as_deref());
+        let trouble = trouble.unwrap_or("the Route has no backend");
+        trace.answer.text = format!("{}: {trouble}", describe_loss(is_udp));
+        return cause::with_configuration_cause(context, trace);
+    }
+
+    let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
+    let traffic = if is_udp { "the datagram" } else { "the connection" };
+    trace.answer.text = format!("{traffic} is forwarded to {}", names.join(" or "));
+    trace
+}
+
+/// What the route of `chain` matches.
+fn describe_match(chain: &ForwardingChain, request: &Request) -> String {
+    if request.protocol == Protocol::Udp {
+        "every datagram".to_owned()
+    } else if !request.sni().is_empty() && chain.name.starts_with("tlsroute/") {
+        format!("server name {}", request.sni())
+    } else {
+        "every connection".to_owned()
+    }
+}
+
+/// What happens to traffic that isn't forwarded.
+const fn describe_loss(is_udp: bool) -> &'static str {
+    if is_udp {
+        "the datagram is dropped"
+    } else {
+        "the connection is closed"
+    }
+}

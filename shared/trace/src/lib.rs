@@ -1,0 +1,792 @@
+//! Traces one request through a fleet's xDS configuration, from the listener to an endpoint. Nothing is sent.
+//!
+//! The trace evaluates the same resources that Envoy has, in the way Envoy does; a test compares every step with a real
+//! Envoy.
+
+#[macro_use(serde_object)]
+extern crate gateway_api;
+#[macro_use(output_struct)]
+extern crate gateway_findings;
+#[macro_use]
+extern crate macro_rules_attribute;
+
+mod action;
+mod aliases;
+pub mod backend;
+mod cause;
+mod client;
+mod connection;
+mod entry_point;
+pub mod filters;
+mod layer4;
+pub mod live;
+pub mod matching;
+mod path;
+pub mod report;
+pub mod request;
+mod string_match;
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
+use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_evidence::live::InfraFacts;
+use gateway_findings::fix::Fix;
+use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::{count, list};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::provenance::source_object;
+use gateway_reports::traffic::rule::ServedRule;
+use gateway_xds::is_misdirected_host;
+use gateway_xds::table::route_configuration::with_hosts;
+use gateway_xds::table::{ResourceType, XdsResources};
+use prost::Message as _;
+
+use self::action::{ActionOutcome, Forward};
+use self::client::LocalRejection;
+use self::connection::{ConnectionFailure, Handler};
+pub use self::entry_point::{AmbiguousGateway, gateways_to_tell_by_address};
+use self::entry_point::{EntryPoint, ListenerLookup};
+use self::filters::{ChainInput, FilterReply};
+use self::matching::Mismatch;
+use self::path::NormalizedPath;
+use self::report::{ExpectedResponse, RouteCandidate, Trace, UpstreamRequest};
+use self::request::Request;
+
+/// The limit on non-matching routes that are listed: a host can have thousands.
+const MAX_LISTED_ROUTES: usize = 100;
+
+/// How many hosts are listed when none matches a request.
+const MAX_LISTED_HOSTS: usize = 5;
+
+/// How many redirects a browser follows.
+const MAX_REDIRECTS: usize = 20;
+
+/// Traces `request` at `gateway`, or else at the Gateway that its port, address and the Routes for its host select. The
+/// result has the verdict and the warnings of `explain`.
+///
+/// # Errors
+/// When more than one Gateway matches.
+pub fn trace(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, AmbiguousGateway> {
+    Ok(cause::with_verdict(context, predict(context, request, gateway)?))
+}
+
+/// Like [`trace`], without the verdict and the warnings of `explain`.
+///
+/// # Errors
+/// When more than one Gateway matches.
+pub fn predict(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, AmbiguousGateway> {
+    trace_one_hop(context, request, gateway, RecentTraffic::Considered).map(|trace| with_redirects(context, trace))
+}
+
+/// Follows the redirects that stay on the request's host, and adds a cause if they don't end.
+fn with_redirects(context: &ExplainContext<'_>, trace: Trace) -> Trace {
+    let gateway = trace
+        .gateway
+        .as_ref()
+        .map(|gateway| ObjectKey::new(&gateway.namespace, &gateway.name));
+    let mut visited = vec![trace.request.to_string()];
+    let mut next = redirected_request(&trace.request, &trace);
+    while let Some(request) = next {
+        let url = request.to_string();
+        if visited.contains(&url) {
+            return cause::with_redirect_loop_cause(context, &format!("it leads back to {url}"), trace);
+        }
+        if visited.len() > MAX_REDIRECTS {
+            let why = format!("it hasn't ended after {MAX_REDIRECTS} redirects");
+            return cause::with_redirect_loop_cause(context, &why, trace);
+        }
+        visited.push(url);
+
+        let Ok(hop) = trace_one_hop(context, &request, gateway.as_ref(), RecentTraffic::Ignored) else {
+            break;
+        };
+        next = redirected_request(&trace.request, &hop);
+    }
+    trace
+}
+
+/// The request that the client of `first` sends after `hop`; `None` unless that is a certain redirect to the same host.
+fn redirected_request(first: &Request, hop: &Trace) -> Option<Request> {
+    if hop.filters.iter().any(|filter| filter.unsure) {
+        return None;
+    }
+    let location = hop.answer.location.as_deref()?;
+    let mut request = Request::parse("GET", location, &[], None).ok()?;
+    if request.host() != first.host() {
+        return None;
+    }
+
+    if matches!(hop.answer.status, Some(307 | 308)) {
+        request.method.clone_from(&hop.request.method);
+    }
+    request.headers.clone_from(&first.headers);
+    request.from = first.from;
+    Some(request)
+}
+
+/// Whether the outcome of earlier requests is part of a prediction.
+#[derive(Clone, Copy, PartialEq)]
+enum RecentTraffic {
+    Considered,
+    Ignored,
+}
+
+/// Traces `request` without following redirects.
+fn trace_one_hop(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+    traffic: RecentTraffic,
+) -> Result<Trace, AmbiguousGateway> {
+    let trace = Trace::new(request);
+    let entry = match entry_point::find_entry_point(context, request, gateway)? {
+        ListenerLookup::Found(entry) => entry,
+        ListenerLookup::Invalid(invalid) => {
+            return Ok(ConnectionFailure::NoListener.end_trace(with_entry_point(context, &invalid, trace)));
+        }
+        ListenerLookup::Unserved(gateway) => return Ok(trace_to_unserved_gateway(context, &gateway, trace)),
+        ListenerLookup::NoListener(listening) => return Ok(trace_without_listener(listening, trace)),
+    };
+
+    let trace = with_entry_point(context, &entry, trace);
+    let trace = trace_from_listener(context, request, &entry, traffic, trace);
+    match context.infra(&entry.ir_key) {
+        Some(infra) => Ok(with_proxy_readiness(infra, trace)),
+        None => Ok(trace),
+    }
+}
+
+/// The trace of a request to a Gateway that can't be served.
+fn trace_to_unserved_gateway(context: &ExplainContext<'_>, gateway: &ObjectKey, mut trace: Trace) -> Trace {
+    let cause = format!(
+        "Gateway {gateway} has port {} but can't be served as written; its existing proxies keep their previous \
+         configuration",
+        trace.request.port
+    );
+    let answer = if context.live.is_some() {
+        "unknown"
+    } else {
+        "no connection"
+    };
+    let command = ShellCommand::explain("Gateway", &gateway.namespace, &gateway.name);
+    trace.fix.push(command.to_string().into());
+    trace.without_answer(answer, cause)
+}
+
+/// The trace of a request to a port that no Gateway has. `listening` lists the Gateways with their ports.
+fn trace_without_listener(listening: Vec<String>, trace: Trace) -> Trace {
+    let port = if trace.request.protocol == request::Protocol::Udp {
+        "UDP port"
+    } else {
+        "port"
+    };
+    let others = if listening.is_empty() {
+        format!("no Gateway listens on any {port}")
+    } else {
+        list(listening, "and")
+    };
+    let cause = format!("no Gateway listens on {port} {}: {others}", trace.request.port);
+    trace.without_answer("no connection", cause)
+}
+
+/// `trace`, arriving at `entry`.
+fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, trace: Trace) -> Trace {
+    Trace {
+        fleet: entry.ir_key.to_string(),
+        addresses: context
+            .infra(&entry.ir_key)
+            .map(|infra| infra.addresses.clone())
+            .unwrap_or_default(),
+        gateway: Some(context.subject("Gateway", &entry.gateway)),
+        listener: entry.listener.clone(),
+        ..trace
+    }
+}
+
+/// Traces the request from the listener of `entry` onwards.
+fn trace_from_listener(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    entry: &EntryPoint,
+    traffic: RecentTraffic,
+    mut trace: Trace,
+) -> Trace {
+    let table = match context.table(&entry.ir_key) {
+        Ok(table) => table,
+        Err(reason) => return trace.without_answer("unknown", reason),
+    };
+    let matched = match connection::match_listener(table, entry.port, request) {
+        Ok(matched) => matched,
+        Err(failure) => {
+            // The filter chain may be missing because its listener is invalid.
+            if failure == ConnectionFailure::NoFilterChain
+                && let Some(invalid) = entry_point::invalid_listener(context, request, Some(&entry.gateway))
+            {
+                trace = with_entry_point(context, &invalid, trace);
+            }
+            return failure.end_trace(trace);
+        }
+    };
+
+    trace.requires = matched.requires;
+    match matched.handler {
+        Handler::Forward(chain) => layer4::forwarded(context, table, entry, &chain, trace),
+        Handler::Http(manager) => {
+            let fleet = TracedFleet {
+                context,
+                ir_key: &entry.ir_key,
+                table,
+                traffic,
+            };
+            trace_http_request(&fleet, entry, &matched.listener, &manager, request.clone(), trace)
+        }
+    }
+}
+
+/// Traces `request` through `manager`, the HTTP connection manager of the Envoy listener `listener`.
+fn trace_http_request(
+    fleet: &TracedFleet<'_>,
+    entry: &EntryPoint,
+    listener: &str,
+    manager: &HttpConnectionManager,
+    mut request: Request,
+    mut trace: Trace,
+) -> Trace {
+    if let Err(rejection) = client::within_header_limit(manager, &request) {
+        return trace.with_rejection(rejection);
+    }
+    if let Err(rejection) = client::without_underscores(manager, &mut request) {
+        return trace.with_rejection(rejection);
+    }
+
+    match path::normalize(manager, &request.path) {
+        NormalizedPath::Is(path) => request.path = path,
+        NormalizedPath::Refused => {
+            return trace.with_rejection(LocalRejection {
+                status: 400,
+                why: "the path is invalid, or has escaped slashes that aren't allowed".to_owned(),
+                fix: "correct the path",
+            });
+        }
+        NormalizedPath::Redirect(path) => {
+            let text = "the path has escaped slashes, and is redirected to the unescaped path";
+            return trace.with_redirect(307, text, path);
+        }
+    }
+
+    let prepared = match client::prepare_request(manager, &request) {
+        Ok(prepared) => prepared,
+        Err(rejection) => return trace.with_rejection(rejection),
+    };
+    trace.client = prepared.client;
+    trace.changes = prepared.changes;
+    let mut request = prepared.request;
+    if manager.strip_trailing_host_dot {
+        request.authority = request::without_trailing_dot(&request.authority);
+    }
+
+    let Some(configuration) = route_configuration(fleet.table, manager, &request.authority) else {
+        let cause = format!("the listener {listener} is waiting for its routes");
+        return trace.without_answer("no response yet", cause);
+    };
+    let mut trace = trace_from_virtual_host(fleet, manager, &configuration, &request, prepared.address, trace);
+    if trace.host.is_none() && trace.answer.status == Some(404) {
+        explain_unknown_host(entry, &request, &mut trace);
+    }
+    trace
+}
+
+/// Improves the cause and the fix for a request whose host has no virtual host, if the URL or the listener explains it.
+fn explain_unknown_host(entry: &EntryPoint, request: &Request, trace: &mut Trace) {
+    let host = request.host();
+    if request.address.parse::<IpAddr>().is_ok() && host == request.address {
+        trace.fix = vec!["specify the host: -H 'Host: NAME'".into()];
+    } else if !entry.unmatched_hostnames.is_empty() {
+        let names = list(&entry.unmatched_hostnames, "and");
+        trace.cause = Some(format!("the listener {} serves only {names}", entry.listener));
+        trace.fix = vec![format!("correct the URL, or add a listener for {host} to the Gateway").into()];
+    }
+}
+
+/// Replaces the answer with "no connection" if no proxy is ready. The message doesn't name any Gateway.
+fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
+    let InfraFacts {
+        wanted: _,
+        ready,
+        behind_service,
+        addresses: _,
+        trouble,
+        remedy,
+        rollout,
+    } = infra;
+    let needs_ready_proxy = *behind_service || trouble.is_some();
+    if *ready > 0 || !needs_ready_proxy {
+        return trace;
+    }
+
+    let mut cause = "no proxy of the Gateway is ready".to_owned();
+    if let Some(trouble) = trouble
+        && remedy.is_some()
+    {
+        cause.push_str(&format!(": {trouble}"));
+    } else if let Some(failure) = rollout {
+        // A pod's name has that of its Gateway, so only the kind of cause is given.
+        let reason = failure.reason.label().replace('_', " ");
+        cause.push_str(&format!(": its pods don't start ({reason})"));
+    }
+    let fix = match remedy {
+        Some(command) => Fix::command(command),
+        None => "kubectl gateway proxies".into(),
+    };
+
+    trace.answer = ExpectedResponse::without_status("no connection");
+    trace.cause = Some(cause);
+    trace.fix = vec![fix];
+    trace
+}
+
+/// The fleet that a request is traced through.
+struct TracedFleet<'a> {
+    context: &'a ExplainContext<'a>,
+    ir_key: &'a Arc<str>,
+    table: &'a XdsResources,
+    traffic: RecentTraffic,
+}
+
+/// The trace from the virtual host on: the route, the filters in front of it, and what it does.
+fn trace_from_virtual_host(
+    fleet: &TracedFleet<'_>,
+    manager: &HttpConnectionManager,
+    configuration: &RouteConfiguration,
+    request: &Request,
+    client: Option<IpAddr>,
+    mut trace: Trace,
+) -> Trace {
+    let context = fleet.context;
+    let mut route = None;
+    let mut backend_routes = Vec::new();
+    let mut is_misdirected = false;
+    if let Some((host, domain)) = matching::virtual_host(configuration, &request.authority) {
+        is_misdirected = is_misdirected_host(host);
+        if is_misdirected {
+            route = host.routes.first();
+        } else {
+            trace.host = Some(domain.to_owned());
+            route = select_route(context, host, request, &mut trace);
+        }
+        if let Some(route) = route {
+            backend_routes = action::backend_routes(host, route);
+        }
+    }
+
+    if let Some(route) = route
+        && let Some(protocol) = action::refused_upgrade(manager, route, request)
+    {
+        return trace.with_rejection(upgrade_rejection(route, request, &protocol));
+    }
+
+    // Filters run even if no route matches.
+    let rule =
+        route.and_then(|route| ServedRule::from_envoy_name(context, fleet.ir_key, &route.name, Some(&trace.listener)));
+    let joined_route = route.map(|route| action::with_all_clusters(route, &backend_routes));
+    let input = ChainInput {
+        request,
+        route: joined_route.as_ref(),
+        rule: rule.as_ref(),
+        client,
+        now: current_time(context),
+    };
+    let filtered = filters::run_chain(manager, input);
+    trace.filters = filtered.effects;
+    if let Some(reply) = filtered.reply {
+        return with_filter_reply(fleet, rule.as_ref(), reply, trace);
+    }
+
+    match route {
+        None => trace_without_route(context, configuration, request, trace),
+        Some(route) if is_misdirected => trace.with_rejection(misdirected_rejection(fleet, route, request)),
+        Some(route) => trace_action(fleet, rule.as_ref(), route, &backend_routes, request, trace),
+    }
+}
+
+/// The time of the live evidence, or else of the objects, in seconds since 1970.
+fn current_time(context: &ExplainContext<'_>) -> Option<i64> {
+    if let Some(now) = context.live.and_then(|live| live.now) {
+        return Some(now);
+    }
+    Some(context.outcome.resources.now()?.unix_seconds())
+}
+
+/// Why `route` refuses the upgrade to `protocol` that `request` asks for.
+fn upgrade_rejection(route: &Route, request: &Request, protocol: &str) -> LocalRejection {
+    match action::evaluate(route, request) {
+        ActionOutcome::DirectResponse(status) | ActionOutcome::Redirect(status, _) if status != 503 => LocalRejection {
+            status: 403,
+            why: format!(
+                "Envoy rejects an upgrade to {protocol} on a route where it responds directly, here with {status}"
+            ),
+            fix: "trace the request without the Upgrade header to see why the route has no backend",
+        },
+        _ => LocalRejection {
+            status: 403,
+            why: format!("the route doesn't allow an upgrade to {protocol}"),
+            fix: "list the protocol in `spec.httpUpgrade` of a BackendTrafficPolicy; WebSocket is the default, except with `requestBuffer`",
+        },
+    }
+}
+
+/// The trace of a request that a filter stops with `reply`.
+fn with_filter_reply(
+    fleet: &TracedFleet<'_>,
+    rule: Option<&ServedRule<'_>>,
+    reply: FilterReply,
+    trace: Trace,
+) -> Trace {
+    let mut trace = trace.with_local_reply(reply.status, &reply.why);
+    if let Some(refusal) = reply.refusal {
+        trace.cause = Some(refusal.cause);
+        trace.fix = vec![refusal.fix.into()];
+    } else if let Some(hint) = reply.hint {
+        trace.fix = vec![hint.into()];
+    }
+
+    if reply.status >= 500 {
+        with_recent_traffic(fleet, rule, trace)
+    } else {
+        trace
+    }
+}
+
+/// Adds what recent requests show about `rule`, unless the prediction ignores them.
+fn with_recent_traffic(fleet: &TracedFleet<'_>, rule: Option<&ServedRule<'_>>, trace: Trace) -> Trace {
+    match rule {
+        Some(rule) if fleet.traffic == RecentTraffic::Considered => {
+            cause::with_traffic_findings(fleet.ir_key, rule, trace)
+        }
+        _ => trace,
+    }
+}
+
+/// The trace of a request that has passed the filters, and gets the action of `route`.
+fn trace_action(
+    fleet: &TracedFleet<'_>,
+    rule: Option<&ServedRule<'_>>,
+    route: &Route,
+    backend_routes: &[&Route],
+    request: &Request,
+    mut trace: Trace,
+) -> Trace {
+    trace.changes.extend(action::changes(route));
+    let unless = unless_filtered(&trace);
+    match action::evaluate(route, request) {
+        ActionOutcome::Unknown => {
+            trace.without_answer("unknown", "only Envoy can evaluate the route's action".to_owned())
+        }
+        ActionOutcome::Redirect(status, location) => {
+            let text = format!("redirect to {location}{unless}");
+            trace.with_redirect(status, &text, location)
+        }
+        ActionOutcome::DirectResponse(status) => {
+            let trace = trace.with_local_reply(status, &format!("the route responds directly{unless}"));
+            if status >= 500 {
+                cause::with_configuration_cause(fleet.context, trace)
+            } else {
+                trace
+            }
+        }
+        ActionOutcome::Forward(forward) => {
+            let forward = action::with_backend_routes(forward, backend_routes, request);
+            trace_to_backends(fleet, rule, &forward, request, trace)
+        }
+    }
+}
+
+/// Why `route`, the route of a virtual host for misdirected requests, refuses `request`.
+fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Request) -> LocalRejection {
+    let host = request.host();
+    let ActionOutcome::DirectResponse(status @ 421) = action::evaluate(route, request) else {
+        return LocalRejection {
+            status: 404,
+            why: format!("the connection uses this listener, but another listener serves {host}"),
+            fix: "open a separate connection for that name (--tls-sni)",
+        };
+    };
+    if host.ends_with('.') {
+        let why = format!("{host} has a trailing dot, and a Route for all hosts must not serve a protected host");
+        let fix = "remove the dot, or set `host.stripTrailingHostDot` in a ClientTrafficPolicy";
+        return LocalRejection { status, why, fix };
+    }
+    if belongs_to_unready_protected_listener(fleet, request) {
+        let why = format!("{host} belongs to a protected listener that isn't ready");
+        return LocalRejection {
+            status,
+            why,
+            fix: "fix that listener; `kubectl gateway status -A` shows its error",
+        };
+    }
+    LocalRejection {
+        status,
+        why: format!("{host} belongs to a more specific listener, which is protected differently from this one"),
+        fix: "send the host as the server name (--tls-sni), or protect both listeners alike",
+    }
+}
+
+fn belongs_to_unready_protected_listener(fleet: &TracedFleet<'_>, request: &Request) -> bool {
+    let Some(ir) = fleet.context.outcome.translation.xds.get(fleet.ir_key) else {
+        return false;
+    };
+    ir.unready_listeners.iter().any(|listener| {
+        listener.matches(request.host()) && listener.is_protected && listener.external_port == request.port
+    })
+}
+
+/// The caveat on a route's response, if the outcome of a filter in front of it can't be predicted.
+fn unless_filtered(trace: &Trace) -> &'static str {
+    if trace.filters.iter().any(|filter| filter.unsure) {
+        ", unless a filter responds first"
+    } else {
+        ""
+    }
+}
+
+/// Finds the route that matches `request`, and records the routes considered in `trace`.
+fn select_route<'c>(
+    context: &ExplainContext<'_>,
+    host: &'c VirtualHost,
+    request: &Request,
+    trace: &mut Trace,
+) -> Option<&'c Route> {
+    trace.routes = action::without_backend_routes(host).count();
+    let mut winner = None;
+    for route in action::without_backend_routes(host) {
+        let is_list_full = trace.considered.len() >= MAX_LISTED_ROUTES;
+        if is_list_full && winner.is_some() {
+            break;
+        }
+
+        let mismatch = match &route.r#match {
+            Some(wanted) => matching::route_mismatch(wanted, request),
+            None => Some(Mismatch::Unknown),
+        };
+        let taken = winner.is_none() && mismatch.is_none();
+        let unsure = winner.is_none() && mismatch.as_ref().is_some_and(Mismatch::is_unsure);
+        if taken {
+            winner = Some(route);
+        }
+
+        if unsure && let Some(redacted @ Mismatch::Redacted(_)) = &mismatch {
+            let note = format!("another route may match: {redacted}");
+            if !trace.redacted.contains(&note) {
+                trace.redacted.push(note);
+            }
+        }
+        if taken || unsure || !is_list_full {
+            trace
+                .considered
+                .push(route_candidate(context, route, mismatch.as_ref(), taken, unsure));
+        }
+    }
+    winner
+}
+
+/// The entry for `route` in the list of routes that were considered.
+fn route_candidate(
+    context: &ExplainContext<'_>,
+    route: &Route,
+    mismatch: Option<&Mismatch>,
+    taken: bool,
+    unsure: bool,
+) -> RouteCandidate {
+    let (object, rule) = match source_object(context, &route.name) {
+        Some((object, rule)) => (Some(object), rule),
+        None => (None, None),
+    };
+    let why = match mismatch {
+        Some(mismatch) => mismatch.to_string(),
+        None if taken => String::new(),
+        None => "also matches, but an earlier route takes precedence".to_owned(),
+    };
+    RouteCandidate {
+        object,
+        rule,
+        matches: route.r#match.as_ref().map(matching::describe_match).unwrap_or_default(),
+        taken,
+        fits: mismatch.is_none(),
+        unsure,
+        why,
+    }
+}
+
+/// The trace of a request that matches no route.
+fn trace_without_route(
+    context: &ExplainContext<'_>,
+    configuration: &RouteConfiguration,
+    request: &Request,
+    mut trace: Trace,
+) -> Trace {
+    if let Some(domain) = &trace.host {
+        let routes = count(trace.routes, "route");
+        trace.cause = Some(format!("host {domain} has {routes}, and none matches"));
+        trace
+            .fix
+            .push("add a rule that matches the request, or correct the URL".into());
+        return trace.with_local_reply(404, "no route matches");
+    }
+
+    trace.cause = Some(describe_served_hosts(configuration, request.host()));
+    trace.fix.push(fix_for_unknown_host(context, request.host()).into());
+    trace.with_local_reply(404, "no route for this host")
+}
+
+/// Says which hosts have routes, while `requested` has none.
+fn describe_served_hosts(configuration: &RouteConfiguration, requested: &str) -> String {
+    let domains: Vec<&str> = configuration
+        .virtual_hosts
+        .iter()
+        .filter(|host| !is_misdirected_host(host))
+        .flat_map(|host| &host.domains)
+        .map(String::as_str)
+        .take(MAX_LISTED_HOSTS)
+        .collect();
+    if domains.is_empty() {
+        return "the listener has no route at all".to_owned();
+    }
+    format!("there are routes for {}, and none for {requested}", domains.join(", "))
+}
+
+/// Suggests explaining an HTTPRoute that names `host`, or else adding the host to one.
+fn fix_for_unknown_host(context: &ExplainContext<'_>, host: &str) -> String {
+    let routes = context.outcome.resources.http_routes().iter();
+    let naming_host = routes
+        .filter(|route| route.spec.hostnames.iter().any(|name| name == host))
+        .map(|route| route.key());
+    match context.visible("httproutes", naming_host).first() {
+        Some(ObjectKey { namespace, name }) => ShellCommand::explain("HTTPRoute", namespace, name).to_string(),
+        None => format!("add {host} to `spec.hostnames` of a Route, or correct the URL"),
+    }
+}
+
+/// The trace of a request that is forwarded to a backend.
+fn trace_to_backends(
+    fleet: &TracedFleet<'_>,
+    rule: Option<&ServedRule<'_>>,
+    forward: &Forward,
+    request: &Request,
+    mut trace: Trace,
+) -> Trace {
+    add_upstream_request(forward, request, &mut trace);
+    add_backends(fleet, forward, &mut trace);
+
+    if let Some(trouble) = trace.backends.iter().find_map(|backend| backend.trouble.clone()) {
+        return with_failing_backends(fleet, forward, &trouble, trace);
+    }
+    let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
+    trace.answer.text = format!("the response of {}{}", names.join(" or "), unless_filtered(&trace));
+    with_recent_traffic(fleet, rule, trace)
+}
+
+/// Records the request that the backends see, and the rewrites that they all share.
+fn add_upstream_request(forward: &Forward, request: &Request, trace: &mut Trace) {
+    if forward.path != request.path && !forward.paths_differ {
+        trace.changes.push(format!("rewrites the path to {}", forward.path));
+    }
+    match &forward.host {
+        Some(host) if *host == request.authority => {}
+        Some(host) => trace.changes.push(format!("rewrites the host to {host}")),
+        None => trace
+            .changes
+            .push("rewrites the host to the endpoint's hostname".to_owned()),
+    }
+    trace.sent = Some(UpstreamRequest {
+        host: forward.host.clone(),
+        path: forward.path.clone(),
+    });
+}
+
+/// Records the backends of each cluster, and the changes that apply only to that cluster.
+fn add_backends(fleet: &TracedFleet<'_>, forward: &Forward, trace: &mut Trace) {
+    let use_counters = fleet.traffic == RecentTraffic::Considered && !fleet.context.has_request_log(fleet.ir_key);
+    let total_weight: u32 = forward.clusters.iter().map(|share| share.weight).sum();
+    for share in &forward.clusters {
+        let percent = share
+            .weight
+            .saturating_mul(100)
+            .checked_div(total_weight)
+            .unwrap_or_default();
+        let backends = backend::backends(
+            fleet.context,
+            fleet.ir_key,
+            fleet.table,
+            &share.name,
+            percent,
+            use_counters,
+        );
+
+        let for_backend = match backends.first() {
+            Some(backend) if forward.clusters.len() > 1 => format!(" for {}", backend.name),
+            _ => String::new(),
+        };
+        for change in &share.changes {
+            trace.changes.push(format!("{change}{for_backend}"));
+        }
+        trace.backends.extend(backends);
+    }
+}
+
+/// Sets the answer and the cause if some or all backends fail. `trouble` is the reason of the first.
+fn with_failing_backends(fleet: &TracedFleet<'_>, forward: &Forward, trouble: &str, mut trace: Trace) -> Trace {
+    let clusters = fleet.table.of(ResourceType::Cluster);
+    let lacks_cluster = trace
+        .backends
+        .iter()
+        .any(|backend| clusters.get(&backend.cluster).is_none());
+    let status = if lacks_cluster { forward.not_found } else { 503 };
+
+    if trace.backends.iter().all(|backend| backend.trouble.is_some()) {
+        trace = trace.with_local_reply(status, trouble);
+    } else {
+        let failing = trace.backends.iter().filter(|backend| backend.trouble.is_some());
+        let percent: u32 = failing.map(|backend| backend.percent).sum();
+        trace.answer.text = format!("{status} from Envoy for {percent} % of such requests: {trouble}");
+    }
+    cause::with_configuration_cause(fleet.context, trace)
+}
+
+/// The route configuration of `manager`, with only the virtual hosts that may match `authority` and the first few others.
+fn route_configuration(
+    table: &XdsResources,
+    manager: &HttpConnectionManager,
+    authority: &str,
+) -> Option<RouteConfiguration> {
+    let Some(RouteSpecifier::Rds(rds)) = &manager.route_specifier else {
+        return None;
+    };
+    let resource = table.of(ResourceType::Route).get(&rds.route_config_name)?;
+
+    let mut hosts_seen = 0;
+    let narrowed = with_hosts(&resource.body, |host| {
+        hosts_seen += 1;
+        hosts_seen <= MAX_LISTED_HOSTS || host.domains().any(|domain| may_match(domain, authority))
+    });
+    RouteConfiguration::decode(narrowed.as_slice()).ok()
+}
+
+/// Whether `domain` is a wildcard or the start of `authority`, which may end with a port.
+fn may_match(domain: &str, authority: &str) -> bool {
+    domain.contains('*')
+        || authority
+            .get(..domain.len())
+            .is_some_and(|start| start.eq_ignore_ascii_case(domain))
+}

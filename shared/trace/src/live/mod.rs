@@ -1,0 +1,435 @@
+//! Live traces: where to send a real request, what the proxy reported, and how that differs from the prediction.
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::provenance::source_object;
+use gateway_reports::traffic::findings::finding_for_request;
+use gateway_reports::traffic::rule::ServedRule;
+use gateway_translate::decision::RouteKind;
+use gateway_xds::request_log::RequestLogLine;
+
+pub use self::result::{ProbeResult, ProxyResult, Reply};
+pub use self::target::{LiveProbe, LiveTarget, target};
+use crate::live::access_log::AccessLogEntry;
+use crate::live::flags::{ResponseFlagOrigin, meaning};
+use crate::report::{Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
+use crate::request::Request;
+use crate::{RecentTraffic, cause, trace_one_hop, with_redirects};
+
+pub mod access_log;
+pub(crate) mod flags;
+mod result;
+mod target;
+
+/// [`with_probe_results`] for plain HTTP requests.
+pub fn with_results(
+    context: &ExplainContext<'_>,
+    gateway: Option<&ObjectKey>,
+    recent: Trace,
+    results: &[ProxyResult],
+) -> Trace {
+    let results: Vec<ProbeResult> = results.iter().cloned().map(ProbeResult::from).collect();
+    with_probe_results(context, gateway, recent, &results)
+}
+
+/// Adds the `results` of sending a request to its trace. If the configuration alone predicts them, earlier failures
+/// don't count. Otherwise the cause is that of the first request that failed.
+pub fn with_probe_results(
+    context: &ExplainContext<'_>,
+    gateway: Option<&ObjectKey>,
+    recent: Trace,
+    results: &[ProbeResult],
+) -> Trace {
+    if let Some(confirmed) = confirmed_prediction(context, gateway, &recent, results) {
+        let rule_works = confirmed
+            .live
+            .iter()
+            .all(|result| shows_that_rule_works(result, &confirmed.request));
+        if confirmed.succeeds() && rule_works {
+            return cause::after_success(context, confirmed);
+        }
+
+        let mut findings = recent.findings.iter().chain(&recent.listener_findings);
+        let has_error = findings.any(|finding| finding.severity == Severity::Error);
+        if !has_error {
+            return Trace {
+                findings: recent.findings,
+                listener_findings: recent.listener_findings,
+                unknown: recent.unknown,
+                ..confirmed
+            };
+        }
+    }
+    with_cause_of_failure(context, with_live_results(context, recent, results), results)
+}
+
+/// The prediction from the configuration alone, without recent traffic, if all `results` agree with it.
+fn confirmed_prediction(
+    context: &ExplainContext<'_>,
+    gateway: Option<&ObjectKey>,
+    recent: &Trace,
+    results: &[ProbeResult],
+) -> Option<Trace> {
+    // A backend that gets the wrong protocol may respond with 400, which is no recovery.
+    let mut responses = results.iter().filter_map(|result| result.answer.response());
+    if recent.answer.status == Some(400) && responses.any(|response| response.status == 400) {
+        return None;
+    }
+
+    let predicted = trace_one_hop(context, &recent.request, gateway, RecentTraffic::Ignored).ok()?;
+    let trace = with_live_results(context, with_redirects(context, predicted), results);
+    let is_confirmed = trace.live.iter().all(LiveResult::is_as_predicted);
+    is_confirmed.then_some(trace)
+}
+
+/// `trace` with each of the `results`, compared with its prediction.
+fn with_live_results(context: &ExplainContext<'_>, mut trace: Trace, results: &[ProbeResult]) -> Trace {
+    trace.live = results
+        .iter()
+        .map(|result| compare_with_prediction(context, &trace, result.clone()))
+        .collect();
+    trace
+}
+
+/// A rejection only shows that the rule works if it comes from the backend.
+fn shows_that_rule_works(result: &LiveResult, request: &Request) -> bool {
+    let details = result.log.as_ref().and_then(|log| log.details.as_deref());
+    result.rating(request) == Rating::Success || details == Some("via_upstream")
+}
+
+/// Adds the cause of the first failure that the access log explains, or else of one that the reply itself shows.
+fn with_cause_of_failure(context: &ExplainContext<'_>, mut trace: Trace, results: &[ProbeResult]) -> Trace {
+    if let Some(finding) = results
+        .iter()
+        .find_map(|result| finding_from_log(context, &trace, result))
+    {
+        let is_known = trace.cause.as_ref().is_some_and(|cause| cause.contains(&finding.cause));
+        return if is_known {
+            trace
+        } else {
+            cause::with_cause(&finding, trace)
+        };
+    }
+
+    if trace.cause.is_none()
+        && let Some((cause, fix)) = results.iter().find_map(|result| result::problem(&trace, result))
+    {
+        trace.cause = Some(cause);
+        trace.fix = vec![fix.into()];
+    }
+    trace
+}
+
+/// The finding that explains the access log entry of `result`, if the request failed at the predicted Route.
+fn finding_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeResult) -> Option<Finding> {
+    let Some(Ok(entry)) = &result.log else {
+        return None;
+    };
+    let field = |command: &str| entry.get(command).unwrap_or_default();
+    let line = RequestLogLine {
+        status: u16::try_from(result.answer.response()?.status).ok()?,
+        flags: field("RESPONSE_FLAGS"),
+        milliseconds: 0,
+        route: field("ROUTE_NAME"),
+        cluster: field("UPSTREAM_CLUSTER"),
+        endpoint: field("UPSTREAM_HOST"),
+        details: field("RESPONSE_CODE_DETAILS"),
+        reason: field("UPSTREAM_TRANSPORT_FAILURE_REASON"),
+        ..RequestLogLine::default()
+    };
+
+    let rule = ServedRule::from_envoy_name(context, &trace.fleet, line.route, Some(&trace.listener))?;
+    // The caller may not be allowed to read another Route.
+    if trace.winner()?.object != Some(rule.subject()) {
+        return None;
+    }
+
+    let mut finding = finding_for_request(&rule, &line)?;
+    if rule.route.kind == RouteKind::Grpc && !trace.request.is_grpc() {
+        let fix = "trace a grpc:// or grpcs:// URL: this request isn't a valid gRPC call";
+        finding.fix.insert(0, fix.into());
+    }
+    Some(finding)
+}
+
+/// The result of a request in terms of our objects, compared with the prediction `predicted`.
+fn compare_with_prediction(context: &ExplainContext<'_>, predicted: &Trace, probe_result: ProbeResult) -> LiveResult {
+    let problem = result::problem(predicted, &probe_result).map(|(cause, _)| cause);
+    let ProbeResult {
+        proxy,
+        answer,
+        chain,
+        log,
+    } = probe_result;
+    let mut observed = LiveResult {
+        proxy,
+        problem,
+        chain,
+        ..LiveResult::default()
+    };
+    match log {
+        Some(Ok(entry)) => observed.log = Some(summarize_log_entry(context, predicted, &entry, answer.response())),
+        Some(Err(why)) => observed.unlogged = Some(why),
+        None => {}
+    }
+    match answer {
+        Reply::Response(response) => observed.response = Some(response),
+        Reply::Reached(how) => observed.connection = Some(how),
+        Reply::Inconclusive(why) => observed.inconclusive = Some(why),
+        Reply::NotTls => observed.failure = Some("the reply to the TLS handshake isn't TLS".to_owned()),
+        Reply::Alert(why) | Reply::Closed(why) | Reply::Failed(why) => observed.failure = Some(why),
+    }
+    // The prediction is for a client that meets the requirements.
+    if observed.response.is_some() || predicted.meets_requirements() {
+        observed.differences = differences(predicted, observed.response.as_ref(), observed.log.as_ref());
+    }
+    observed
+}
+
+/// An access log entry in terms of our objects.
+fn summarize_log_entry(
+    context: &ExplainContext<'_>,
+    predicted: &Trace,
+    entry: &AccessLogEntry,
+    response: Option<&Response>,
+) -> LoggedRequest {
+    let source = entry.get("ROUTE_NAME").and_then(|name| source_object(context, name));
+    let (route, rule) = match source {
+        Some((route, rule)) => (Some(route), rule),
+        None => (None, None),
+    };
+
+    let mut flags = Vec::new();
+    let mut ended_normally = false;
+    for flag in entry.get("RESPONSE_FLAGS").unwrap_or_default().split(',') {
+        if is_normal_end_of_stream(flag, response) {
+            ended_normally = true;
+        } else if !flag.is_empty() {
+            flags.push(explain_flag(flag, predicted, entry, route.as_ref()));
+        }
+    }
+
+    let details = match entry.get("RESPONSE_CODE_DETAILS") {
+        _ if ended_normally => None,
+        // The backend has responded with another status than 101.
+        Some("websocket_handshake_unsuccessful") => Some("via_upstream"),
+        details => details,
+    };
+    let number = |command: &str| entry.get(command)?.parse().ok();
+    LoggedRequest {
+        object: route,
+        rule,
+        milliseconds: number("DURATION"),
+        backend_milliseconds: number("RESP(X-ENVOY-UPSTREAM-SERVICE-TIME)"),
+        details: details.map(str::to_owned),
+        flags,
+        cluster: entry.get("UPSTREAM_CLUSTER").map(str::to_owned),
+        endpoint: entry.get("UPSTREAM_HOST").map(str::to_owned),
+    }
+}
+
+/// Whether `flag` shows no failure: the probe disconnects from a stream, and either side may close a WebSocket.
+fn is_normal_end_of_stream(flag: &str, response: Option<&Response>) -> bool {
+    let Some(response) = response else { return false };
+    let is_websocket = response.status == 101;
+    match flag {
+        "DC" | "DR" => is_websocket || response.unfinished,
+        "UC" => is_websocket,
+        _ => false,
+    }
+}
+
+/// What a response flag of `entry` means, and which object to look at. `route` is the Route that matched.
+fn explain_flag(flag: &str, predicted: &Trace, entry: &AccessLogEntry, route: Option<&ReportedObject>) -> Flag {
+    let Some((origin, mut meaning)) = meaning(flag) else {
+        return Flag {
+            flag: flag.to_owned(),
+            meaning: "unknown response flag".to_owned(),
+            object: None,
+        };
+    };
+    if flag == "UAEX" && entry.get("RESPONSE_CODE_DETAILS") == Some("ext_authz_error") {
+        meaning = "the external authorization service couldn't be reached";
+    }
+
+    let gateway = predicted.gateway.as_ref();
+    let object = match origin {
+        ResponseFlagOrigin::Backend => describe_backend(predicted, entry),
+        ResponseFlagOrigin::Route => route.or(gateway).map(ToString::to_string),
+        ResponseFlagOrigin::Gateway => gateway.map(ToString::to_string),
+        ResponseFlagOrigin::Client => None,
+    };
+    Flag {
+        flag: flag.to_owned(),
+        meaning: meaning.to_owned(),
+        object,
+    }
+}
+
+/// The backend that the request of `entry` went to, with the endpoint and the reason of a failed connection.
+fn describe_backend(predicted: &Trace, entry: &AccessLogEntry) -> Option<String> {
+    let cluster = entry.get("UPSTREAM_CLUSTER")?;
+    let mut description = match predicted.backends.iter().find(|backend| backend.cluster == cluster) {
+        Some(backend) => backend.name.clone(),
+        None => cluster.to_owned(),
+    };
+    if let Some(endpoint) = entry.get("UPSTREAM_HOST") {
+        description.push_str(&format!(" at {endpoint}"));
+    }
+    if let Some(reason) = entry.get("UPSTREAM_TRANSPORT_FAILURE_REASON") {
+        description.push_str(&format!(": {reason}"));
+    }
+    Some(description)
+}
+
+/// The differences between result and prediction, one sentence each.
+fn differences(predicted: &Trace, response: Option<&Response>, log: Option<&LoggedRequest>) -> Vec<String> {
+    let mut differences = Vec::new();
+    if let Some(log) = log
+        && let Some(difference) = route_difference(predicted, log)
+    {
+        differences.push(difference);
+    }
+    if let Some(difference) = response_difference(predicted, response, log) {
+        differences.push(difference);
+    }
+    differences
+}
+
+/// A sentence if the access log shows another rule than the predicted one.
+fn route_difference(predicted: &Trace, log: &LoggedRequest) -> Option<String> {
+    // The flag NR says that no route matched. Without it, the log format may just lack the route's name.
+    let has_no_route_flag = log.flags.iter().any(|flag| flag.flag == "NR");
+    if log.object.is_none() && !has_no_route_flag {
+        return None;
+    }
+
+    let expected = match predicted.winner() {
+        Some(winner) => describe_rule(winner.object.as_ref(), winner.rule),
+        None => describe_rule(None, None),
+    };
+    let actual = describe_rule(log.object.as_ref(), log.rule);
+    if expected == actual {
+        return None;
+    }
+    Some(format!(
+        "expected {expected} to match, but {actual} did: the proxy may have a different configuration"
+    ))
+}
+
+/// `HTTPRoute shop/cart, rule 0`.
+fn describe_rule(route: Option<&ReportedObject>, rule: Option<usize>) -> String {
+    match (route, rule) {
+        (Some(route), Some(rule)) => format!("{} {}, rule {rule}", route.kind, route.key()),
+        (Some(route), None) => format!("{} {}", route.kind, route.key()),
+        (None, _) => "no Route".to_owned(),
+    }
+}
+
+/// A sentence if `response` isn't the predicted one.
+fn response_difference(predicted: &Trace, response: Option<&Response>, log: Option<&LoggedRequest>) -> Option<String> {
+    let expected = &predicted.answer;
+    if expected.status.is_none() && predicted.sent.is_none() {
+        return None;
+    }
+    let Some(response) = response else {
+        return Some("expected a response, but got none".to_owned());
+    };
+
+    let Some(status) = expected.status else {
+        // Any details but `via_upstream` mean that Envoy responded, not a backend.
+        return match log?.details.as_deref()? {
+            "via_upstream" => None,
+            why => Some(format!(
+                "expected a response from a backend, but Envoy responded directly: {why}"
+            )),
+        };
+    };
+    if response.grpc_status == Some(result::grpc_status_for(status)) {
+        return None;
+    }
+    if response.status != status {
+        return Some(format!("expected {status}, but got {}", response.status));
+    }
+    if expected.location.is_some() && expected.location != response.location {
+        let location = response.location.as_deref().unwrap_or("missing");
+        return Some(format!("the redirect location is {location}"));
+    }
+    None
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::report::{RouteCandidate, UpstreamRequest};
+    use super::*;
+
+    fn route(name: &str) -> ReportedObject {
+        ReportedObject {
+            kind: "HTTPRoute".to_owned(),
+            namespace: "shop".to_owned(),
+            name: name.to_owned(),
+            generation: None,
+            origin: None,
+        }
+    }
+
+    #[test]
+    fn live_result_that_differs_from_the_prediction_is_described() {
+        let cart = RouteCandidate {
+            object: Some(route("cart")),
+            rule: Some(0),
+            matches: String::new(),
+            taken: true,
+            fits: true,
+            unsure: false,
+            why: String::new(),
+        };
+        let mut predicted = Trace::new(&Request::parse("GET", "h", &[], None).unwrap());
+        predicted.considered.push(cart);
+        predicted.sent = Some(UpstreamRequest {
+            host: None,
+            path: "/".to_owned(),
+        });
+        let came = |status| Response {
+            status,
+            ..Response::default()
+        };
+        let log = |name: &str, details: &str| LoggedRequest {
+            object: Some(route(name)),
+            rule: Some(0),
+            details: Some(details.to_owned()),
+            ..LoggedRequest::default()
+        };
+        let well = log("cart", "via_upstream");
+        assert_eq!(
+            differences(&predicted, Some(&came(404)), Some(&well)),
+            Vec::<String>::new()
+        );
+        assert_eq!(
+            differences(&predicted, Some(&came(200)), Some(&log("other", "via_upstream"))),
+            [
+                "expected HTTPRoute shop/cart, rule 0 to match, but HTTPRoute shop/other, rule 0 did: the proxy may have a different \
+              configuration"
+            ]
+        );
+        assert_eq!(
+            differences(&predicted, Some(&came(503)), Some(&log("cart", "no_healthy_upstream"))),
+            ["expected a response from a backend, but Envoy responded directly: no_healthy_upstream"]
+        );
+        assert_eq!(
+            differences(&predicted, None, None),
+            ["expected a response, but got none"]
+        );
+        predicted.answer.status = Some(301);
+        assert_eq!(
+            differences(&predicted, Some(&came(404)), Some(&well)),
+            ["expected 301, but got 404"]
+        );
+        predicted.answer.location = Some("https://h/".to_owned());
+        assert_eq!(
+            differences(&predicted, Some(&came(301)), Some(&well)),
+            ["the redirect location is missing"]
+        );
+    }
+}

@@ -1,0 +1,468 @@
+//! The result of a trace as data: `-o json` prints it, and the table is rendered from it.
+
+use gateway_evidence::grpc_status;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity, Verdict};
+
+use crate::client::LocalRejection;
+use crate::request::Request;
+
+/// Where one request goes, and what answers it.
+#[apply(output_struct!)]
+pub struct Trace {
+    /// [`API_VERSION`].
+    pub api_version: String,
+    /// `Trace`.
+    pub kind: String,
+    /// The request that was traced.
+    pub request: Request,
+    /// The key of the fleet it arrives at; empty if no Gateway listens on its port.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub fleet: String,
+    /// The known addresses of that fleet.
+    pub addresses: Vec<String>,
+    /// The Gateway it arrives at.
+    pub gateway: Option<ReportedObject>,
+    /// The Gateway's listener, by name.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub listener: String,
+    /// What the listener requires of a connection.
+    pub requires: Vec<Requirement>,
+    /// The domain of the virtual host that matches.
+    pub host: Option<String>,
+    /// How many routes that host has.
+    #[serde(default)]
+    pub routes: usize,
+    /// The routes in Envoy's order: the one that takes the request, the ones before it, and later ones that also match.
+    pub considered: Vec<RouteCandidate>,
+    /// The client address that policies use, if a header can determine it.
+    pub client: Option<String>,
+    /// What the HTTP filters do with it, in filter chain order.
+    pub filters: Vec<FilterStep>,
+    /// The changes to headers, path and host, one line each.
+    pub changes: Vec<String>,
+    /// The backends it may go to.
+    pub backends: Vec<TracedBackend>,
+    /// The request as a backend sees it; absent if it reaches none.
+    pub sent: Option<UpstreamRequest>,
+    /// The expected response.
+    pub answer: ExpectedResponse,
+    /// Why the request fails.
+    pub cause: Option<String>,
+    /// Suggested fixes, the likeliest first.
+    pub fix: Vec<Fix>,
+    /// The errors and warnings that `explain` has for the rule that takes the request.
+    pub findings: Vec<Finding>,
+    /// Its further errors and warnings for the listener.
+    pub listener_findings: Vec<Finding>,
+    /// Why it is unknown whether the proxies serve that rule.
+    pub unknown: Option<String>,
+    /// The results of really sending it, one per proxy.
+    pub live: Vec<LiveResult>,
+    /// Why it wasn't sent, although a live trace was requested.
+    pub unsent: Option<String>,
+    /// Why the result may be wrong: the redacted values of a support bundle that it depends on, one sentence each.
+    pub redacted: Vec<String>,
+    /// Set if no agent answered, and the plugin read the cluster itself.
+    pub source: Option<ReportSource>,
+}
+
+/// Something that a listener requires of a connection.
+#[apply(output_struct!)]
+pub struct Requirement {
+    /// What it is.
+    pub kind: RequirementKind,
+    /// A description, with the field that sets it.
+    pub text: String,
+    /// Whether the traced request has it. If not, the rest of the trace assumes a client that does.
+    pub met: bool,
+}
+
+/// The kinds of [`Requirement`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum RequirementKind {
+    /// A PROXY protocol header.
+    ProxyHeader,
+    /// A TLS server name (SNI).
+    ServerName,
+    /// A TLS client certificate.
+    ClientCertificate,
+}
+
+/// How a predicted or real result is marked.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rating {
+    /// The request succeeds.
+    Success,
+    /// It succeeds, and `explain` has a warning.
+    Warning,
+    /// It is rejected, which may be intended, or it only succeeds if the client meets a requirement.
+    Neutral,
+    /// It can't be determined.
+    Unknown,
+    /// It fails.
+    Failure,
+}
+
+/// One route that a request is matched against.
+#[apply(output_struct!)]
+#[cfg_attr(feature = "schemas", schemars(rename = "Considered"))]
+pub struct RouteCandidate {
+    /// The object it was generated from; absent if the caller may not read it.
+    pub object: Option<ReportedObject>,
+    /// The rule of that object, from 0.
+    pub rule: Option<usize>,
+    /// What it matches, in the words of the Gateway API.
+    pub matches: String,
+    /// Whether it takes the request.
+    pub taken: bool,
+    /// Whether it matches the request, regardless of precedence.
+    pub fits: bool,
+    /// Whether it is unknown if it matches.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unsure: bool,
+    /// Why it doesn't take the request.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub why: String,
+}
+
+/// What one HTTP filter does with a request.
+#[apply(output_struct!)]
+#[cfg_attr(feature = "schemas", schemars(rename = "Treatment"))]
+pub struct FilterStep {
+    /// Its name in Envoy.
+    pub filter: String,
+    /// A description of what it does.
+    pub does: String,
+    /// Whether the outcome can't be predicted, because it depends on a counter or an external service.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unsure: bool,
+    /// The policy that adds the filter; absent if the caller may not read it.
+    pub policy: Option<ReportedObject>,
+    /// What that policy expects and the request lacks; absent if the caller may not read the policy.
+    pub details: Vec<String>,
+}
+
+/// One backend that a request may go to.
+#[apply(output_struct!)]
+#[cfg_attr(feature = "schemas", schemars(rename = "Backend"))]
+pub struct TracedBackend {
+    /// The object, `Service shop/cart:80`, or else the cluster.
+    pub name: String,
+    /// Envoy's cluster.
+    pub cluster: String,
+    /// Its share of the requests, in percent.
+    pub percent: u32,
+    /// The addresses of its endpoints that receive requests.
+    pub endpoints: Vec<String>,
+    /// Why requests to it fail.
+    pub trouble: Option<String>,
+    /// Whether none of its endpoints is ready, and Envoy's panic mode sends requests to them anyway.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub panic_mode: bool,
+    /// Recent problems that proxies observed with single endpoints, one sentence each.
+    pub notes: Vec<String>,
+}
+
+/// A request as a backend sees it.
+#[apply(output_struct!)]
+#[cfg_attr(feature = "schemas", schemars(rename = "Sent"))]
+pub struct UpstreamRequest {
+    /// Its host; absent if it is the endpoint's own hostname.
+    pub host: Option<String>,
+    /// Its path with the query.
+    pub path: String,
+}
+
+/// The response a client gets.
+#[apply(output_struct!)]
+#[cfg_attr(feature = "schemas", schemars(rename = "Answer"))]
+pub struct ExpectedResponse {
+    /// The status, if Envoy responds itself or recent requests show it.
+    pub status: Option<u32>,
+    /// A description of the response.
+    pub text: String,
+    /// The location of a redirect.
+    pub location: Option<String>,
+}
+
+impl ExpectedResponse {
+    /// An answer that is no HTTP response from Envoy.
+    pub fn without_status(text: &str) -> Self {
+        Self {
+            status: None,
+            text: text.to_owned(),
+            location: None,
+        }
+    }
+}
+
+/// A summary of a real response. Its content is never reported.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct Response {
+    /// The status.
+    pub status: u32,
+    /// The time until the response began.
+    pub milliseconds: u64,
+    /// The location of a redirect.
+    pub location: Option<String>,
+    /// The status of a gRPC call, from the headers or the trailers.
+    pub grpc_status: Option<u32>,
+    /// The certificate that was presented.
+    pub certificate: Option<String>,
+    /// Whether the response was still in progress when the client stopped reading.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unfinished: bool,
+}
+
+impl Response {
+    /// The name of its gRPC status.
+    pub fn grpc_name(&self) -> Option<&'static str> {
+        Some(grpc_status::name(self.grpc_status?).unwrap_or("UNKNOWN"))
+    }
+
+    /// Whether it refuses `request`: by its status, its gRPC status, or by not switching to WebSocket.
+    fn rejects(&self, request: &Request) -> bool {
+        self.status >= 400
+            || self.grpc_status.is_some_and(|status| status != 0)
+            || (request.is_websocket() && self.status != 101)
+    }
+}
+
+/// The certificate chain that a server presented, and whether a client accepts it.
+#[apply(output_struct!)]
+pub struct ServedChain {
+    /// The server's own certificate.
+    pub certificate: String,
+    /// `unknown` if it is valid for the name and the time, and no CA is known to verify it against.
+    pub verdict: Verdict,
+    /// The reason for the verdict.
+    pub reason: String,
+}
+
+/// The result of a real request at one proxy, compared with the prediction.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Observed"))]
+pub struct LiveResult {
+    /// The proxy.
+    pub proxy: String,
+    /// Its response.
+    pub response: Option<Response>,
+    /// For a TCP, TLS or UDP route: what shows that the backend was reached.
+    pub connection: Option<String>,
+    /// Why the probe shows neither a success nor a failure.
+    pub inconclusive: Option<String>,
+    /// Why there is no response.
+    pub failure: Option<String>,
+    /// Why the response is a failure, if its status doesn't show that.
+    pub problem: Option<String>,
+    /// The certificate chain that was presented.
+    pub chain: Option<ServedChain>,
+    /// The proxy's access log entry for it.
+    pub log: Option<LoggedRequest>,
+    /// Why there is no log entry.
+    pub unlogged: Option<String>,
+    /// The differences from the prediction.
+    pub differences: Vec<String>,
+}
+
+impl LiveResult {
+    /// Whether the response is as predicted and isn't a server error.
+    pub fn is_as_predicted(&self) -> bool {
+        let responded = self.response.as_ref().is_some_and(|response| response.status < 500);
+        self.differences.is_empty() && self.problem.is_none() && (responded || self.connection.is_some())
+    }
+
+    /// The mark for this result of `request`.
+    pub fn rating(&self, request: &Request) -> Rating {
+        if self.inconclusive.is_some() && self.problem.is_none() {
+            Rating::Unknown
+        } else if !self.is_as_predicted() {
+            Rating::Failure
+        } else if self.response.as_ref().is_some_and(|response| response.rejects(request)) {
+            Rating::Neutral
+        } else {
+            Rating::Success
+        }
+    }
+}
+
+/// An access log entry; fields that the log format lacks are absent.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[cfg_attr(feature = "schemas", schemars(rename = "Logged"))]
+pub struct LoggedRequest {
+    /// The Route that matched.
+    pub object: Option<ReportedObject>,
+    /// The rule of that Route, from 0.
+    pub rule: Option<usize>,
+    /// Envoy's cluster that it went to.
+    pub cluster: Option<String>,
+    /// The endpoint that received it.
+    pub endpoint: Option<String>,
+    /// How long it took in all.
+    pub milliseconds: Option<u64>,
+    /// How long the backend took.
+    pub backend_milliseconds: Option<u64>,
+    /// Envoy's response code details, such as `via_upstream`.
+    pub details: Option<String>,
+    /// The response flags, each explained.
+    pub flags: Vec<Flag>,
+}
+
+/// A response flag.
+#[apply(output_struct!)]
+pub struct Flag {
+    /// As Envoy writes it: `UF`.
+    pub flag: String,
+    /// What it means.
+    pub meaning: String,
+    /// The object to look at.
+    pub object: Option<String>,
+}
+
+impl Trace {
+    /// An empty trace of `request`.
+    pub fn new(request: &Request) -> Self {
+        Self {
+            api_version: API_VERSION.to_owned(),
+            kind: "Trace".to_owned(),
+            request: request.clone(),
+            fleet: String::new(),
+            addresses: Vec::new(),
+            gateway: None,
+            listener: String::new(),
+            requires: Vec::new(),
+            host: None,
+            routes: 0,
+            considered: Vec::new(),
+            client: None,
+            filters: Vec::new(),
+            changes: Vec::new(),
+            backends: Vec::new(),
+            sent: None,
+            answer: ExpectedResponse::without_status(""),
+            cause: None,
+            fix: Vec::new(),
+            findings: Vec::new(),
+            listener_findings: Vec::new(),
+            unknown: None,
+            live: Vec::new(),
+            unsent: None,
+            redacted: Vec::new(),
+            source: None,
+        }
+    }
+
+    /// Sets a local reply from Envoy as the answer.
+    pub(crate) fn with_local_reply(mut self, status: u32, text: &str) -> Self {
+        self.answer = ExpectedResponse {
+            status: Some(status),
+            text: format!("{status} from Envoy: {text}"),
+            location: None,
+        };
+        self
+    }
+
+    /// Sets a redirect from Envoy as the answer.
+    pub(crate) fn with_redirect(self, status: u32, text: &str, location: String) -> Self {
+        let mut trace = self.with_local_reply(status, text);
+        trace.answer.location = Some(location);
+        trace
+    }
+
+    /// Sets a rejection of the request as the answer, with its cause and fix.
+    pub(crate) fn with_rejection(self, LocalRejection { status, why, fix }: LocalRejection) -> Self {
+        let mut trace = self.with_local_reply(status, &why);
+        trace.cause = Some(trace.answer.text.clone());
+        trace.fix.push(fix.into());
+        trace
+    }
+
+    /// Records that there is no HTTP response, and why.
+    pub(crate) fn without_answer(mut self, text: &str, cause: String) -> Self {
+        self.answer.text = text.to_owned();
+        self.cause = Some(cause);
+        self
+    }
+
+    /// The route that takes the request.
+    pub fn winner(&self) -> Option<&RouteCandidate> {
+        self.considered.iter().find(|route| route.taken)
+    }
+
+    /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.
+    pub fn succeeds(&self) -> bool {
+        self.cause.is_none() && self.answer.status.is_none_or(|status| status < 500)
+    }
+
+    /// Whether the listener requires `kind`, and the request lacks it.
+    pub(crate) fn lacks(&self, kind: RequirementKind) -> bool {
+        self.requires
+            .iter()
+            .any(|requirement| requirement.kind == kind && !requirement.met)
+    }
+
+    /// Whether the request has everything that the listener requires.
+    pub(crate) fn meets_requirements(&self) -> bool {
+        self.requires.iter().all(|requirement| requirement.met)
+    }
+
+    /// The findings that neither the cause nor a backend's notes repeat.
+    pub fn other_findings(&self) -> impl Iterator<Item = &Finding> {
+        let findings = self.findings.iter().chain(&self.listener_findings);
+        findings.filter(move |finding| !self.already_shows(finding))
+    }
+
+    /// Whether the cause or a backend's notes repeat `finding`.
+    fn already_shows(&self, finding: &Finding) -> bool {
+        if let Some(cause) = &self.cause
+            && (cause.ends_with(&format!("({})", finding.code)) || cause.contains(&finding.cause))
+        {
+            return true;
+        }
+        let mut notes = self.backends.iter().flat_map(|backend| &backend.notes);
+        notes.any(|note| note.contains(&finding.cause))
+    }
+
+    /// The mark for the predicted answer.
+    pub fn rating(&self) -> Rating {
+        if !self.redacted.is_empty() {
+            return Rating::Unknown;
+        }
+        if !self.succeeds() {
+            return Rating::Failure;
+        }
+        if self.unknown.is_some() {
+            return Rating::Unknown;
+        }
+        if self.answer.status.is_some_and(|status| status >= 400) {
+            return Rating::Neutral;
+        }
+
+        let mut findings = self.findings.iter().chain(&self.listener_findings);
+        if findings.any(|finding| finding.severity != Severity::Info) {
+            Rating::Warning
+        } else if self.meets_requirements() {
+            Rating::Success
+        } else {
+            Rating::Neutral
+        }
+    }
+
+    /// The answer, with the condition that the client meets the listener's requirements.
+    pub fn conditional_answer(&self) -> String {
+        if self.succeeds() && !self.meets_requirements() {
+            format!("{}, if the client sends what the listener requires", self.answer.text)
+        } else {
+            self.answer.text.clone()
+        }
+    }
+}

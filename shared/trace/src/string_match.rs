@@ -1,0 +1,100 @@
+//! Envoy's string matchers.
+
+use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
+use envoy_types::pb::envoy::r#type::matcher::v3::{RegexMatchAndSubstitute, StringMatcher};
+use gateway_ir::values::RegularExpression;
+use regex::bytes::{Captures, Regex};
+
+/// Whether `value` matches; `None` if that can't be evaluated outside Envoy.
+pub(crate) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<bool> {
+    let StringMatcher {
+        ignore_case,
+        match_pattern,
+    } = matcher;
+    let fold = |text: &str| {
+        if *ignore_case {
+            text.to_ascii_lowercase()
+        } else {
+            text.to_owned()
+        }
+    };
+    let folded = fold(value);
+    Some(match match_pattern.as_ref()? {
+        MatchPattern::Exact(text) => folded == fold(text),
+        MatchPattern::Prefix(text) => folded.starts_with(&fold(text)),
+        MatchPattern::Suffix(text) => folded.ends_with(&fold(text)),
+        MatchPattern::Contains(text) => folded.contains(&fold(text)),
+        MatchPattern::SafeRegex(expression) => regex_matches(&expression.regex, value)?,
+        MatchPattern::Custom(_) => return None,
+    })
+}
+
+/// Whether the whole of `value` matches a regular expression of RE2.
+pub(crate) fn regex_matches(expression: &str, value: &str) -> Option<bool> {
+    let whole = RegularExpression::new(format!(r"\A(?:{expression})\z"))
+        .ok()?
+        .compiled()?;
+    Some(whole.is_match(value.as_bytes()))
+}
+
+/// `text` with every match replaced as RE2 does it: `\1` stands for the first group.
+pub(crate) fn regex_replace(substitution: &RegexMatchAndSubstitute, text: &str) -> Option<String> {
+    let pattern = substitution.pattern.as_ref()?.regex.clone();
+    let expression: Regex = RegularExpression::new(pattern).ok()?.compiled()?;
+    let replaced = expression.replace_all(text.as_bytes(), |groups: &Captures<'_>| {
+        expand_groups(&substitution.substitution, groups)
+    });
+    String::from_utf8(replaced.into_owned()).ok()
+}
+
+/// `template` with a group in the place of each `\0` to `\9`. Any other character after a backslash stands for itself.
+fn expand_groups(template: &str, groups: &Captures<'_>) -> Vec<u8> {
+    let mut expanded = Vec::new();
+    let mut bytes = template.bytes();
+    while let Some(byte) = bytes.next() {
+        if byte != b'\\' {
+            expanded.push(byte);
+            continue;
+        }
+        match bytes.next() {
+            Some(digit @ b'0'..=b'9') => {
+                if let Some(group) = groups.get(usize::from(digit - b'0')) {
+                    expanded.extend_from_slice(group.as_bytes());
+                }
+            }
+            Some(escaped) => expanded.push(escaped),
+            None => expanded.push(b'\\'),
+        }
+    }
+    expanded
+}
+
+#[cfg(test)]
+mod tests {
+    use envoy_types::pb::envoy::r#type::matcher::v3::RegexMatcher;
+
+    use super::*;
+
+    #[test]
+    fn regex_must_match_the_whole_value() {
+        assert_eq!(regex_matches("/a|/ab", "/ab"), Some(true));
+        assert_eq!(regex_matches("/a", "/ab"), Some(false));
+        assert_eq!(regex_matches(r"/\d+", "/٣"), Some(false), "digits are ASCII's");
+    }
+
+    #[test]
+    fn regex_substitution_expands_capture_groups() {
+        let regex = |regex: &str| {
+            Some(RegexMatcher {
+                regex: regex.to_owned(),
+                ..RegexMatcher::default()
+            })
+        };
+        let substitution = RegexMatchAndSubstitute {
+            pattern: regex("^/v1/(.*)$"),
+            substitution: r"/\1/\\x".to_owned(),
+        };
+        assert_eq!(regex_replace(&substitution, "/v1/cart").as_deref(), Some(r"/cart/\x"));
+        assert_eq!(regex_replace(&substitution, "/v2").as_deref(), Some("/v2"));
+    }
+}
