@@ -1,10 +1,9 @@
-//! Why a backend's pod isn't ready, derived from its status.
+//! Describes why a backend's pod isn't ready, and what to do about it.
 
+use gateway_shared::infra::rollout::{ContainerReason, PodState, UnreadyContainer, pod_readiness};
 use gateway_shared::reports::shell::ShellCommand;
-use k8s_openapi::api::core::v1::{Container, ContainerStatus, Pod, PodStatus, Probe};
+use k8s_openapi::api::core::v1::{Container, Pod, Probe};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
-
-use crate::installation::waiting::rollout::PULL_FAILURES;
 
 /// The kinds of problems, the most serious first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -54,175 +53,170 @@ pub(super) fn has_endpoint(pod: &Pod) -> bool {
     !is_terminal(pod) && pod.status.as_ref().is_some_and(|status| status.pod_ip.is_some())
 }
 
+/// What is wrong with a pod or with one of its containers.
+struct Symptom<'p> {
+    kind: ProblemKind,
+    /// The words that follow the pod's name.
+    words: String,
+    /// The message of the kubelet or the scheduler.
+    message: Option<&'p str>,
+    /// The container whose log shows the cause.
+    crashed_container: Option<&'p str>,
+}
+
+impl<'p> Symptom<'p> {
+    fn new(kind: ProblemKind, words: impl Into<String>, message: Option<&'p str>) -> Self {
+        Self {
+            kind,
+            words: words.into(),
+            message,
+            crashed_container: None,
+        }
+    }
+}
+
 /// The problem of a pod in `namespace` that isn't ready.
 pub(super) fn problem(pod: &Pod, namespace: &str) -> PodProblem {
     let name = name(pod);
-    let status = pod.status.clone().unwrap_or_default();
-    let describe = ShellCommand::new("kubectl describe pod")
-        .argument(name)
-        .namespace(namespace);
-    let found = |kind, what: &str, message: Option<&String>| PodProblem {
-        kind,
-        text: format!("pod {name} {what}"),
-        message: message.cloned(),
-        fix: format!("read its Events: {describe}"),
-    };
-    if is_terminal(pod) {
-        let why = status.reason.as_deref().or(status.phase.as_deref()).unwrap_or_default();
-        return found(
-            ProblemKind::Ended,
-            &format!("has ended ({why})"),
-            status.message.as_ref(),
-        );
-    }
-    if has_ended(pod) {
-        return found(ProblemKind::Ended, "is terminating", None);
-    }
-    let unmet = |wanted: &str| {
-        status
-            .conditions
-            .iter()
-            .flatten()
-            .find(|it| it.type_ == wanted && it.status != "True")
-    };
-    if let Some(condition) = unmet("PodScheduled") {
-        return found(
-            ProblemKind::Unschedulable,
-            "is pending and can't be scheduled",
-            condition.message.as_ref(),
-        );
-    }
-    let of_container = |(container, state): (&Container, &ContainerStatus)| {
-        let logs = ShellCommand::new("kubectl logs")
-            .argument(name)
-            .namespace(namespace)
-            .option("-c", &state.name);
-        let (kind, what, message) = container_problem(container, state);
-        let problem = found(kind, &what, message);
-        match kind {
-            // The log of a container that waits for its restart is that of the last run.
-            ProblemKind::Crash => PodProblem {
-                fix: format!("read its log: {logs}"),
-                ..problem
-            },
-            _ => problem,
+    let symptom = pod_symptom(pod);
+    let fix = match symptom.crashed_container {
+        // The log of a container that waits for its restart is that of the last run.
+        Some(container) => {
+            let logs = ShellCommand::new("kubectl logs").argument(name).namespace(namespace);
+            format!("read its log: {}", logs.option("-c", container))
+        }
+        None => {
+            let describe = ShellCommand::new("kubectl describe pod").argument(name);
+            format!("read its Events: {}", describe.namespace(namespace))
         }
     };
-    let worst = unready_containers(pod, &status)
-        .map(of_container)
-        .min_by_key(|it| it.kind);
-    worst.unwrap_or_else(
-        || match unmet("Ready").filter(|_| status.container_statuses.is_some()) {
-            Some(ready) => {
-                let what = "isn't ready although its containers are (a readiness gate, or its node)";
-                found(ProblemKind::NotReady, what, ready.message.as_ref())
-            }
-            None => found(ProblemKind::Starting, "is pending", None),
-        },
-    )
+    PodProblem {
+        kind: symptom.kind,
+        text: format!("pod {name} {}", symptom.words),
+        message: symptom.message.map(str::to_owned),
+        fix,
+    }
 }
 
-/// The containers that aren't ready, init containers first.
-fn unready_containers<'p>(
-    pod: &'p Pod,
-    status: &'p PodStatus,
-) -> impl Iterator<Item = (&'p Container, &'p ContainerStatus)> {
-    let all = pod
-        .spec
-        .iter()
-        .flat_map(|spec| spec.init_containers.iter().flatten().chain(&spec.containers));
-    let with_status = all.filter_map(move |container| {
-        let mut states = status
-            .init_container_statuses
-            .iter()
-            .chain(&status.container_statuses)
-            .flatten();
-        Some((container, states.find(|state| state.name == container.name)?))
-    });
-    with_status.filter(|(_, state)| !state.ready)
+fn pod_symptom(pod: &Pod) -> Symptom<'_> {
+    let readiness = pod_readiness(pod);
+    let pending = || Symptom::new(ProblemKind::Starting, "is pending", None);
+    match readiness.state {
+        PodState::Ended { phase, reason, message } => {
+            let words = format!("has ended ({})", reason.unwrap_or(phase));
+            Symptom::new(ProblemKind::Ended, words, message)
+        }
+        PodState::Terminating => Symptom::new(ProblemKind::Ended, "is terminating", None),
+        PodState::Unscheduled { reason: _, message } => {
+            Symptom::new(ProblemKind::Unschedulable, "is pending and can't be scheduled", message)
+        }
+        PodState::ContainersUnready => {
+            worst_container_symptom(pod, &readiness.unready_containers).unwrap_or_else(pending)
+        }
+        PodState::Gated { message } => {
+            let words = "isn't ready although its containers are (a readiness gate, or its node)";
+            Symptom::new(ProblemKind::NotReady, words, message)
+        }
+        PodState::Pending | PodState::Ready => pending(),
+    }
 }
 
-/// The kind of problem, the words that follow the pod's name, and the kubelet's message.
-fn container_problem<'s>(
-    container: &Container,
-    status: &'s ContainerStatus,
-) -> (ProblemKind, String, Option<&'s String>) {
-    let ContainerStatus {
-        name,
-        state,
-        last_state,
-        restart_count,
-        started,
-        ..
-    } = status;
-    let waiting = state.as_ref().and_then(|state| state.waiting.as_ref());
-    let terminated = state.as_ref().and_then(|state| state.terminated.as_ref());
-    let exit = terminated.or_else(|| last_state.as_ref()?.terminated.as_ref());
-    let exited = match exit {
+/// The most serious symptom among the `unready` containers. Of equally serious ones, it is the first in the pod's spec.
+fn worst_container_symptom<'p>(pod: &Pod, unready: &[UnreadyContainer<'p>]) -> Option<Symptom<'p>> {
+    let pod_spec = pod.spec.as_ref()?;
+    let mut symptoms = Vec::new();
+    for spec in pod_spec.init_containers.iter().flatten().chain(&pod_spec.containers) {
+        if let Some(container) = unready.iter().find(|container| container.name == spec.name) {
+            symptoms.push(container_symptom(spec, container));
+        }
+    }
+    symptoms.into_iter().min_by_key(|symptom| symptom.kind)
+}
+
+fn container_symptom<'p>(spec: &Container, container: &UnreadyContainer<'p>) -> Symptom<'p> {
+    let name = container.name;
+    match container.reason {
+        ContainerReason::Exited(_) if container.restart_count == 0 => crash_symptom(container, "has crashed"),
+        ContainerReason::Exited(_) | ContainerReason::CrashLoopBackOff => {
+            crash_symptom(container, "is in a crash loop")
+        }
+        ContainerReason::ImagePull { reason, message } => {
+            let image = spec.image.as_deref().unwrap_or_default();
+            let words = format!("can't pull the image {image} ({reason})");
+            Symptom::new(ProblemKind::CannotStart, words, message)
+        }
+        ContainerReason::CannotStart { reason, message } => {
+            let words = format!("can't start its container {name} ({reason})");
+            Symptom::new(ProblemKind::CannotStart, words, message)
+        }
+        ContainerReason::Starting { message } => {
+            let words = format!("hasn't started its container {name} yet");
+            Symptom::new(ProblemKind::Starting, words, message)
+        }
+        ContainerReason::Running { has_started } => probe_symptom(spec, container, has_started),
+        ContainerReason::Unknown => probe_symptom(spec, container, false),
+    }
+}
+
+fn crash_symptom<'p>(container: &UnreadyContainer<'p>, summary: &str) -> Symptom<'p> {
+    Symptom {
+        kind: ProblemKind::Crash,
+        words: format!(
+            "{summary} (container {} {}; restarts: {})",
+            container.name,
+            describe_exit(container),
+            container.restart_count
+        ),
+        message: container.last_exit().and_then(|exit| exit.message.as_deref()),
+        crashed_container: Some(container.name),
+    }
+}
+
+/// The symptom of a running container: the probe that it doesn't pass.
+fn probe_symptom<'p>(spec: &Container, container: &UnreadyContainer<'p>, has_started: bool) -> Symptom<'p> {
+    let name = container.name;
+    let failing = |purpose: &str, probe: &Probe| {
+        let words = format!(
+            "doesn't pass its {purpose} probe (container {name}, {})",
+            describe_probe(probe)
+        );
+        Symptom::new(ProblemKind::NotReady, words, None)
+    };
+    let mut symptom = match (&spec.startup_probe, &spec.readiness_probe) {
+        (Some(probe), _) if !has_started => failing("startup", probe),
+        (_, Some(probe)) => failing("readiness", probe),
+        (_, None) => Symptom::new(ProblemKind::Starting, format!("waits for its container {name}"), None),
+    };
+
+    if container.restart_count > 0 {
+        symptom.words += &format!(", and the container {} before", describe_exit(container));
+    }
+    symptom
+}
+
+/// `exited with code 1`.
+fn describe_exit(container: &UnreadyContainer<'_>) -> String {
+    match container.last_exit() {
         Some(exit) if exit.reason.as_deref() == Some("OOMKilled") => "ran out of memory: OOMKilled".to_owned(),
         Some(exit) => format!("exited with code {}", exit.exit_code),
         None => "exited".to_owned(),
-    };
-    let reason = waiting.map(|waiting| waiting.reason.as_deref().unwrap_or("ContainerCreating"));
-    let message = waiting.and_then(|waiting| waiting.message.as_ref());
-    if terminated.is_some() || reason == Some("CrashLoopBackOff") {
-        let is_loop = *restart_count > 0 || terminated.is_none();
-        let what = if is_loop { "is in a crash loop" } else { "has crashed" };
-        let text = format!("{what} (container {name} {exited}; restarts: {restart_count})");
-        return (ProblemKind::Crash, text, exit.and_then(|exit| exit.message.as_ref()));
     }
-    let (kind, text) = match (reason, &container.startup_probe, &container.readiness_probe) {
-        (Some(reason), ..) if PULL_FAILURES.contains(&reason) => {
-            let image = container.image.as_deref().unwrap_or_default();
-            (
-                ProblemKind::CannotStart,
-                format!("can't pull the image {image} ({reason})"),
-            )
-        }
-        (Some("ContainerCreating" | "PodInitializing"), ..) => (
-            ProblemKind::Starting,
-            format!("hasn't started its container {name} yet"),
-        ),
-        (Some(reason), ..) => (
-            ProblemKind::CannotStart,
-            format!("can't start its container {name} ({reason})"),
-        ),
-        (None, Some(probe), _) if *started != Some(true) => (
-            ProblemKind::NotReady,
-            format!("doesn't pass its startup probe (container {name}, {})", describe(probe)),
-        ),
-        (None, _, Some(probe)) => (
-            ProblemKind::NotReady,
-            format!(
-                "doesn't pass its readiness probe (container {name}, {})",
-                describe(probe)
-            ),
-        ),
-        (None, _, None) => (ProblemKind::Starting, format!("waits for its container {name}")),
-    };
-    let is_restarted = reason.is_none() && *restart_count > 0;
-    let before = if is_restarted {
-        format!(", and the container {exited} before")
-    } else {
-        String::new()
-    };
-    (kind, format!("{text}{before}"), message)
 }
 
 /// `GET /healthz on port 8081`.
-fn describe(probe: &Probe) -> String {
+fn describe_probe(probe: &Probe) -> String {
     let port = |port: &IntOrString| match port {
         IntOrString::Int(number) => number.to_string(),
         IntOrString::String(name) => name.clone(),
     };
-    match (&probe.http_get, &probe.tcp_socket, &probe.grpc) {
-        (Some(http), ..) => format!(
-            "GET {} on port {}",
-            http.path.as_deref().unwrap_or("/"),
-            port(&http.port)
-        ),
-        (_, Some(tcp), _) => format!("TCP port {}", port(&tcp.port)),
-        (.., Some(grpc)) => format!("gRPC on port {}", grpc.port),
-        (None, None, None) => "a command".to_owned(),
+    if let Some(http) = &probe.http_get {
+        let path = http.path.as_deref().unwrap_or("/");
+        format!("GET {path} on port {}", port(&http.port))
+    } else if let Some(tcp) = &probe.tcp_socket {
+        format!("TCP port {}", port(&tcp.port))
+    } else if let Some(grpc) = &probe.grpc {
+        format!("gRPC on port {}", grpc.port)
+    } else {
+        "a command".to_owned()
     }
 }

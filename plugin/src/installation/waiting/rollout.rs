@@ -1,15 +1,8 @@
 //! A Deployment's rollout progress, and why its pods aren't ready, derived from their statuses.
 
-use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::core::v1::{ContainerStatus, Pod};
-
-/// The reasons for which a container waits when its image can't be pulled.
-pub(crate) const PULL_FAILURES: [&str; 4] = [
-    "ErrImagePull",
-    "ImagePullBackOff",
-    "InvalidImageName",
-    "ErrImageNeverPull",
-];
+use gateway_shared::infra::rollout::{ContainerReason, PodReadiness, PodState, UnreadyContainer, pod_readiness};
+use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus};
+use k8s_openapi::api::core::v1::Pod;
 
 /// The progress of a rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,38 +31,36 @@ pub fn progress(deployment: &Deployment, pods: &[Pod]) -> RolloutProgress {
     if status.observed_generation < deployment.metadata.generation {
         return RolloutProgress::Waiting("the rollout hasn't started yet".to_owned());
     }
-    let count = |count: Option<i32>| count.unwrap_or_default();
-    let updated = count(status.updated_replicas);
-    let ready = count(status.ready_replicas);
-    let available = count(status.available_replicas);
-    let all = count(status.replicas);
-    if updated >= wanted && available >= wanted && all == updated {
+
+    let updated = status.updated_replicas.unwrap_or(0);
+    let ready = status.ready_replicas.unwrap_or(0);
+    let available = status.available_replicas.unwrap_or(0);
+    let old = status.replicas.unwrap_or(0) - updated;
+    if updated >= wanted && available >= wanted && old == 0 {
         return RolloutProgress::Ready(format!("{ready} of {wanted} replicas ready"));
     }
-    let mut message = if updated < wanted || all == updated {
+
+    let counts = if updated < wanted || old == 0 {
         format!("{} of {wanted} replicas ready", ready.min(updated))
     } else {
-        format!(
-            "{updated} of {wanted} replicas updated, {} old remaining",
-            all - updated
-        )
+        format!("{updated} of {wanted} replicas updated, {old} old remaining")
     };
-    let forbidden = status
-        .conditions
-        .iter()
-        .flatten()
-        .find(|condition| condition.type_ == "ReplicaFailure" && condition.status == "True");
-    let reason = forbidden
-        .and_then(|condition| condition.message.clone())
-        .or_else(|| unready_reason(pods));
-    if let Some(reason) = reason {
-        message = format!("{message}: {reason}");
+    match replica_failure(&status).or_else(|| unready_reason(pods)) {
+        Some(reason) => RolloutProgress::Waiting(format!("{counts}: {reason}")),
+        None => RolloutProgress::Waiting(counts),
     }
-    RolloutProgress::Waiting(message)
+}
+
+/// Why the Deployment can't create pods, if it can't.
+fn replica_failure(status: &DeploymentStatus) -> Option<String> {
+    let mut conditions = status.conditions.iter().flatten();
+    let failure = conditions.find(|condition| condition.type_ == "ReplicaFailure" && condition.status == "True")?;
+    failure.message.clone()
 }
 
 /// Why pods aren't ready, preferring reasons that won't resolve by themselves.
 pub fn unready_reason(pods: &[Pod]) -> Option<String> {
+    let pods: Vec<PodReadiness<'_>> = pods.iter().map(pod_readiness).collect();
     pods.iter()
         .find_map(permanent_reason)
         .or_else(|| pods.iter().find_map(transient_reason))
@@ -77,87 +68,72 @@ pub fn unready_reason(pods: &[Pod]) -> Option<String> {
 
 /// Whether a container of `pods` waits because `image` can't be pulled.
 pub fn cannot_pull(pods: &[Pod], image: &str) -> bool {
-    pods.iter()
-        .filter_map(|pod| pod.status.as_ref()?.container_statuses.as_ref())
-        .flatten()
-        .filter(|container| container.image == image)
-        .filter_map(|container| container.state.as_ref()?.waiting.as_ref()?.reason.as_deref())
-        .any(|reason| PULL_FAILURES.contains(&reason))
-}
-
-/// Why a pod can't run, if waiting won't resolve it.
-fn permanent_reason(pod: &Pod) -> Option<String> {
-    let status = pod.status.as_ref()?;
-    let unschedulable = status
-        .conditions
-        .iter()
-        .flatten()
-        .find(|condition| condition.type_ == "PodScheduled" && condition.status == "False");
-    if let Some(condition) = unschedulable {
-        return Some(format!(
-            "the pod can't be scheduled: {}",
-            condition.message.as_deref().unwrap_or("no reason given")
-        ));
-    }
-    status.container_statuses.iter().flatten().find_map(|container| {
-        let waiting = container.state.as_ref()?.waiting.as_ref()?;
-        let reason = waiting.reason.as_deref()?;
-        let message = waiting.message.as_deref().unwrap_or_default();
-        match reason {
-            _ if PULL_FAILURES.contains(&reason) => {
-                Some(format!("image {} can't be pulled ({reason})", container.image))
-            }
-            "CrashLoopBackOff" => Some(format!(
-                "the container exited {}{}",
-                times(container.restart_count),
-                exit_code(container)
-            )),
-            "ContainerCreating" | "PodInitializing" => None,
-            other => Some(format!("{other}: {message}")),
-        }
+    pods.iter().map(pod_readiness).any(|pod| {
+        unready_main_containers(&pod)
+            .any(|container| container.image == image && matches!(container.reason, ContainerReason::ImagePull { .. }))
     })
 }
 
-/// The transient reason why a pod isn't ready.
-fn transient_reason(pod: &Pod) -> Option<String> {
-    let status = pod.status.as_ref()?;
-    let container = status
-        .container_statuses
-        .as_ref()
-        .and_then(|containers| containers.first());
-    let Some(container) = container else {
-        return Some("waiting for a node".to_owned());
-    };
-    let state = container.state.as_ref()?;
-    if state.waiting.is_some() {
-        return Some("starting the container".to_owned());
-    }
-    if state.running.is_some() && !container.ready {
-        return Some(match container.restart_count {
-            0 => "running but not ready yet".to_owned(),
-            restarts => {
-                format!(
-                    "running but not ready yet; the container exited {} before{}",
-                    times(restarts),
-                    exit_code(container)
-                )
-            }
-        });
-    }
-    state
-        .terminated
-        .as_ref()
-        .map(|ended| format!("the container exited with code {}", ended.exit_code))
+/// The unready containers other than init containers.
+fn unready_main_containers<'r, 'p>(pod: &'r PodReadiness<'p>) -> impl Iterator<Item = &'r UnreadyContainer<'p>> {
+    pod.unready_containers.iter().filter(|container| !container.is_init)
 }
 
-fn exit_code(container: &ContainerStatus) -> String {
-    let ended = container
-        .last_state
-        .as_ref()
-        .and_then(|state| state.terminated.as_ref());
-    ended
-        .map(|ended| format!(", with code {}", ended.exit_code))
-        .unwrap_or_default()
+/// Why a pod can't run, if waiting won't resolve it.
+fn permanent_reason(pod: &PodReadiness<'_>) -> Option<String> {
+    if let PodState::Unscheduled { reason: _, message } = pod.state {
+        let message = message.unwrap_or("no reason given");
+        return Some(format!("the pod can't be scheduled: {message}"));
+    }
+    unready_main_containers(pod).find_map(permanent_container_reason)
+}
+
+fn permanent_container_reason(container: &UnreadyContainer<'_>) -> Option<String> {
+    match container.reason {
+        ContainerReason::ImagePull { reason, message: _ } => {
+            Some(format!("image {} can't be pulled ({reason})", container.image))
+        }
+        ContainerReason::CrashLoopBackOff => Some(format!(
+            "the container exited {}{}",
+            times(container.restart_count),
+            with_exit_code(container)
+        )),
+        ContainerReason::CannotStart { reason, message } => Some(format!("{reason}: {}", message.unwrap_or_default())),
+        ContainerReason::Starting { .. }
+        | ContainerReason::Running { .. }
+        | ContainerReason::Exited(_)
+        | ContainerReason::Unknown => None,
+    }
+}
+
+/// The transient reason why a pod isn't ready.
+fn transient_reason(pod: &PodReadiness<'_>) -> Option<String> {
+    if pod.state == PodState::Pending {
+        return Some("waiting for a node".to_owned());
+    }
+    let container = unready_main_containers(pod).next()?;
+    match container.reason {
+        ContainerReason::Starting { .. } => Some("starting the container".to_owned()),
+        ContainerReason::Running { .. } if container.restart_count == 0 => Some("running but not ready yet".to_owned()),
+        ContainerReason::Running { .. } => Some(format!(
+            "running but not ready yet; the container exited {} before{}",
+            times(container.restart_count),
+            with_exit_code(container)
+        )),
+        ContainerReason::Exited(exit) => Some(format!("the container exited with code {}", exit.exit_code)),
+        ContainerReason::ImagePull { .. }
+        | ContainerReason::CannotStart { .. }
+        | ContainerReason::CrashLoopBackOff
+        | ContainerReason::Unknown => None,
+    }
+}
+
+/// `, with code 1` if the container has exited before.
+fn with_exit_code(container: &UnreadyContainer<'_>) -> String {
+    match container.previous_exit {
+        Some(exit) => format!(", with code {}", exit.exit_code),
+        None => String::new(),
+    }
 }
 
 fn times(count: i32) -> String {
@@ -170,17 +146,22 @@ fn times(count: i32) -> String {
 
 /// The first pod with an unready container that is running or has terminated, and so has a log.
 pub fn crashed(pods: &[Pod]) -> Option<CrashedContainer> {
-    pods.iter().find_map(|pod| {
-        let containers = pod.status.as_ref()?.container_statuses.as_ref()?;
-        let container = containers.iter().find(|container| !container.ready)?;
-        let state = container.state.as_ref()?;
-        let last = container.last_state.as_ref().and_then(|last| last.terminated.as_ref());
-        let ended = state.terminated.as_ref().or(last);
-        (ended.is_some() || state.running.is_some()).then(|| CrashedContainer {
-            pod: pod.metadata.name.clone().unwrap_or_default(),
-            container: container.name.clone(),
-            previous: state.terminated.is_none() && container.restart_count > 0,
-        })
+    pods.iter().find_map(crashed_container)
+}
+
+fn crashed_container(pod: &Pod) -> Option<CrashedContainer> {
+    let readiness = pod_readiness(pod);
+    let container = unready_main_containers(&readiness).next()?;
+    let is_running = matches!(container.reason, ContainerReason::Running { .. });
+    if !is_running && container.last_exit().is_none() {
+        return None;
+    }
+
+    let has_just_exited = matches!(container.reason, ContainerReason::Exited(_));
+    Some(CrashedContainer {
+        pod: pod.metadata.name.clone().unwrap_or_default(),
+        container: container.name.to_owned(),
+        previous: !has_just_exited && container.restart_count > 0,
     })
 }
 

@@ -1,10 +1,11 @@
 //! Why one proxy pod isn't ready.
 
 use gateway_api::status::rollout::{FailingPod, FailureReason, RolloutFailure};
-use k8s_openapi::api::core::v1::{ContainerStateTerminated, ContainerStatus, Event, Pod, PodCondition};
+use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::fields::{self, RESOURCES, SECURITY};
+use super::readiness::{ContainerReason, PodState, UnreadyContainer, condition, is_condition_true, pod_readiness};
 use crate::object::InfraKind;
 
 /// For how many seconds a pod may wait for its containers, and then be unready, before that alone is reported.
@@ -28,13 +29,22 @@ pub fn pod_failure(pod: &Pod, events: &[Event], now: i64) -> Option<RolloutFailu
         name: pod.metadata.name.as_deref().unwrap_or_default(),
         now,
     };
-    // The first cause that applies is the most specific one.
-    reader
-        .rejected()
-        .or_else(|| reader.unscheduled())
-        .or_else(|| reader.failing_container())
-        .or_else(|| reader.failing_sandbox(events))
-        .or_else(|| reader.overdue())
+    let readiness = pod_readiness(pod);
+    match readiness.state {
+        PodState::Ended {
+            phase: "Failed",
+            reason: Some(reason),
+            message,
+        } => Some(reader.rejected(reason, message.unwrap_or_default())),
+        PodState::Unscheduled { reason, message } => {
+            Some(reader.unscheduled(reason.unwrap_or("Unschedulable"), message.unwrap_or_default()))
+        }
+        // The first cause that applies is the most specific one.
+        _ => reader
+            .failing_container(&readiness.unready_containers)
+            .or_else(|| reader.failing_sandbox(events))
+            .or_else(|| reader.overdue()),
+    }
 }
 
 pub(super) fn is_ready(pod: &Pod) -> bool {
@@ -66,15 +76,6 @@ pub(super) fn last_message<'e>(events: &'e [Event], reasons: &[&str]) -> Option<
     last.message.as_deref()
 }
 
-fn condition<'p>(pod: &'p Pod, name: &str) -> Option<&'p PodCondition> {
-    let conditions = pod.status.as_ref()?.conditions.as_ref()?;
-    conditions.iter().find(|condition| condition.type_ == name)
-}
-
-fn is_condition_true(pod: &Pod, name: &str) -> bool {
-    condition(pod, name).is_some_and(|condition| condition.status == "True")
-}
-
 /// The kind of the workload that `pod` belongs to.
 fn workload_kind(pod: &Pod) -> InfraKind {
     let mut owners = pod.metadata.owner_references.iter().flatten();
@@ -82,14 +83,6 @@ fn workload_kind(pod: &Pod) -> InfraKind {
         InfraKind::DaemonSet
     } else {
         InfraKind::Deployment
-    }
-}
-
-/// How `container` exited, now or before its last restart.
-fn last_exit(container: &ContainerStatus) -> Option<&ContainerStateTerminated> {
-    match &container.state.as_ref()?.terminated {
-        Some(exit) => Some(exit),
-        None => container.last_state.as_ref()?.terminated.as_ref(),
     }
 }
 
@@ -115,14 +108,6 @@ struct ContainerFailure {
     envoy_fields: &'static [&'static str],
 }
 
-/// What a container is for, which decides the fields that configure it.
-#[derive(Clone, Copy)]
-enum Role {
-    Envoy,
-    Init,
-    Sidecar,
-}
-
 struct PodReader<'p> {
     pod: &'p Pod,
     name: &'p str,
@@ -144,97 +129,85 @@ impl PodReader<'_> {
     }
 
     /// The kubelet refused or evicted the pod.
-    fn rejected(&self) -> Option<RolloutFailure> {
-        if !has_phase(self.pod, "Failed") {
-            return None;
-        }
-        let status = self.pod.status.as_ref()?;
-        let reason = status.reason.as_deref()?;
-        let message = status.message.as_deref().unwrap_or_default();
+    fn rejected(&self, reason: &str, message: &str) -> RolloutFailure {
         let fields: &[&str] = if reason == "Evicted" || reason.starts_with("OutOf") {
             &[RESOURCES]
         } else {
             &SECURITY
         };
         let cause = format!("the node doesn't run pod {} ({reason}): {message}", self.name);
-        Some(self.failure(FailureReason::Refused, cause, fields))
+        self.failure(FailureReason::Refused, cause, fields)
     }
 
-    fn unscheduled(&self) -> Option<RolloutFailure> {
-        let scheduled = condition(self.pod, "PodScheduled").filter(|condition| condition.status == "False")?;
-        let message = scheduled.message.as_deref().unwrap_or_default();
+    fn unscheduled(&self, reason: &str, message: &str) -> RolloutFailure {
         // The rest says why preemption and resource claims don't help.
         let why = message.split(". ").next().unwrap_or(message).trim_end_matches('.');
-        let reason = scheduled.reason.as_deref().unwrap_or("Unschedulable");
         let cause = format!("pod {} can't be scheduled ({reason}): {why}", self.name);
-        Some(self.failure(FailureReason::Unschedulable, cause, &fields::for_scheduler_message(why)))
+        self.failure(FailureReason::Unschedulable, cause, &fields::for_scheduler_message(why))
     }
 
-    /// The first container that can't start or keeps exiting. Init containers come first.
-    fn failing_container(&self) -> Option<RolloutFailure> {
-        let status = self.pod.status.as_ref()?;
-        for container in status.init_container_statuses.iter().flatten() {
-            if let Some(failure) = self.container_failure(container, Role::Init) {
-                return Some(failure);
-            }
-        }
-        for container in status.container_statuses.iter().flatten() {
-            let role = if container.name == "envoy" {
-                Role::Envoy
-            } else {
-                Role::Sidecar
-            };
-            if let Some(failure) = self.container_failure(container, role) {
-                return Some(failure);
-            }
-        }
-        None
+    /// The first of `containers` that can't start or keeps exiting.
+    fn failing_container(&self, containers: &[UnreadyContainer<'_>]) -> Option<RolloutFailure> {
+        containers
+            .iter()
+            .find_map(|container| self.container_failure(container))
     }
 
-    fn container_failure(&self, container: &ContainerStatus, role: Role) -> Option<RolloutFailure> {
-        if container.ready {
-            return None;
-        }
+    fn container_failure(&self, container: &UnreadyContainer<'_>) -> Option<RolloutFailure> {
         let ContainerFailure {
             reason,
             cause,
             message,
             envoy_fields,
         } = self.waiting(container).or_else(|| self.exited(container))?;
-        let fields = match role {
-            Role::Envoy => envoy_fields,
-            Role::Init => &["initContainers"],
-            Role::Sidecar => &[],
+        let fields: &[&str] = if container.is_init {
+            &["initContainers"]
+        } else if container.name == "envoy" {
+            envoy_fields
+        } else {
+            &[]
         };
 
         let mut failure = self.failure(reason, cause, fields);
         failure.message = message;
         if let Some(pod) = &mut failure.pod {
-            pod.container = Some(container.name.clone());
+            pod.container = Some(container.name.to_owned());
         }
         Some(failure)
     }
 
     /// A container that the kubelet can't create.
-    fn waiting(&self, container: &ContainerStatus) -> Option<ContainerFailure> {
-        let waiting = container.state.as_ref()?.waiting.as_ref()?;
-        let name = self.name;
-        let message = waiting.message.as_deref().unwrap_or_default();
-        let reason = match waiting.reason.as_deref()? {
+    fn waiting(&self, container: &UnreadyContainer<'_>) -> Option<ContainerFailure> {
+        match container.reason {
+            ContainerReason::ImagePull { reason, message } => Some(self.image_not_pulled(container, reason, message)),
+            ContainerReason::CannotStart { reason, message } => {
+                self.not_created(container, reason, message.unwrap_or_default())
+            }
+            _ => None,
+        }
+    }
+
+    fn image_not_pulled(
+        &self,
+        container: &UnreadyContainer<'_>,
+        reason: &str,
+        message: Option<&str>,
+    ) -> ContainerFailure {
+        let reason = match reason {
             // The kubelet alternates between the two.
             "ErrImagePull" => "ImagePullBackOff",
             reason => reason,
         };
-
-        if reason.contains("Image") || ["RegistryUnavailable", "SignatureValidationFailed"].contains(&reason) {
-            return Some(ContainerFailure {
-                reason: FailureReason::ImagePull,
-                cause: format!("pod {name} can't pull the image {} ({reason})", container.image),
-                message: waiting.message.clone(),
-                envoy_fields: &["container.image", "container.imageRepository", "pod.imagePullSecrets"],
-            });
+        ContainerFailure {
+            reason: FailureReason::ImagePull,
+            cause: format!("pod {} can't pull the image {} ({reason})", self.name, container.image),
+            message: message.map(str::to_owned),
+            envoy_fields: &["container.image", "container.imageRepository", "pod.imagePullSecrets"],
         }
+    }
 
+    fn not_created(&self, container: &UnreadyContainer<'_>, reason: &str, message: &str) -> Option<ContainerFailure> {
+        let name = self.name;
         let envoy_fields: &[&str] = match reason {
             "CreateContainerConfigError" if message.contains("runAs") => &SECURITY,
             "CreateContainerConfigError" => &["container.env", "container.volumeMounts"],
@@ -253,9 +226,13 @@ impl PodReader<'_> {
     }
 
     /// A container that keeps exiting. It runs between two exits, so the previous exit is reported for a while.
-    fn exited(&self, container: &ContainerStatus) -> Option<ContainerFailure> {
-        let is_running = container.state.as_ref()?.running.is_some();
-        let exit = last_exit(container)?;
+    fn exited(&self, container: &UnreadyContainer<'_>) -> Option<ContainerFailure> {
+        let is_running = match container.reason {
+            ContainerReason::Unknown => return None,
+            ContainerReason::Running { .. } => true,
+            _ => false,
+        };
+        let exit = container.last_exit()?;
         if is_running && seconds_since(exit.finished_at.as_ref(), self.now) > RECENT_EXIT_SECONDS {
             return None;
         }
@@ -267,7 +244,7 @@ impl PodReader<'_> {
         };
         if exit.reason.as_deref() == Some("OOMKilled") || message.as_ref().is_some_and(|text| text.contains("OOM")) {
             let mut cause = format!("{subject} ran out of memory (OOMKilled)");
-            if let Some(limit) = memory_limit(self.pod, &container.name) {
+            if let Some(limit) = memory_limit(self.pod, container.name) {
                 cause.push_str(&format!("; its memory limit is {limit}"));
             }
             return Some(ContainerFailure {

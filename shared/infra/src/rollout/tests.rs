@@ -4,7 +4,7 @@ use gateway_api::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
 use k8s_openapi::api::core::v1::{Event, Pod};
 use serde_json::{Value, json};
 
-use super::{Observation, UnfinishedWorkload, pod_failure};
+use super::{ContainerReason, Observation, PodState, UnfinishedWorkload, pod_failure, pod_readiness};
 use crate::object::InfraKind;
 
 /// When the pods of these tests were created: 1000 seconds after 1970.
@@ -369,4 +369,48 @@ fn daemon_set_reports_no_matching_node_a_refused_pod_and_a_failing_surge_pod() {
         surging.failure(&observed(&pods, &[])).unwrap().stuck,
         Some(StuckRollout { current: 0, desired: 1 })
     );
+}
+
+#[test]
+fn pod_state_is_read_from_the_phase_the_conditions_and_the_containers() {
+    let gated = json!({"conditions": [{"type": "Ready", "status": "False"}], "containerStatuses": []});
+    let ended = PodState::Ended {
+        phase: "Failed",
+        reason: Some("Evicted"),
+        message: None,
+    };
+    let unscheduled = PodState::Unscheduled {
+        reason: None,
+        message: Some("no node"),
+    };
+    for (status, state) in [
+        (ready(), PodState::Ready),
+        (creating(), PodState::Pending),
+        (json!({"phase": "Failed", "reason": "Evicted"}), ended),
+        (unschedulable("no node"), unscheduled),
+        (waiting("init", "PodInitializing", ""), PodState::ContainersUnready),
+        (gated, PodState::Gated { message: None }),
+    ] {
+        assert_eq!(pod_readiness(&pod("new", status)).state, state);
+    }
+}
+
+#[test]
+fn every_pull_error_of_the_kubelet_is_an_image_pull_reason() {
+    for reason in [
+        "ErrImagePull",
+        "ImagePullBackOff",
+        "InvalidImageName",
+        "ErrImageNeverPull",
+        "ImageInspectError",
+        "RegistryUnavailable",
+        "SignatureValidationFailed",
+    ] {
+        let pod = pod("new", waiting("envoy", reason, "why"));
+        let expected = ContainerReason::ImagePull {
+            reason,
+            message: Some("why"),
+        };
+        assert_eq!(pod_readiness(&pod).unready_containers[0].reason, expected);
+    }
 }
