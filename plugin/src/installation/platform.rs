@@ -3,6 +3,7 @@
 use gateway_shared::install::values::Values;
 
 use crate::cluster::Cluster;
+use crate::exit::Failure;
 
 /// The distribution that a cluster runs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -17,18 +18,22 @@ pub enum Platform {
 }
 
 impl Platform {
-    /// Recognizes the platform by its API groups. If they can't be listed, later requests report why.
-    pub async fn detect(cluster: &Cluster) -> Self {
-        let groups = cluster
+    /// Recognizes the platform by its API groups.
+    ///
+    /// # Errors
+    /// When they can't be listed.
+    pub async fn detect(cluster: &Cluster) -> Result<Self, Failure> {
+        let list = cluster
             .request("list the API groups", cluster.client.list_api_groups())
-            .await
-            .unwrap_or_default();
-        let known = groups.groups.iter().find_map(|group| match group.name.as_str() {
-            "security.openshift.io" => Some(Self::OpenShift),
-            "auto.gke.io" => Some(Self::GkeAutopilot),
-            _ => None,
-        });
-        known.unwrap_or_default()
+            .await?;
+        for group in &list.groups {
+            match group.name.as_str() {
+                "security.openshift.io" => return Ok(Self::OpenShift),
+                "auto.gke.io" => return Ok(Self::GkeAutopilot),
+                _ => {}
+            }
+        }
+        Ok(Self::Other)
     }
 
     /// The values that the platform needs. The user's values override them.
@@ -63,9 +68,18 @@ mod tests {
         ] {
             let list = json!({"apiVersion": "v1", "kind": "APIGroupList", "groups": [{"name": group, "versions": []}]});
             assert_eq!(
-                Platform::detect(&with_handler(move |_| response(200, list.to_string()))).await,
+                Platform::detect(&with_handler(move |_| response(200, list.to_string())))
+                    .await
+                    .unwrap(),
                 platform
             );
         }
+    }
+
+    #[tokio::test]
+    async fn platform_detection_fails_if_api_groups_cannot_be_listed() {
+        let cluster = with_handler(|_| response(500, "out of order"));
+        let failure = Platform::detect(&cluster).await.unwrap_err().to_string();
+        assert!(failure.starts_with("can't list the API groups"), "{failure}");
     }
 }
