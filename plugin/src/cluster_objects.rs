@@ -13,7 +13,7 @@ use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
 use gateway_shared::reports::direct::reading::{ObjectId, UnlistedKind, UnreadObjects};
 use gateway_shared::reports::direct::translation::key_of;
 use gateway_shared::resources::references::{referenced_by_manifest, referenced_by_value};
-use serde_json::{Value, json};
+use serde_json::{Map, Value};
 
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
@@ -35,15 +35,13 @@ impl ReadScope {
     pub(crate) fn by_configuration(Configuration { file, settings }: &Configuration) -> Self {
         let document = settings.with_extras(file);
         let namespace = &settings.controller_namespace;
-        let named = |kind| {
-            referenced_by_value(&document, namespace, kind)
-                .into_iter()
-                .map(move |key| (kind, key))
-        };
-        Self {
-            objects: ObjectKind::with(Capability::ReadByReference).flat_map(named).collect(),
-            ..Self::default()
+        let mut scope = Self::default();
+        for kind in ObjectKind::with(Capability::ReadByReference) {
+            for key in referenced_by_value(&document, namespace, kind) {
+                scope.objects.insert((kind, key));
+            }
         }
+        scope
     }
 
     /// Adds the Secrets of the control plane in `namespace`.
@@ -54,29 +52,34 @@ impl ReadScope {
     }
 
     /// Adds what `object` refers to, among `kinds`.
-    pub(crate) fn add_references(&mut self, (of, object): &(ObjectKind, Value), kinds: &[ObjectKind]) {
-        if !of.names().group.starts_with("gateway.") {
+    pub(crate) fn add_references(&mut self, (object_kind, object): &(ObjectKind, Value), kinds: &[ObjectKind]) {
+        if !object_kind.names().group.starts_with("gateway.") {
             return;
         }
-        let own = key_of(object).namespace;
-        for kind in kinds {
-            for key in referenced_by_manifest(*of, object, *kind) {
-                let key = if kind.names().namespaced {
-                    key
-                } else {
-                    ObjectKey::cluster(&key.name)
-                };
-                self.namespaces
-                    .extend(Some(key.namespace.to_string()).filter(|it| !it.is_empty() && **it != *own));
-                self.objects.insert((*kind, key));
+        let object_namespace = key_of(object).namespace;
+
+        for &kind in kinds {
+            for key in referenced_by_manifest(*object_kind, object, kind) {
+                if !kind.names().namespaced {
+                    self.objects.insert((kind, ObjectKey::cluster(&key.name)));
+                    continue;
+                }
+                if !key.namespace.is_empty() && key.namespace != object_namespace {
+                    self.namespaces.insert(key.namespace.to_string());
+                }
+                self.objects.insert((kind, key));
             }
         }
-        let class = object.pointer("/spec/gatewayClassName").and_then(Value::as_str);
-        self.objects
-            .extend(class.map(|name| (ObjectKind::GatewayClass, ObjectKey::cluster(name))));
+
+        if let Some(class) = object.pointer("/spec/gatewayClassName").and_then(Value::as_str) {
+            self.objects
+                .insert((ObjectKind::GatewayClass, ObjectKey::cluster(class)));
+        }
         // Listeners select namespaces by their labels.
-        self.objects
-            .extend((!own.is_empty()).then(|| (ObjectKind::Namespace, ObjectKey::cluster(&own))));
+        if !object_namespace.is_empty() {
+            self.objects
+                .insert((ObjectKind::Namespace, ObjectKey::cluster(&object_namespace)));
+        }
     }
 }
 
@@ -96,55 +99,42 @@ impl ClusterObjects {
     /// Reads all that the user may. Nothing fails: what can't be read is recorded.
     pub(crate) async fn read(cluster: &Cluster, mut wanted: ReadScope) -> Self {
         let mut stored = Self::default();
-        let (by_name, listed): (Vec<ObjectKind>, Vec<ObjectKind>) = ObjectKind::ALL
+        let (read_by_name, listed): (Vec<ObjectKind>, Vec<ObjectKind>) = ObjectKind::ALL
             .iter()
             .partition(|kind| kind.has(Capability::ReadByReference));
-        let mut forbidden = Vec::new();
-        for (kind, answer) in concurrently(&listed, |kind| live::objects(cluster, *kind, "")).await {
-            match answer {
-                Ok(objects) => stored.add(*kind, objects),
-                Err(failure) => {
-                    forbidden.extend(failure.is_forbidden().then_some(*kind));
-                    let unlisted = UnlistedKind {
-                        why: stored.record_failure(failure),
-                        except: BTreeSet::new(),
-                    };
-                    stored.unread.lists.insert(*kind, unlisted);
-                }
-            }
-        }
-        let followed = if forbidden.is_empty() {
-            by_name.as_slice()
+        let forbidden = stored.list_in_all_namespaces(cluster, &listed).await;
+        let followed_kinds = if forbidden.is_empty() {
+            read_by_name.as_slice()
         } else {
             ObjectKind::ALL
         };
-        let mut tried = BTreeSet::new();
-        let mut seen = 0;
+
+        // Each round can find objects that refer to further namespaces and objects.
+        let mut tried_namespaces = BTreeSet::new();
+        let mut followed_count = 0;
         loop {
-            stored
-                .objects
-                .iter()
-                .skip(seen)
-                .for_each(|object| wanted.add_references(object, followed));
-            seen = stored.objects.len();
-            let untried: Vec<String> = wanted.namespaces.difference(&tried).cloned().collect();
-            if !untried.is_empty() {
-                stored.list_in(cluster, &forbidden, &untried).await;
-                tried.extend(untried);
+            for object in stored.objects.iter().skip(followed_count) {
+                wanted.add_references(object, followed_kinds);
+            }
+            followed_count = stored.objects.len();
+
+            let new_namespaces: Vec<String> = wanted.namespaces.difference(&tried_namespaces).cloned().collect();
+            if !new_namespaces.is_empty() {
+                stored.list_in_namespaces(cluster, &forbidden, &new_namespaces).await;
+                tried_namespaces.extend(new_namespaces);
                 continue;
             }
-            let may_help = |id: &&ObjectId| stored.lacks(id) && (by_name.contains(&id.0) || forbidden.contains(&id.0));
-            let open: Vec<ObjectId> = wanted.objects.iter().filter(may_help).cloned().collect();
-            if open.is_empty() {
+
+            let mut missing = Vec::new();
+            for id @ (kind, _) in &wanted.objects {
+                if stored.lacks(id) && (read_by_name.contains(kind) || forbidden.contains(kind)) {
+                    missing.push(id.clone());
+                }
+            }
+            if missing.is_empty() {
                 return stored;
             }
-            for (id, answer) in concurrently(&open, |(kind, key)| live::object(cluster, *kind, key)).await {
-                let why = answer
-                    .map(|found| stored.add(id.0, found))
-                    .err()
-                    .map(|failure| stored.record_failure(failure));
-                stored.unread.objects.insert(id.clone(), why);
-            }
+            stored.get_by_name(cluster, &missing).await;
         }
     }
 
@@ -152,52 +142,92 @@ impl ClusterObjects {
     pub(crate) fn lacks(&self, id: &ObjectId) -> bool {
         let (kind, key) = id;
         let is_unlisted = kind.has(Capability::ReadByReference) || self.unread.list(*kind, &key.namespace).is_some();
+        let is_requested = self.ids.contains(id) || self.unread.objects.contains_key(id);
         // References are found by their shape, so the name may be that of a header or a filter.
-        let is_a_name = key.name.starts_with(char::is_alphanumeric)
-            && key
-                .name
-                .chars()
-                .all(|it| matches!(it, 'a'..='z' | '0'..='9' | '-' | '.' | ':'));
-        is_unlisted && is_a_name && !self.ids.contains(id) && !self.unread.objects.contains_key(id)
+        is_unlisted && !is_requested && is_object_name(&key.name)
     }
 
-    async fn list_in(&mut self, cluster: &Cluster, kinds: &[ObjectKind], namespaces: &[String]) {
-        let kinds = kinds.iter().filter(|kind| kind.names().namespaced);
-        let places: Vec<_> = kinds
-            .flat_map(|kind| namespaces.iter().map(move |it| (*kind, it)))
-            .collect();
-        for ((kind, namespace), answer) in concurrently(&places, |(kind, it)| live::objects(cluster, *kind, it)).await {
+    /// Lists `kinds` in all namespaces. Returns those that the user may not list.
+    async fn list_in_all_namespaces(&mut self, cluster: &Cluster, kinds: &[ObjectKind]) -> Vec<ObjectKind> {
+        let mut forbidden = Vec::new();
+        for (&kind, answer) in concurrently(kinds, |kind| live::objects(cluster, *kind, "")).await {
+            match answer {
+                Ok(objects) => self.add(kind, objects),
+                Err(failure) => {
+                    if failure.is_forbidden() {
+                        forbidden.push(kind);
+                    }
+                    let unlisted = UnlistedKind {
+                        why: failure.short_reason(),
+                        except: BTreeSet::new(),
+                    };
+                    self.unread.lists.insert(kind, unlisted);
+                    self.record_failure(failure);
+                }
+            }
+        }
+        forbidden
+    }
+
+    /// Lists the namespaced ones among `kinds` in each of `namespaces`. Where that fails, the kind stays unlisted.
+    async fn list_in_namespaces(&mut self, cluster: &Cluster, kinds: &[ObjectKind], namespaces: &[String]) {
+        let mut lists = Vec::new();
+        for &kind in kinds.iter().filter(|kind| kind.names().namespaced) {
+            for namespace in namespaces {
+                lists.push((kind, namespace.as_str()));
+            }
+        }
+
+        let answers = concurrently(&lists, |&(kind, namespace)| live::objects(cluster, kind, namespace)).await;
+        for (&(kind, namespace), answer) in answers {
             match answer {
                 Ok(objects) => {
-                    self.add(*kind, objects);
-                    self.unread
-                        .lists
-                        .entry(*kind)
-                        .or_default()
-                        .except
-                        .insert((*namespace).clone());
+                    self.add(kind, objects);
+                    let unlisted = self.unread.lists.entry(kind).or_default();
+                    unlisted.except.insert(namespace.to_owned());
                 }
-                Err(failure) => drop(self.record_failure(failure)),
+                Err(failure) => self.record_failure(failure),
+            }
+        }
+    }
+
+    /// Requests each of `ids`, and records whether that gave an answer.
+    async fn get_by_name(&mut self, cluster: &Cluster, ids: &[ObjectId]) {
+        for (id @ (kind, _), answer) in concurrently(ids, |(kind, key)| live::object(cluster, *kind, key)).await {
+            match answer {
+                Ok(found) => {
+                    self.add(*kind, found);
+                    self.unread.objects.insert(id.clone(), None);
+                }
+                Err(failure) => {
+                    self.unread.objects.insert(id.clone(), Some(failure.short_reason()));
+                    self.record_failure(failure);
+                }
             }
         }
     }
 
     fn add(&mut self, kind: ObjectKind, objects: impl IntoIterator<Item = Value>) {
-        let new = objects
-            .into_iter()
-            .filter(|object| self.ids.insert((kind, key_of(object))));
-        self.objects.extend(new.map(|object| (kind, typed(kind, object))));
+        for object in objects {
+            let is_new = self.ids.insert((kind, key_of(&object)));
+            if is_new {
+                self.objects.push((kind, with_version_and_kind(kind, object)));
+            }
+        }
     }
 
-    /// Records `failure`, and returns it in a few words.
-    fn record_failure(&mut self, failure: Failure) -> String {
-        let why = failure.short_reason();
-        self.failure = self
-            .failure
-            .take()
-            .or(Some(failure).filter(|failure| !failure.is_forbidden()));
-        why
+    /// Keeps `failure` if it is the first that isn't a missing permission.
+    fn record_failure(&mut self, failure: Failure) {
+        if self.failure.is_none() && !failure.is_forbidden() {
+            self.failure = Some(failure);
+        }
     }
+}
+
+/// Whether an object can have this name.
+fn is_object_name(name: &str) -> bool {
+    let is_allowed = |character| matches!(character, 'a'..='z' | '0'..='9' | '-' | '.' | ':');
+    name.starts_with(char::is_alphanumeric) && name.chars().all(is_allowed)
 }
 
 /// Each of `inputs` with its answer.
@@ -214,17 +244,17 @@ pub(crate) async fn concurrently<'q, Q, F: Future>(
 }
 
 /// Adds `apiVersion` and `kind`, which list items lack.
-fn typed(kind: ObjectKind, object: Value) -> Value {
+fn with_version_and_kind(kind: ObjectKind, object: Value) -> Value {
     let names = kind.names();
-    let mut named = json!({"apiVersion": names.api_version(), "kind": names.kind});
-    if let (Some(named), Value::Object(fields)) = (named.as_object_mut(), object) {
-        named.extend(
-            fields
-                .into_iter()
-                .filter(|(name, _)| name != "apiVersion" && name != "kind"),
-        );
+    let mut manifest = Map::new();
+    manifest.insert("apiVersion".to_owned(), names.api_version().into());
+    manifest.insert("kind".to_owned(), names.kind.into());
+    if let Value::Object(fields) = object {
+        for (name, value) in fields {
+            manifest.entry(name).or_insert(value);
+        }
     }
-    named
+    Value::Object(manifest)
 }
 
 /// The configuration in the ConfigMap of the control plane in `namespace`, if there is one.
@@ -232,11 +262,15 @@ fn typed(kind: ObjectKind, object: Value) -> Value {
 /// # Errors
 /// When it can't be read or is invalid.
 pub(crate) async fn configuration(cluster: &Cluster, namespace: &str) -> Result<Option<Configuration>, Failure> {
-    let map = live::object(cluster, ObjectKind::ConfigMap, &ObjectKey::new(namespace, CONFIG_MAP)).await?;
-    let Some(text) = map.as_ref().and_then(|map| map.get("data")?.get(CONFIG_KEY)?.as_str()) else {
+    let key = ObjectKey::new(namespace, CONFIG_MAP);
+    let Some(config_map) = live::object(cluster, ObjectKind::ConfigMap, &key).await? else {
         return Ok(None);
     };
-    // The reason may quote the text.
+    let Some(text) = config_map.get("data").and_then(|data| data.get(CONFIG_KEY)?.as_str()) else {
+        return Ok(None);
+    };
+
+    // The parser's reason is left out, because it may quote secrets in the text.
     let invalid = |_| {
         Failure::new(
             Exit::BadInput,
@@ -245,8 +279,9 @@ pub(crate) async fn configuration(cluster: &Cluster, namespace: &str) -> Result<
     };
     let mut configuration = offline::configuration_in(CONFIG_KEY, text).map_err(invalid)?;
     namespace.clone_into(&mut configuration.settings.controller_namespace);
+
     // Envoy Gateway's own configuration has no `behavior`.
-    if let Some(behavior) = configuration.file.behavior.or_else(|| detect_behavior(map.as_ref()?)) {
+    if let Some(behavior) = configuration.file.behavior.or_else(|| detect_behavior(&config_map)) {
         Arc::make_mut(&mut configuration.file).behavior = Some(behavior);
         configuration.settings.behavior = behavior;
     }
@@ -256,6 +291,8 @@ pub(crate) async fn configuration(cluster: &Cluster, namespace: &str) -> Result<
 #[cfg(test)]
 mod tests {
     use std::sync::{Arc, Mutex};
+
+    use serde_json::json;
 
     use super::*;
     use crate::installation::fake_cluster::{response, with_handler};
@@ -308,7 +345,7 @@ mod tests {
         let read: Vec<String> = stored
             .objects
             .iter()
-            .map(|(_, it)| format!("{} {}", it["kind"], key_of(it)))
+            .map(|(_, object)| format!("{} {}", object["kind"], key_of(object)))
             .collect();
         assert_eq!(
             read,
@@ -337,7 +374,7 @@ mod tests {
             .lock()
             .unwrap()
             .iter()
-            .filter(|it| it.contains("secrets"))
+            .filter(|path| path.contains("secrets"))
             .cloned()
             .collect();
         assert_eq!(secrets, ["/api/v1/namespaces/infra/secrets/tls"]);

@@ -39,7 +39,7 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 use super::location::{AgentLocation, local, url};
-use super::queries::{Queries, needs_agent};
+use super::queries::{Queries, manifest, needs_agent};
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster, error_chain};
 use crate::exit::{Exit, Failure};
@@ -80,7 +80,8 @@ type Client = AgentClient<Service>;
 
 impl Queries for RunningAgent<'_> {
     fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
-        Ok(self.reports(questions, false)?.0)
+        let (reports, _freshness) = self.reports(questions, false)?;
+        Ok(reports)
     }
 
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
@@ -95,24 +96,26 @@ impl Queries for RunningAgent<'_> {
     ) -> Result<StatusList, Failure> {
         let meanwhile = &RefCell::new(meanwhile);
         let response = self.call(|mut client| async move {
-            let mut other = client.clone();
-            let at_once = StatusRequest {
+            let mut second_client = client.clone();
+            let partial_request = StatusRequest {
                 at_once: true,
                 ..request.clone()
             };
-            let early = async {
+            // This future never completes, so only the full response ends the call.
+            let show_partial = async {
                 tokio::time::sleep(PARTIAL_RESPONSE_DELAY).await;
-                if let Some(list) = other
-                    .status(at_once)
-                    .await
-                    .ok()
-                    .and_then(|it| parse_response(&it.into_inner().list).ok())
+                // If the partial response fails, the full one still arrives or reports its own failure.
+                if let Ok(response) = second_client.status(partial_request).await
+                    && let Ok(list) = parse_response(&response.into_inner().list)
                 {
                     meanwhile.borrow_mut()(list);
                 }
                 std::future::pending().await
             };
-            tokio::select! { whole = client.status(request) => whole, never = early => never }
+            tokio::select! {
+                full = client.status(request) => full,
+                never = show_partial => never,
+            }
         })?;
         parse_response(&response.into_inner().list)
     }
@@ -129,12 +132,11 @@ impl Queries for RunningAgent<'_> {
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
-        let manifests = objects
-            .iter()
-            .filter_map(|object| serde_json::to_vec(&object.manifest().ok()?).ok());
-        let request = PreviewRequest {
-            objects: manifests.collect(),
-        };
+        let mut manifests = Vec::new();
+        for object in objects {
+            manifests.push(manifest(object)?.to_string().into_bytes());
+        }
+        let request = PreviewRequest { objects: manifests };
         let response = self.call(|mut client| async move { client.preview(request).await })?;
         parse_response(&response.into_inner().preview)
     }
@@ -160,11 +162,12 @@ impl Queries for RunningAgent<'_> {
     ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
         let response = self.call_inspect(|mut client| async move { client.bootstrap(request).await })?;
         let BootstrapResponse { bootstraps, unknown } = response.into_inner();
-        let read = bootstraps
-            .into_iter()
-            .map(|(proxy, bootstrap)| Ok((proxy, parse_response(&bootstrap)?)));
-        let unknown = unknown.into_iter().map(|(proxy, why)| UnresponsiveProxy { proxy, why });
-        Ok((read.collect::<Result<_, Failure>>()?, unknown.collect()))
+        let mut by_proxy = BTreeMap::new();
+        for (proxy, bootstrap) in bootstraps {
+            by_proxy.insert(proxy, parse_response(&bootstrap)?);
+        }
+        let unresponsive = unknown.into_iter().map(|(proxy, why)| UnresponsiveProxy { proxy, why });
+        Ok((by_proxy, unresponsive.collect()))
     }
 
     fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure> {
@@ -196,50 +199,51 @@ impl RunningAgent<'_> {
         questions: &[ExplainQuery],
         check_freshness: bool,
     ) -> Result<(Vec<Report>, Freshness), Failure> {
-        let all = questions.iter().any(|question| question.all);
         let targets = questions
             .iter()
             .map(|ExplainQuery { kind, key, all: _ }| target(*kind, &key.namespace, Some(&key.name)));
         let request = ExplainRequest {
             targets: targets.collect(),
-            all,
+            all: questions.iter().any(|question| question.all),
             check_freshness,
         };
         let response = self
             .call(|mut client| async move { client.explain(request).await })?
             .into_inner();
+
+        let mut reports = Vec::new();
+        for report in &response.reports {
+            reports.push(parse_response(report)?);
+        }
         let freshness = match response.behind {
             Some(why) if why.is_empty() => Freshness::Current,
             Some(why) => Freshness::Behind(why),
             None => Freshness::Unchecked,
         };
-        Ok((
-            response
-                .reports
-                .iter()
-                .map(|report| parse_response(report))
-                .collect::<Result<_, _>>()?,
-            freshness,
-        ))
+        Ok((reports, freshness))
     }
 
-    /// Why the agent can't be reached; `None` if it responds, be it with a refusal.
+    /// Why the agent can't be reached; `None` if it responds, even with a refusal.
     pub(super) fn unreachable_reason(&self) -> Option<Failure> {
-        let result = cluster::block_on(self.with_timeout(Duration::ZERO, async {
-            match AgentClient::new(self.connect().await?).version(VersionRequest {}).await {
-                Err(status) if matches!(status.code(), Code::Unknown | Code::Unavailable | Code::Cancelled) => {
-                    Err(Failure::new(
-                        Exit::Undetermined,
-                        format!("{}: {}", self.location, error_chain(&status)),
-                    ))
-                }
-                Ok(_) | Err(_) => Ok(()),
-            }
-        }));
+        let failure = cluster::block_on(self.with_timeout(Duration::ZERO, self.ping())).err()?;
+        let Failure::Message { exit, message, .. } = &failure else {
+            return None;
+        };
         // An agent that rejects the client certificate is running.
-        result.err().filter(|failure| {
-            matches!(failure, Failure::Message { exit: Exit::Undetermined | Exit::TimedOut, message, .. } if !message.contains("UnknownCA"))
-        })
+        let is_unreachable = matches!(exit, Exit::Undetermined | Exit::TimedOut) && !message.contains("UnknownCA");
+        is_unreachable.then_some(failure)
+    }
+
+    /// Sends a request, and fails only if no response arrives.
+    async fn ping(&self) -> Result<(), Failure> {
+        let mut client = AgentClient::new(self.connect().await?);
+        match client.version(VersionRequest {}).await {
+            Err(status) if matches!(status.code(), Code::Unknown | Code::Unavailable | Code::Cancelled) => {
+                let message = format!("{}: {}", self.location, error_chain(&status));
+                Err(Failure::new(Exit::Undetermined, message))
+            }
+            Ok(_) | Err(_) => Ok(()),
+        }
     }
 
     /// Asks the agent to send `request` through one proxy, or through all.
@@ -291,7 +295,8 @@ impl RunningAgent<'_> {
         A: Future<Output = Result<T, Status>>,
     {
         self.call_any_replica(|service| {
-            rpc.clone()(AgentClient::new(service).max_decoding_message_size(MAX_RESPONSE_BYTES))
+            let client = AgentClient::new(service).max_decoding_message_size(MAX_RESPONSE_BYTES);
+            rpc.clone()(client)
         })
     }
 
@@ -321,15 +326,13 @@ impl RunningAgent<'_> {
         if limit.is_zero() {
             return future.await;
         }
-        tokio::time::timeout(limit.saturating_add(more), future)
-            .await
-            .unwrap_or_else(|_| {
-                Err(Failure::new(
-                    Exit::TimedOut,
-                    format!("{} didn't respond within {limit:?}", self.location),
-                )
-                .hint("increase the timeout: --request-timeout=1m"))
-            })
+        match tokio::time::timeout(limit.saturating_add(more), future).await {
+            Ok(result) => result,
+            Err(_elapsed) => {
+                let message = format!("{} didn't respond within {limit:?}", self.location);
+                Err(Failure::new(Exit::TimedOut, message).hint("increase the timeout: --request-timeout=1m"))
+            }
+        }
     }
 
     /// Turns an error status from the agent into a failure with hints.
@@ -348,22 +351,17 @@ impl RunningAgent<'_> {
     /// # Errors
     /// When the agent is unreachable.
     pub async fn channel(&self) -> Result<(Channel, MetadataMap), Failure> {
-        Ok(match &self.location {
-            AgentLocation::Address(address) => (
-                plaintext_channel(std::slice::from_ref(address)).await?,
-                MetadataMap::new(),
-            ),
-            AgentLocation::Local => (
-                plaintext_channel(&local(std::env::home_dir().as_deref())).await?,
-                MetadataMap::new(),
-            ),
+        let addresses = match &self.location {
+            AgentLocation::Address(address) => vec![address.clone()],
+            AgentLocation::Local => local(std::env::home_dir().as_deref()),
             AgentLocation::Cluster { namespace } => {
                 let cluster = Cluster::connect(self.connection).await?;
                 let (tunnel, identity) = tunnel::open(&cluster, namespace).await?;
-                (tunnel_channel(tunnel).await?, identity)
+                return Ok((tunnel_channel(tunnel).await?, identity));
             }
             AgentLocation::Bundle(name) => return Err(needs_agent(name)),
-        })
+        };
+        Ok((plaintext_channel(&addresses).await?, MetadataMap::new()))
     }
 
     /// Passes a traffic sample for `target`, or for everything, to `each` at the interval `every`, until `each` breaks.
@@ -405,8 +403,9 @@ impl RunningAgent<'_> {
         mut each: impl FnMut(What) -> Result<ControlFlow<()>, Failure>,
     ) -> Result<(), Failure> {
         let rpc = |mut client: InspectClient<Service>| async move { client.logs(request).await };
-        self.stream_responses(rpc, None, |response| {
-            response.what.map_or(Ok(ControlFlow::Continue(())), &mut each)
+        self.stream_responses(rpc, None, |response| match response.what {
+            Some(what) => each(what),
+            None => Ok(ControlFlow::Continue(())),
         })
     }
 
@@ -417,7 +416,8 @@ impl RunningAgent<'_> {
         A: Future<Output = Result<T, Status>>,
     {
         self.call_any_replica(|service| {
-            rpc.clone()(InspectClient::new(service).max_decoding_message_size(MAX_RESPONSE_BYTES))
+            let client = InspectClient::new(service).max_decoding_message_size(MAX_RESPONSE_BYTES);
+            rpc.clone()(client)
         })
     }
 
@@ -434,11 +434,11 @@ impl RunningAgent<'_> {
         A: Future<Output = Result<Response<Streaming<T>>, Status>>,
     {
         cluster::block_on(async {
-            let begun = async {
+            let open_stream = async {
                 let client = InspectClient::new(self.connect().await?).max_decoding_message_size(MAX_RESPONSE_BYTES);
                 rpc(client).await.map_err(|status| self.failure_from_status(&status))
             };
-            let mut responses = self.with_timeout(Duration::ZERO, begun).await?.into_inner();
+            let mut responses = self.with_timeout(Duration::ZERO, open_stream).await?.into_inner();
             loop {
                 let next = async {
                     responses
@@ -490,7 +490,7 @@ pub(crate) fn target(kind: ExplainKind, namespace: &str, name: Option<&str>) -> 
 
 /// A plaintext channel to the first of these addresses that accepts a connection.
 async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
-    let mut silent = Vec::new();
+    let mut failed_attempts = Vec::new();
     for address in addresses {
         let endpoint = Endpoint::from_shared(url(address)).map_err(|_| {
             Failure::usage(format!(
@@ -499,12 +499,12 @@ async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
         })?;
         match endpoint.connect().await {
             Ok(channel) => return Ok(channel),
-            Err(error) => silent.push(format!("{address} ({})", error_chain(&error))),
+            Err(error) => failed_attempts.push(format!("{address} ({})", error_chain(&error))),
         }
     }
     Err(Failure::new(
         Exit::Undetermined,
-        format!("can't connect to an agent at {}", silent.join(" or ")),
+        format!("can't connect to an agent at {}", failed_attempts.join(" or ")),
     )
     .hint("start one: gateway-agent --config envoy-gateway.yaml")
     .hint("or pass its address: --agent STATE_DIR/sockets/api.sock or --agent HOST:PORT (see the agent's log)")
@@ -516,11 +516,11 @@ async fn plaintext_channel(addresses: &[String]) -> Result<Channel, Failure> {
 async fn tunnel_channel(tunnel: tunnel::Tunnel) -> Result<Channel, Failure> {
     let mut tunnel = Some(TokioIo::new(tunnel));
     let connector = tower::service_fn(move |_| {
-        std::future::ready(
-            tunnel
-                .take()
-                .ok_or_else(|| std::io::Error::other("the tunnel to the agent is closed")),
-        )
+        // Only the first connection gets the tunnel.
+        let connection = tunnel
+            .take()
+            .ok_or_else(|| std::io::Error::other("the tunnel to the agent is closed"));
+        std::future::ready(connection)
     });
     Endpoint::from_static("http://envoy-gateway")
         .connect_with_connector(connector)
@@ -541,27 +541,31 @@ fn is_connection_error(status: &Status) -> bool {
 /// Turns an error status from the agent into a failure with hints.
 fn refused(location: &AgentLocation, status: &Status) -> Failure {
     let message = status.message();
+    let undetermined = |problem: &str| Failure::new(Exit::Undetermined, format!("{location} {problem}"));
     match status.code() {
         Code::InvalidArgument => Failure::usage(message),
         Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
-        Code::PermissionDenied => Failure::new(Exit::Undetermined, format!("{location} denied the request: {message}"))
-            .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i"),
+        Code::PermissionDenied => undetermined(&format!("denied the request: {message}")).hint(
+            "the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i",
+        ),
         // The API server has just accepted the same credentials.
         Code::Unauthenticated if matches!(location, AgentLocation::Cluster { .. }) => {
-            Failure::new(Exit::Undetermined, format!("{location} can't authenticate you: {message}"))
-                .hint("the API server accepts your kubeconfig, so a proxy in front of it, such as Rancher, probably authenticates you")
+            let cause = "the API server accepts your kubeconfig, so a proxy in front of it, such as Rancher, \
+                         probably authenticates you";
+            undetermined(&format!("can't authenticate you: {message}"))
+                .hint(cause)
                 .hint(tunnel::USE_AGENT_TOKEN)
         }
-        Code::Unknown | Code::Unavailable | Code::Cancelled if error_chain(status).contains("UnknownCA") => {
-            Failure::new(Exit::Undetermined, format!("{location} rejects your client certificate: the cluster's CA didn't sign it"))
-                .hint(tunnel::USE_AGENT_TOKEN)
-        }
-        Code::Unauthenticated => Failure::new(Exit::Undetermined, format!("{location} can't authenticate you: {message}"))
+        Code::Unauthenticated => undetermined(&format!("can't authenticate you: {message}"))
             .hint("log in again, or choose another user: --context, --user"),
-        Code::Unimplemented => Failure::new(Exit::Undetermined, format!("{location} doesn't support this query"))
+        Code::Unknown | Code::Unavailable | Code::Cancelled if error_chain(status).contains("UnknownCA") => {
+            undetermined("rejects your client certificate: the cluster's CA didn't sign it")
+                .hint(tunnel::USE_AGENT_TOKEN)
+        }
+        Code::Unimplemented => undetermined("doesn't support this query")
             .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
         _ if is_connection_error(status) => {
-            Failure::new(Exit::Undetermined, format!("{location} closed the connection before it responded: {message}"))
+            undetermined(&format!("closed the connection before it responded: {message}"))
                 .hint("it may be restarting: try again")
         }
         _ => Failure::new(Exit::Undetermined, format!("{location}: {message}")),

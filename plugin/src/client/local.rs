@@ -26,13 +26,14 @@ pub(crate) fn filter(
         .map(|target| parse_type_and_name(&target.kind, target.name.as_deref()))
         .collect();
     let labels = LabelTerm::parse_all(selector).map_err(Failure::usage)?;
-    Filter {
+    let filter = Filter {
         objects,
         namespace: namespace.cloned(),
         labels,
-    }
-    .resolve_extension_kinds(&config.extension_kinds())
-    .map_err(Failure::usage)
+    };
+    filter
+        .resolve_extension_kinds(&config.extension_kinds())
+        .map_err(Failure::usage)
 }
 
 /// `questions`, with their types resolved among those of the extension servers in `config`.
@@ -46,15 +47,12 @@ pub(crate) fn questions(questions: &[ExplainQuery], config: &Config) -> Result<V
 
 /// The graph of the objects that match `filter`, with at most `limit` nodes in a tier unless that is 0.
 pub(crate) fn graph(context: &ExplainContext<'_>, filter: &Filter, limit: u32) -> Graph {
-    let limit = usize::try_from(limit)
-        .ok()
-        .filter(|limit| *limit > 0)
-        .unwrap_or(usize::MAX);
-    graph::graph(
-        context,
-        &Selection::new(context, filter, ReadableObjects::Everything),
-        limit,
-    )
+    let limit = match limit {
+        0 => usize::MAX,
+        limit => usize::try_from(limit).unwrap_or(usize::MAX),
+    };
+    let selection = Selection::new(context, filter, ReadableObjects::Everything);
+    graph::graph(context, &selection, limit)
 }
 
 /// Traces `request`.

@@ -54,8 +54,12 @@ pub(super) fn locate(flags: &AgentFlags, cluster_is_configured: bool) -> AgentLo
 
 /// The default addresses of an agent on this host: a socket if it runs its own Envoys, else a port.
 pub(super) fn local(home: Option<&Path>) -> Vec<String> {
-    let socket = home.map(|home| local_socket(home).display().to_string());
-    socket.into_iter().chain([format!("127.0.0.1:{API_PORT}")]).collect()
+    let mut addresses = Vec::new();
+    if let Some(home) = home {
+        addresses.push(local_socket(home).display().to_string());
+    }
+    addresses.push(format!("127.0.0.1:{API_PORT}"));
+    addresses
 }
 
 fn local_socket(home: &Path) -> PathBuf {
@@ -80,10 +84,12 @@ const fn is_listening(_: &Path) -> bool {
 
 /// Turns an address into a URL for tonic. A path is taken as a Unix socket.
 pub(super) fn url(address: &str) -> String {
-    match address {
-        _ if address.contains("://") || address.starts_with("unix:") => address.to_owned(),
-        _ if address.contains('/') => format!("unix:{address}"),
-        _ => format!("http://{address}"),
+    if address.contains("://") || address.starts_with("unix:") {
+        address.to_owned()
+    } else if address.contains('/') {
+        format!("unix:{address}")
+    } else {
+        format!("http://{address}")
     }
 }
 

@@ -7,6 +7,7 @@ pub(crate) mod local;
 mod location;
 pub(crate) mod queries;
 
+use std::collections::BTreeSet;
 use std::ops::Deref;
 
 use gateway_shared::reports::report;
@@ -69,6 +70,7 @@ impl<'a> QueryClient<'a> {
                 source: QuerySource::Bundle(bundle),
             });
         }
+
         let location = location::locate(flags, cluster::is_configured(&flags.connection));
         let namespace = match &location {
             AgentLocation::Address(_) | AgentLocation::Local | AgentLocation::Bundle(_) => "default".to_owned(),
@@ -92,11 +94,13 @@ impl<'a> QueryClient<'a> {
     /// # Errors
     /// As with [`QueryClient::new`], and when both files and a bundle are given.
     pub fn unless_files(files: &FileFlags, flags: &'a AgentFlags) -> Result<Option<Self>, Failure> {
-        match (files.is_empty(), &flags.from) {
-            (true, _) => Self::new(flags).map(Some),
-            (false, None) => Ok(None),
-            (false, Some(_)) => Err(Failure::usage("-f and --from can't be used together")),
+        if files.is_empty() {
+            return Self::new(flags).map(Some);
         }
+        if flags.from.is_some() {
+            return Err(Failure::usage("-f and --from can't be used together"));
+        }
+        Ok(None)
     }
 
     /// Switches to the cluster's objects if no agent answers there, and says so on stderr. An agent that `--agent` names
@@ -110,39 +114,18 @@ impl<'a> QueryClient<'a> {
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let (
-            AgentLocation::Cluster {
-                namespace: control_plane,
-            },
-            QuerySource::Agent(agent),
-        ) = (&self.location, &self.source)
-        else {
+        let QuerySource::Agent(agent) = &self.source else {
             return Ok(self);
         };
-        let absence = cluster::block_on(async {
-            check_agent_installed(&Cluster::connect(&flags.connection).await?, control_plane).await
-        })?;
-        let Some(absence) = absence.or_else(|| {
-            Some(AgentAbsence {
-                failure: agent.unreachable_reason()?,
-                is_installed: true,
-            })
-        }) else {
+        let Some(absence) = absence_in_cluster(agent)? else {
             return Ok(self);
         };
-        match &absence.failure {
-            Failure::Message { message, hints, .. } if absence.is_installed => {
-                printer.warning(message);
-                hints.iter().for_each(|hint| printer.note(&format!("  {hint}")));
-            }
-            failure => printer.note(&failure.to_string()),
+        print_absence(&absence, printer);
+
+        let mut namespaces = BTreeSet::from([self.namespace.clone()]);
+        if let Some(namespace) = namespace {
+            namespaces.insert(namespace.to_owned());
         }
-        printer.note("source: the cluster's objects, read with your permissions and translated locally");
-        let namespaces = namespace
-            .into_iter()
-            .chain([self.namespace()])
-            .map(str::to_owned)
-            .collect();
         Ok(Self {
             source: QuerySource::Cluster(Box::new(DirectClient::new(flags, absence, namespaces))),
             ..self
@@ -159,9 +142,10 @@ impl<'a> QueryClient<'a> {
         namespace: Option<&str>,
         printer: &mut Printer<'_>,
     ) -> Result<Option<Self>, Failure> {
-        Self::unless_files(files, flags)?
-            .map(|client| client.or_cluster(flags, namespace, printer))
-            .transpose()
+        match Self::unless_files(files, flags)? {
+            Some(client) => client.or_cluster(flags, namespace, printer).map(Some),
+            None => Ok(None),
+        }
     }
 
     /// How it is reached.
@@ -218,8 +202,43 @@ impl<'a> QueryClient<'a> {
 
     /// Makes the next query see the current state.
     pub(crate) fn refresh(&self) {
-        self.direct().into_iter().for_each(DirectClient::clear_cache);
+        if let Some(direct) = self.direct() {
+            direct.clear_cache();
+        }
     }
+}
+
+/// Why `agent` doesn't answer; `None` if it does, or isn't in a cluster.
+fn absence_in_cluster(agent: &RunningAgent<'_>) -> Result<Option<AgentAbsence>, Failure> {
+    let AgentLocation::Cluster { namespace } = &agent.location else {
+        return Ok(None);
+    };
+    let not_installed = cluster::block_on(async {
+        let cluster = Cluster::connect(agent.connection).await?;
+        check_agent_installed(&cluster, namespace).await
+    })?;
+    if not_installed.is_some() {
+        return Ok(not_installed);
+    }
+
+    Ok(agent.unreachable_reason().map(|failure| AgentAbsence {
+        failure,
+        is_installed: true,
+    }))
+}
+
+/// Says on stderr why the cluster's objects are the source. An installed agent that doesn't answer gets a warning.
+fn print_absence(absence: &AgentAbsence, printer: &mut Printer<'_>) {
+    match &absence.failure {
+        Failure::Message { message, hints, .. } if absence.is_installed => {
+            printer.warning(message);
+            for hint in hints {
+                printer.note(&format!("  {hint}"));
+            }
+        }
+        failure => printer.note(&failure.to_string()),
+    }
+    printer.note("source: the cluster's objects, read with your permissions and translated locally");
 }
 
 /// Says on stderr what an answer without an agent lacks, and returns the lowest exit code that this allows.
@@ -236,7 +255,7 @@ pub(crate) fn report_gaps(source: Option<&report::ReportSource>, printer: &mut P
     if !unread.is_empty() {
         printer.note(&format!(
             "not read: {} (-o json lists all)",
-            list(unread.iter().map(|it| &it.what), "and")
+            list(unread.iter().map(|item| &item.what), "and")
         ));
     }
     if unknown.is_empty() {

@@ -21,7 +21,7 @@ use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request as Traced;
 use serde_json::Value;
 
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 
 /// A source of reports. A query fails when the agent is unreachable, times out, refuses or responds in an unknown
 /// version, or when the bundle is damaged or lacks the data.
@@ -71,6 +71,14 @@ pub trait Queries {
 
     /// Gets the proxies' log levels, after changing them if the request says so.
     fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure>;
+}
+
+/// The manifest of an object that is previewed.
+pub(super) fn manifest(object: &AnyObject) -> Result<Value, Failure> {
+    object.manifest().map_err(|error| {
+        let message = format!("{} {} can't be encoded: {error}", object.kind(), object.key());
+        Failure::new(Exit::BadInput, message)
+    })
 }
 
 /// The failure of a query that the bundle `name` can't answer.

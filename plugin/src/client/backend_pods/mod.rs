@@ -33,7 +33,7 @@ pub(super) fn add_to_reports(connection: &ConnectionFlags, reports: &mut [Report
         .iter()
         .flat_map(|report| &report.layers)
         .flat_map(|layer| &layer.findings);
-    let diagnoses = Diagnoses::of(connection, findings);
+    let diagnoses = Diagnoses::for_findings(connection, findings);
     for layer in reports.iter_mut().flat_map(|report| &mut report.layers) {
         for finding in &mut layer.findings {
             let is_summary = layer.summary == finding.cause;
@@ -47,58 +47,67 @@ pub(super) fn add_to_reports(connection: &ConnectionFlags, reports: &mut [Report
 
 /// Adds the causes to the findings of `trace`, and to its own cause if that repeats one of them.
 pub(super) fn add_to_trace(connection: &ConnectionFlags, trace: &mut Trace) {
-    let diagnoses = Diagnoses::of(connection, &trace.findings);
+    let diagnoses = Diagnoses::for_findings(connection, &trace.findings);
     let as_cause = |finding: &Finding| Some(format!("{} ({})", finding.cause, finding.code));
     for finding in &mut trace.findings {
         let is_cause = trace.cause == as_cause(finding);
         diagnoses.add_to(finding);
         if is_cause {
-            (trace.cause, trace.fix) = (as_cause(finding), finding.fix.clone());
+            trace.cause = as_cause(finding);
+            trace.fix.clone_from(&finding.fix);
         }
     }
 }
 
 impl Diagnoses {
     /// Sends no request unless a finding may be about a Service's pods.
-    fn of<'f>(connection: &ConnectionFlags, findings: impl IntoIterator<Item = &'f Finding>) -> Self {
-        let fields: Vec<Field> = findings
-            .into_iter()
-            .filter_map(field)
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .collect();
+    fn for_findings<'f>(connection: &ConnectionFlags, findings: impl IntoIterator<Item = &'f Finding>) -> Self {
+        let distinct_fields: BTreeSet<Field> = findings.into_iter().filter_map(field).collect();
+        let fields = Vec::from_iter(distinct_fields);
         if fields.is_empty() {
             return Self::default();
         }
-        let read = cluster::block_on(async { Ok(Self::read(&Cluster::connect(connection).await?, &fields).await) });
-        read.unwrap_or_else(|failure| Self(fields.into_iter().map(|it| (it, Err(failure.short_reason()))).collect()))
+
+        let read = cluster::block_on(async {
+            let cluster = Cluster::connect(connection).await?;
+            Ok(Self::read(&cluster, &fields).await)
+        });
+        match read {
+            Ok(diagnoses) => diagnoses,
+            Err(failure) => {
+                let unknown = fields.into_iter().map(|field| (field, Err(failure.short_reason())));
+                Self(unknown.collect())
+            }
+        }
     }
 
     async fn read(cluster: &Cluster, fields: &[Field]) -> Self {
-        let referred = concurrently(fields, |field| referred_service(cluster, field)).await;
-        let ports: BTreeSet<&ServicePort> = referred
-            .iter()
-            .filter_map(|(_, it)| it.as_ref().ok()?.as_ref())
-            .collect();
-        let ports: Vec<&ServicePort> = ports.into_iter().collect();
-        let found: BTreeMap<_, _> = concurrently(&ports, |port| service::diagnose(cluster, port))
-            .await
-            .into_iter()
-            .collect();
-        let of_field = |referred: &Result<Option<ServicePort>, Failure>| match referred {
-            Ok(port) => found
-                .get(&port.as_ref()?)?
-                .clone()
-                .map_err(|it| it.short_reason())
-                .transpose(),
-            Err(failure) => Some(Err(failure.short_reason())),
-        };
-        Self(
-            referred
-                .iter()
-                .filter_map(|(field, it)| Some(((*field).clone(), of_field(it)?)))
-                .collect(),
-        )
+        let mut diagnoses = BTreeMap::new();
+
+        // Several fields may refer to one port, which is diagnosed only once.
+        let mut fields_by_port: BTreeMap<ServicePort, Vec<&Field>> = BTreeMap::new();
+        for (field, referred) in concurrently(fields, |field| referred_service(cluster, field)).await {
+            match referred {
+                Ok(Some(port)) => fields_by_port.entry(port).or_default().push(field),
+                Ok(None) => {}
+                Err(failure) => {
+                    diagnoses.insert(field.clone(), Err(failure.short_reason()));
+                }
+            }
+        }
+
+        let ports = Vec::from_iter(fields_by_port);
+        for ((_, fields), answer) in concurrently(&ports, |(port, _)| service::diagnose(cluster, port)).await {
+            let diagnosis = match answer {
+                Ok(Some(diagnosis)) => Ok(diagnosis),
+                Ok(None) => continue,
+                Err(failure) => Err(failure.short_reason()),
+            };
+            for &field in fields {
+                diagnoses.insert(field.clone(), diagnosis.clone());
+            }
+        }
+        Self(diagnoses)
     }
 
     fn add_to(&self, finding: &mut Finding) {
@@ -106,53 +115,59 @@ impl Diagnoses {
             return;
         };
         let is_about_endpoints = finding.code == NO_READY_ENDPOINTS.code();
-        let Diagnosis {
-            cause,
-            has_endpoints,
-            field,
-            evidence,
-            fixes,
-        } = match found {
-            Ok(diagnosis) => diagnosis.clone(),
-            Err(why) => {
-                let note = format!("unknown why no pod is ready, because {why}");
-                if is_about_endpoints {
-                    finding.cause = format!("{}; {note}", finding.cause);
-                } else {
-                    finding.evidence.push(Fact::new("pods", format!("not read: {why}")));
-                }
-                return;
+        match found {
+            Ok(diagnosis) if is_about_endpoints => replace_cause(finding, diagnosis.clone()),
+            Ok(diagnosis) => add_as_evidence(finding, diagnosis.clone()),
+            Err(why) if is_about_endpoints => {
+                finding.cause = format!("{}; unknown why no pod is ready, because {why}", finding.cause);
             }
-        };
-        if is_about_endpoints {
-            // The finding says what Envoy does with unready endpoints.
-            finding.cause = if has_endpoints {
-                format!("{cause}, so {}", finding.cause)
-            } else {
-                cause
-            };
-            finding.fix = fixes;
-            if let Some((service, path)) = field {
-                (finding.object, finding.path) = (service, Some(path));
-            }
-        } else {
-            // The finding may have another cause too, and an executable fix for it.
-            finding.evidence.push(Fact::new("pods", cause));
-            let executable = finding.fix.iter().take_while(|fix| fix.action.is_some()).count();
-            finding.fix.splice(executable..executable, fixes);
+            Err(why) => finding.evidence.push(Fact::new("pods", format!("not read: {why}"))),
         }
-        finding.evidence.extend(evidence);
     }
+}
+
+/// Makes `diagnosis` the cause of a finding that says that no endpoint is ready.
+fn replace_cause(finding: &mut Finding, diagnosis: Diagnosis) {
+    let Diagnosis {
+        cause,
+        has_endpoints,
+        field,
+        evidence,
+        fixes,
+    } = diagnosis;
+    // The finding says what Envoy does with unready endpoints.
+    finding.cause = if has_endpoints {
+        format!("{cause}, so {}", finding.cause)
+    } else {
+        cause
+    };
+    finding.fix = fixes;
+    if let Some((service, path)) = field {
+        finding.object = service;
+        finding.path = Some(path);
+    }
+    finding.evidence.extend(evidence);
+}
+
+/// Adds `diagnosis` to a finding that may have another cause too. The finding's executable fixes stay first.
+fn add_as_evidence(finding: &mut Finding, diagnosis: Diagnosis) {
+    finding.evidence.push(Fact::new("pods", diagnosis.cause));
+    finding.evidence.extend(diagnosis.evidence);
+    let executable = finding.fix.iter().take_while(|fix| fix.action.is_some()).count();
+    finding.fix.splice(executable..executable, diagnosis.fixes);
 }
 
 /// The field of `finding`, if a Service without ready pods can be its cause.
 fn field(finding: &Finding) -> Option<Field> {
     let path = finding.path.as_ref()?;
-    let may_be = [NO_READY_ENDPOINTS, SERVICE_UNAVAILABLE, SERVICE_BYPASSED]
+    let is_about_service = [NO_READY_ENDPOINTS, SERVICE_UNAVAILABLE, SERVICE_BYPASSED]
         .iter()
-        .any(|it| it.code() == finding.code)
-        || (finding.code == POLICY_UNFIT.code() && path.contains(".backendRef"));
-    let kind = ObjectKind::named(&finding.object.kind).filter(|_| may_be)?;
+        .any(|finding_type| finding_type.code() == finding.code);
+    let is_about_policy_backend = finding.code == POLICY_UNFIT.code() && path.contains(".backendRef");
+    if !is_about_service && !is_about_policy_backend {
+        return None;
+    }
+    let kind = ObjectKind::named(&finding.object.kind)?;
     Some((kind, finding.object.object_key(), path.clone()))
 }
 
@@ -164,39 +179,45 @@ async fn referred_service(cluster: &Cluster, (kind, key, path): &Field) -> Resul
     let Some(reference) = reference_at(&manifest, path) else {
         return Ok(None);
     };
-    let text = |field: &str| reference.get(field).and_then(Value::as_str);
-    let referred = ObjectKey::new(
-        text("namespace").unwrap_or(&key.namespace),
-        text("name").unwrap_or_default(),
-    );
-    let port = |reference: &Value, key| {
-        Some(ServicePort {
-            key,
-            port: reference.get("port")?.as_i64()?,
-        })
-    };
-    match ObjectKind::named(text("kind").unwrap_or("Service")) {
-        Some(ObjectKind::Service) => Ok(port(reference, referred)),
+
+    let string = |field: &str| reference.get(field).and_then(Value::as_str);
+    let namespace = string("namespace").unwrap_or(&key.namespace);
+    let referred = ObjectKey::new(namespace, string("name").unwrap_or_default());
+    match ObjectKind::named(string("kind").unwrap_or("Service")) {
+        Some(ObjectKind::Service) => Ok(service_port(referred, reference)),
         Some(ObjectKind::Backend) => {
             let backend = live::object(cluster, ObjectKind::Backend, &referred).await?;
-            let service = backend
-                .as_ref()
-                .and_then(|backend| backend.pointer("/spec/kubernetesService"));
-            Ok(service.and_then(|it| port(it, ObjectKey::new(&referred.namespace, it.get("name")?.as_str()?))))
+            Ok(backend.and_then(|backend| service_of_backend(&backend, namespace)))
         }
         _ => Ok(None),
     }
+}
+
+/// The Service that a Backend in `namespace` names, if it names one.
+fn service_of_backend(backend: &Value, namespace: &str) -> Option<ServicePort> {
+    let reference = backend.pointer("/spec/kubernetesService")?;
+    let name = reference.get("name")?.as_str()?;
+    service_port(ObjectKey::new(namespace, name), reference)
+}
+
+/// The port of the Service `key` that `reference` names.
+fn service_port(key: ObjectKey, reference: &Value) -> Option<ServicePort> {
+    let port = reference.get("port")?.as_i64()?;
+    Some(ServicePort { key, port })
 }
 
 /// The backend reference whose name is at `path`, or the only one in the settings at `path`.
 fn reference_at<'m>(manifest: &'m Value, path: &str) -> Option<&'m Value> {
     let pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
     let found = manifest.pointer(pointer.strip_suffix("/name").unwrap_or(&pointer))?;
-    match found.get("backendRefs").and_then(Value::as_array).map(Vec::as_slice) {
-        Some([only]) => Some(only),
-        Some(_) => None,
-        None => Some(found.get("backendRef").unwrap_or(found)).filter(|it| it.get("name").is_some()),
+    if let Some(Value::Array(references)) = found.get("backendRefs") {
+        return match references.as_slice() {
+            [only] => Some(only),
+            _ => None,
+        };
     }
+    let reference = found.get("backendRef").unwrap_or(found);
+    reference.get("name").is_some().then_some(reference)
 }
 
 #[cfg(test)]

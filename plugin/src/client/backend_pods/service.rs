@@ -9,7 +9,7 @@ use gateway_shared::reports::fix::Fix;
 use gateway_shared::reports::report::{Fact, ReportedObject};
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::words::list;
-use k8s_openapi::api::core::v1::{self as core, ContainerPort, Pod, Service};
+use k8s_openapi::api::core::v1::{self as core, ContainerPort, Pod, Service, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::api::{ApiResource, GroupVersionKind, ListParams};
 use serde_json::Value;
@@ -50,88 +50,114 @@ pub(super) struct Diagnosis {
 /// # Errors
 /// When the Service or its pods can't be read.
 pub(super) async fn diagnose(cluster: &Cluster, wanted: &ServicePort) -> Result<Option<Diagnosis>, Failure> {
-    let ServicePort { key, port } = wanted;
-    let found = live::object(cluster, ObjectKind::Service, key).await?;
-    let Some(spec) = found.and_then(|found| read::<Service>(&found).ok()?.spec) else {
+    let key = &wanted.key;
+    let Some(spec) = service_spec(cluster, key).await? else {
         return Ok(None);
     };
     let mut ports = spec.ports.iter().flatten().enumerate();
-    let port = ports.find(|(_, it)| i64::from(it.port) == *port);
-    // Kubernetes doesn't manage the endpoints of a Service without a selector.
-    let (Some((index, port)), Some(selector)) = (port, spec.selector.filter(|it| !it.is_empty())) else {
+    let Some((port_index, port)) = ports.find(|(_, port)| i64::from(port.port) == wanted.port) else {
         return Ok(None);
     };
-    let labels = selector
-        .iter()
-        .map(|(name, value)| format!("{name}={value}"))
-        .collect::<Vec<_>>()
-        .join(",");
+    // Kubernetes doesn't manage the endpoints of a Service without a selector.
+    let Some(selector) = spec.selector.as_ref().filter(|selector| !selector.is_empty()) else {
+        return Ok(None);
+    };
+
     let what = format!("list pods in namespace {}", key.namespace);
-    let pods: Vec<Pod> = cluster
-        .request(&what, live::list_typed(&cluster.client, &key.namespace, &labels))
-        .await?;
-    let current: Vec<&Pod> = pods.iter().filter(|it| !pod::has_ended(it)).collect();
+    let labels = label_selector(selector);
+    let request = live::list_typed(&cluster.client, &key.namespace, &labels);
+    let pods: Vec<Pod> = cluster.request(&what, request).await?;
+
+    let current: Vec<&Pod> = pods.iter().filter(|pod| !pod::has_ended(pod)).collect();
     if current.is_empty() {
-        let workloads = of_workloads(cluster, key, &selector).await;
-        return Ok(match workloads {
-            Ok(Some(found)) => Some(Diagnosis {
-                has_endpoints: pods.iter().any(pod::has_endpoint),
-                ..found
-            }),
-            _ if !pods.is_empty() => of_pods(key, &pods.iter().collect::<Vec<_>>()),
-            Ok(None) => Some(of_selector(key, &labels, None)),
-            Err(failure) => Some(of_selector(key, &labels, Some(&failure))),
-        });
+        return Ok(diagnose_missing_pods(cluster, key, selector, &pods).await);
     }
+
     let with_port: Vec<&Pod> = current
         .iter()
         .copied()
         .filter(|pod| has_target_port(pod, port))
         .collect();
-    Ok(match &port.target_port {
-        Some(IntOrString::String(name)) if with_port.is_empty() => {
-            Some(of_target_port(key, (index, port), name, &current))
-        }
-        _ if with_port.iter().any(|pod| is_ready(pod)) => None,
-        _ => of_pods(key, &with_port),
-    })
+    if with_port.is_empty()
+        && let Some(IntOrString::String(name)) = &port.target_port
+    {
+        return Ok(Some(unknown_port_name(key, port_index, port, name, &current)));
+    }
+    if with_port.iter().any(|pod| is_ready(pod)) {
+        return Ok(None);
+    }
+    Ok(unready_pods(key, &with_port))
 }
 
-fn subject(key: &ObjectKey) -> ReportedObject {
-    let namespace = key.namespace.to_string();
-    let name = key.name.to_string();
+/// The spec of the Service `key`, if that exists.
+async fn service_spec(cluster: &Cluster, key: &ObjectKey) -> Result<Option<ServiceSpec>, Failure> {
+    let found = live::object(cluster, ObjectKind::Service, key).await?;
+    Ok(found.and_then(|found| read::<Service>(&found).ok()?.spec))
+}
+
+/// `app=web,tier=front`.
+fn label_selector(selector: &BTreeMap<String, String>) -> String {
+    let terms: Vec<String> = selector.iter().map(|(name, value)| format!("{name}={value}")).collect();
+    terms.join(",")
+}
+
+fn reported_service(key: &ObjectKey) -> ReportedObject {
     ReportedObject {
         kind: "Service".to_owned(),
-        namespace,
-        name,
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
         generation: None,
         origin: None,
     }
 }
 
-/// The diagnosis for a selector that matches no pod. `unread` is why the workloads are unknown.
-fn of_selector(key: &ObjectKey, labels: &str, unread: Option<&Failure>) -> Diagnosis {
+/// The diagnosis for a Service whose selector matches no pod, or only `ended_pods`.
+async fn diagnose_missing_pods(
+    cluster: &Cluster,
+    key: &ObjectKey,
+    selector: &BTreeMap<String, String>,
+    ended_pods: &[Pod],
+) -> Option<Diagnosis> {
+    let failure = match diagnose_selected_workload(cluster, key, selector).await {
+        Ok(Some(diagnosis)) => {
+            return Some(Diagnosis {
+                has_endpoints: ended_pods.iter().any(pod::has_endpoint),
+                ..diagnosis
+            });
+        }
+        Ok(None) => None,
+        Err(failure) => Some(failure),
+    };
+    if !ended_pods.is_empty() {
+        return unready_pods(key, &Vec::from_iter(ended_pods));
+    }
+
+    let mut diagnosis = unmatched_selector(key, selector);
+    if let Some(failure) = failure {
+        let text = format!(
+            "unknown whether one is scaled to zero, because {}",
+            failure.short_reason()
+        );
+        diagnosis.evidence.push(Fact::new("workloads", text));
+    }
+    Some(diagnosis)
+}
+
+/// The diagnosis for a selector that matches no pod.
+fn unmatched_selector(key: &ObjectKey, selector: &BTreeMap<String, String>) -> Diagnosis {
+    let labels = label_selector(selector);
     let pods = ShellCommand::new("kubectl get pods --show-labels").namespace(&key.namespace);
-    let or_zero = unread.map(|failure| {
-        Fact::new(
-            "workloads",
-            format!(
-                "unknown whether one is scaled to zero, because {}",
-                failure.short_reason()
-            ),
-        )
-    });
     Diagnosis {
         cause: format!("the selector `{labels}` of Service {key} matches no pod"),
         has_endpoints: false,
-        field: Some((subject(key), "spec.selector".to_owned())),
-        evidence: or_zero.into_iter().collect(),
+        field: Some((reported_service(key), "spec.selector".to_owned())),
+        evidence: Vec::new(),
         fixes: vec![format!("correct the selector, or deploy the application; compare the labels: {pods}").into()],
     }
 }
 
 /// The diagnosis for the first workload whose pod template the selector matches, if there is one.
-async fn of_workloads(
+async fn diagnose_selected_workload(
     cluster: &Cluster,
     service: &ObjectKey,
     selector: &BTreeMap<String, String>,
@@ -140,151 +166,185 @@ async fn of_workloads(
         let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("apps", "v1", kind));
         let what = format!("list {} in namespace {}", resource.plural, service.namespace);
         let api = cluster.objects(&resource, &service.namespace);
-        let found = cluster.request(&what, api.list(&ListParams::default())).await?;
-        let selected = found.items.iter().find(|workload| {
-            let labels = workload.data.pointer("/spec/template/metadata/labels");
-            selector
-                .iter()
-                .all(|(name, value)| labels.and_then(|it| it.get(name)?.as_str()) == Some(value))
-        });
-        if let Some(workload) = selected {
+        let workloads = cluster.request(&what, api.list(&ListParams::default())).await?.items;
+
+        if let Some(workload) = workloads
+            .iter()
+            .find(|workload| selects_template(selector, &workload.data))
+        {
             let name = workload.metadata.name.as_deref().unwrap_or_default();
-            return Ok(Some(of_workload(service, kind, name, &workload.data)));
+            return Ok(Some(workload_without_pods(service, kind, name, &workload.data)));
         }
     }
     Ok(None)
 }
 
-fn of_workload(service: &ObjectKey, kind: &str, name: &str, workload: &Value) -> Diagnosis {
+/// Whether the pod template of `workload` has every label of `selector`.
+fn selects_template(selector: &BTreeMap<String, String>, workload: &Value) -> bool {
+    let Some(labels) = workload.pointer("/spec/template/metadata/labels") else {
+        return false;
+    };
+    selector
+        .iter()
+        .all(|(name, value)| labels.get(name).and_then(Value::as_str) == Some(value.as_str()))
+}
+
+/// The diagnosis for a workload that should run the pods of `service`, and runs none.
+fn workload_without_pods(service: &ObjectKey, kind: &str, name: &str, workload: &Value) -> Diagnosis {
     let command = |words| {
         ShellCommand::new(words)
             .object(kind, name)
             .namespace(&service.namespace)
     };
-    let start = format!("{kind} {name}, which runs the pods of Service {service},");
-    let conditions = workload
-        .pointer("/status/conditions")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    let mut failures = conditions.filter(|it| it.get("type").is_some_and(|it| it == "ReplicaFailure"));
-    let failure = failures.find_map(|it| it.get("message")?.as_str());
-    let (cause, fix) = if workload.pointer("/spec/replicas").is_some_and(|it| it == 0) {
-        (
-            format!("{start} is scaled to zero"),
-            format!("scale it up: {}", command("kubectl scale").words("--replicas=1")),
-        )
+    let is_scaled_to_zero = workload.pointer("/spec/replicas").and_then(Value::as_i64) == Some(0);
+    let failure = replica_failure(workload);
+
+    let problem = if is_scaled_to_zero {
+        "is scaled to zero"
+    } else if failure.is_some() {
+        "can't create pods"
     } else {
-        let what = if failure.is_some() {
-            "can't create pods"
-        } else {
-            "has no running pod"
-        };
-        (
-            format!("{start} {what}"),
-            format!("read its conditions and Events: {}", command("kubectl describe")),
-        )
+        "has no running pod"
     };
-    let evidence = failure
-        .map(|message| Fact::new("message", message))
-        .into_iter()
-        .collect();
-    Diagnosis {
-        cause,
-        evidence,
+    let fix = if is_scaled_to_zero {
+        format!("scale it up: {}", command("kubectl scale").words("--replicas=1"))
+    } else {
+        format!("read its conditions and Events: {}", command("kubectl describe"))
+    };
+
+    let mut diagnosis = Diagnosis {
+        cause: format!("{kind} {name}, which runs the pods of Service {service}, {problem}"),
         fixes: vec![fix.into()],
         ..Diagnosis::default()
+    };
+    if let Some(message) = failure {
+        diagnosis.evidence.push(Fact::new("message", message));
     }
+    diagnosis
+}
+
+/// The message of the workload's `ReplicaFailure` condition.
+fn replica_failure(workload: &Value) -> Option<&str> {
+    let conditions = workload.pointer("/status/conditions")?.as_array()?;
+    conditions
+        .iter()
+        .filter(|condition| condition.get("type").and_then(Value::as_str) == Some("ReplicaFailure"))
+        .find_map(|condition| condition.get("message")?.as_str())
 }
 
 /// The ports of a pod's containers and sidecars that have the protocol of the Service's `port`.
-fn container_ports<'p>(pod: &'p Pod, port: &'p core::ServicePort) -> impl Iterator<Item = &'p ContainerPort> {
-    let containers = pod.spec.iter().flat_map(|spec| {
-        let sidecars = spec.init_containers.iter().flatten().filter(|it| pod::is_sidecar(it));
-        spec.containers.iter().chain(sidecars)
-    });
+fn container_ports<'p>(pod: &'p Pod, port: &core::ServicePort) -> Vec<&'p ContainerPort> {
+    let Some(spec) = &pod.spec else {
+        return Vec::new();
+    };
     let protocol = port.protocol.as_deref().unwrap_or("TCP");
-    containers
-        .flat_map(|it| it.ports.iter().flatten())
-        .filter(move |it| it.protocol.as_deref().unwrap_or("TCP") == protocol)
+    let init_containers = spec.init_containers.iter().flatten();
+    let sidecars = init_containers.filter(|container| pod::is_sidecar(container));
+
+    let mut ports = Vec::new();
+    for container in spec.containers.iter().chain(sidecars) {
+        for declared in container.ports.iter().flatten() {
+            if declared.protocol.as_deref().unwrap_or("TCP") == protocol {
+                ports.push(declared);
+            }
+        }
+    }
+    ports
 }
 
 /// Whether `pod` has the target of `port`. A number doesn't have to be declared.
 fn has_target_port(pod: &Pod, port: &core::ServicePort) -> bool {
     match &port.target_port {
-        Some(IntOrString::String(name)) => container_ports(pod, port).any(|it| it.name.as_ref() == Some(name)),
+        Some(IntOrString::String(name)) => container_ports(pod, port)
+            .iter()
+            .any(|declared| declared.name.as_ref() == Some(name)),
         Some(IntOrString::Int(_)) | None => true,
     }
 }
 
-fn of_target_port(key: &ObjectKey, (index, port): (usize, &core::ServicePort), name: &str, pods: &[&Pod]) -> Diagnosis {
-    let path = format!("spec.ports[{index}].targetPort");
-    let declared = pods.iter().flat_map(|pod| container_ports(pod, port));
-    let declared: BTreeSet<(i32, Option<&str>)> = declared.map(|it| (it.container_port, it.name.as_deref())).collect();
-    let describe = |(number, name): &(i32, Option<&str>)| match name {
-        Some(name) => format!("{number} (\"{name}\")"),
-        None => format!("{number} (no name)"),
+/// The number and the name of a container's port.
+type DeclaredPort<'p> = (i32, Option<&'p str>);
+
+/// The diagnosis for a `port` whose `targetPort` is a `name` that none of the `pods` declares.
+fn unknown_port_name(
+    key: &ObjectKey,
+    port_index: usize,
+    port: &core::ServicePort,
+    name: &str,
+    pods: &[&Pod],
+) -> Diagnosis {
+    let declared: BTreeSet<DeclaredPort<'_>> = pods
+        .iter()
+        .flat_map(|pod| container_ports(pod, port))
+        .map(|declared| (declared.container_port, declared.name.as_deref()))
+        .collect();
+    let declared = Vec::from_iter(declared);
+
+    let service = reported_service(key);
+    let path = format!("spec.ports[{port_index}].targetPort");
+    let set_target_port = match declared.as_slice() {
+        [(_, Some(only_name))] => Fix::set(&service, &path, *only_name),
+        [(only_number, None)] => Fix::set(&service, &path, *only_number),
+        _ => format!("set `{path}` of Service {key} to the port that the application listens on").into(),
     };
+
     let protocol = port.protocol.as_deref().unwrap_or("TCP");
-    let ports = if declared.is_empty() {
-        "none".to_owned()
-    } else {
-        list(declared.iter().map(describe), "and")
-    };
-    let set = match declared.first().filter(|_| declared.len() == 1) {
-        Some((_, Some(name))) => Fix::set(&subject(key), &path, *name),
-        Some((number, None)) => Fix::set(&subject(key), &path, *number),
-        None => format!("set `{path}` of Service {key} to the port that the application listens on").into(),
-    };
     Diagnosis {
         cause: format!("no pod that Service {key} selects has a port named \"{name}\""),
         has_endpoints: false,
-        field: Some((subject(key), path)),
+        field: Some((service, path)),
         evidence: vec![
-            Fact::new("pods", list(pods.iter().map(|it| pod::name(it)), "and")),
-            Fact::new(format!("{protocol} ports"), ports),
+            Fact::new("pods", list(pods.iter().map(|pod| pod::name(pod)), "and")),
+            Fact::new(format!("{protocol} ports"), describe_ports(&declared)),
         ],
         fixes: vec![
-            set,
+            set_target_port,
             format!("name the container's port \"{name}\" in the pod template").into(),
         ],
     }
 }
 
+/// `80 ("http") and 9090 (no name)`.
+fn describe_ports(ports: &[DeclaredPort<'_>]) -> String {
+    if ports.is_empty() {
+        return "none".to_owned();
+    }
+    let described = ports.iter().map(|(number, name)| match name {
+        Some(name) => format!("{number} (\"{name}\")"),
+        None => format!("{number} (no name)"),
+    });
+    list(described, "and")
+}
+
 /// The diagnosis for `pods`, none of which is ready. The pod with the most serious problem is the cause.
-fn of_pods(key: &ObjectKey, pods: &[&Pod]) -> Option<Diagnosis> {
-    let mut problems: Vec<PodProblem> = pods.iter().map(|it| pod::problem(it, &key.namespace)).collect();
-    problems.sort_by_key(|it| it.kind);
-    let (
-        PodProblem {
-            kind: _,
-            text,
-            message,
-            fix,
-        },
-        others,
-    ) = problems.split_first()?;
-    let mut evidence: Vec<Fact> = message.iter().map(|message| Fact::new("message", message)).collect();
-    evidence.extend(
-        others
-            .iter()
-            .take(MAX_LISTED_PODS)
-            .map(|other| Fact::new("also", &other.text)),
-    );
-    if let Some(more) = others.len().checked_sub(MAX_LISTED_PODS).filter(|more| *more > 0) {
+fn unready_pods(key: &ObjectKey, pods: &[&Pod]) -> Option<Diagnosis> {
+    let mut problems: Vec<PodProblem> = pods.iter().map(|pod| pod::problem(pod, &key.namespace)).collect();
+    problems.sort_by_key(|problem| problem.kind);
+    let (worst, others) = problems.split_first()?;
+
+    let mut evidence = Vec::new();
+    if let Some(message) = &worst.message {
+        evidence.push(Fact::new("message", message));
+    }
+    for other in others.iter().take(MAX_LISTED_PODS) {
+        evidence.push(Fact::new("also", &other.text));
+    }
+    if others.len() > MAX_LISTED_PODS {
+        let more = others.len() - MAX_LISTED_PODS;
         evidence.push(Fact::new("also", format!("{more} more that are not ready")));
     }
-    let has_endpoints = pods.iter().any(|it| pod::has_endpoint(it));
+
+    let has_endpoints = pods.iter().any(|pod| pod::has_endpoint(pod));
     let cause = if has_endpoints {
-        text.clone()
+        worst.text.clone()
     } else {
-        format!("{text}, so Service {key} has no endpoints")
+        format!("{}, so Service {key} has no endpoints", worst.text)
     };
     Some(Diagnosis {
         cause,
         has_endpoints,
         field: None,
         evidence,
-        fixes: vec![fix.clone().into()],
+        fixes: vec![worst.fix.clone().into()],
     })
 }

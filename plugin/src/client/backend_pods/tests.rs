@@ -79,13 +79,10 @@ async fn diagnosed(scene: Scene, definition: FindingType, path: &str) -> Finding
             |found| response(200, found.to_string()),
         )
     });
-    let kind = "HTTPRoute".to_owned();
-    let namespace = "shop".to_owned();
-    let name = "home".to_owned();
     let route = ReportedObject {
-        kind,
-        namespace,
-        name,
+        kind: "HTTPRoute".to_owned(),
+        namespace: "shop".to_owned(),
+        name: "home".to_owned(),
         generation: None,
         origin: None,
     };

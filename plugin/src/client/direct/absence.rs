@@ -26,21 +26,24 @@ pub(in crate::client) async fn check_agent_installed(
     cluster: &Cluster,
     namespace: &str,
 ) -> Result<Option<AgentAbsence>, Failure> {
-    let [authority, service] = [AUTHORITY_CONFIG_MAP, CONTROL_PLANE].map(|name| ObjectKey::new(namespace, name));
+    let authority_key = ObjectKey::new(namespace, AUTHORITY_CONFIG_MAP);
+    let service_key = ObjectKey::new(namespace, CONTROL_PLANE);
     let (authority, service) = tokio::join!(
-        object(cluster, ObjectKind::ConfigMap, &authority),
-        object(cluster, ObjectKind::Service, &service)
+        object(cluster, ObjectKind::ConfigMap, &authority_key),
+        object(cluster, ObjectKind::Service, &service_key)
     );
     // After a rollback to Envoy Gateway the ConfigMap is left over, but the Service is Envoy Gateway's.
-    let is_theirs = service.is_ok_and(|service| service.is_some_and(|service| !has_api_port(&service)));
+    // If the Service can't be read, the ConfigMap decides alone, and the query to the agent reports its own failure.
+    let is_envoy_gateway = matches!(&service, Ok(Some(service)) if !has_api_port(service));
+
+    let not_installed = format!("no agent is installed in namespace {namespace}");
     let message = match authority {
-        // An installation lets its users read that ConfigMap.
-        Err(failure) if failure.is_forbidden() && !is_theirs => {
-            format!("no agent was found in namespace {namespace}: {failure}")
-        }
         Err(failure) if !failure.is_forbidden() => return Err(failure),
-        Ok(Some(_)) if !is_theirs => return Ok(None),
-        Ok(_) | Err(_) => format!("no agent is installed in namespace {namespace}"),
+        _ if is_envoy_gateway => not_installed,
+        Ok(Some(_)) => return Ok(None),
+        Ok(None) => not_installed,
+        // An installation lets its users read that ConfigMap.
+        Err(forbidden) => format!("no agent was found in namespace {namespace}: {forbidden}"),
     };
     Ok(Some(AgentAbsence {
         failure: Failure::new(Exit::Undetermined, message),

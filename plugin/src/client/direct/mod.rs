@@ -16,6 +16,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::UnresponsiveProxy;
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
@@ -27,7 +28,7 @@ use gateway_shared::reports::explain;
 use gateway_shared::reports::extension_kind::parse_type_and_name;
 use gateway_shared::reports::facts::concern::{self, EvidenceScope};
 use gateway_shared::reports::facts::evidence::{
-    FleetEvidence, LiveEvidence, MaybeKnown, RateLimitFacts, SnapshotFacts,
+    FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, RateLimitFacts, SnapshotFacts,
 };
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::graph::{Graph, ReadableObjects, Selection};
@@ -44,7 +45,7 @@ use serde_json::Value;
 use self::absence::AgentAbsence;
 use self::translated_cluster::TranslatedCluster;
 use super::local;
-use super::queries::Queries;
+use super::queries::{Queries, manifest};
 use crate::args::source::AgentFlags;
 use crate::cluster::{self, Cluster};
 use crate::cluster_objects::{ReadScope, concurrently};
@@ -120,20 +121,25 @@ impl<'a> DirectClient<'a> {
         named: Vec<ObjectId>,
         manifests: &[(ObjectKind, Value)],
     ) -> Result<Rc<TranslatedCluster>, Failure> {
-        let has_all =
-            |loaded: &Rc<TranslatedCluster>| manifests.is_empty() && !named.iter().any(|id| loaded.stored.lacks(id));
-        if let Some(loaded) = self.loaded.borrow().clone().filter(has_all) {
+        let cached = self.loaded.borrow().clone();
+        if let Some(loaded) = cached
+            && manifests.is_empty()
+            && !named.iter().any(|id| loaded.stored.lacks(id))
+        {
             return Ok(loaded);
         }
-        let more = named
-            .iter()
-            .map(|(_, key)| key.namespace.to_string())
-            .filter(|namespace| !namespace.is_empty());
-        let namespaces = self.namespaces.iter().cloned().chain(more).collect();
-        let wanted = ReadScope {
-            namespaces,
-            objects: named.into_iter().collect(),
+
+        let mut wanted = ReadScope {
+            namespaces: self.namespaces.clone(),
+            objects: BTreeSet::new(),
         };
+        for (kind, key) in named {
+            if !key.namespace.is_empty() {
+                wanted.namespaces.insert(key.namespace.to_string());
+            }
+            wanted.objects.insert((kind, key));
+        }
+
         let loaded = Rc::new(cluster::block_on(async {
             let cluster = Cluster::connect(&self.flags.connection).await?;
             Ok(TranslatedCluster::read(&cluster, &self.flags.control_plane_namespace, wanted, manifests).await)
@@ -150,102 +156,101 @@ impl<'a> DirectClient<'a> {
         namespace: Option<&String>,
         selector: &str,
     ) -> Result<(Rc<TranslatedCluster>, Filter), Failure> {
-        let named = targets.iter().filter_map(|target| {
+        let mut named = Vec::new();
+        for target in targets {
             let (kind, name) = parse_type_and_name(&target.kind, target.name.as_deref());
-            let key = kind.key(namespace.map_or("", String::as_str), &name?);
-            (namespace.is_some() || !kind.is_namespaced()).then(|| (kind.row(), key))
-        });
-        let loaded = self.loaded(named.collect(), &[])?;
+            if let Some(key) = single_object_key(kind, namespace.map(String::as_str), name.as_deref()) {
+                named.push((kind.row(), key));
+            }
+        }
+
+        let loaded = self.loaded(named, &[])?;
         let filter = local::filter(targets, namespace, selector, &loaded.outcome.config)?;
         Ok((loaded, filter))
     }
 
-    /// The live state of all fleets, in which the proxies of those `wanted_fleets` for are queried.
+    /// The live state of all fleets. Only the proxies of `wanted_fleets` are queried.
     fn evidence<'k>(
         &self,
         loaded: &TranslatedCluster,
         wanted_fleets: impl Iterator<Item = &'k Arc<str>>,
     ) -> Result<LiveEvidence, Failure> {
+        self.query_new_fleets(loaded, wanted_fleets)?;
+
         let outcome = &loaded.outcome;
-        let of_fleet = |ir_key: &Arc<str>, found: Result<_, String>| {
-            let table = outcome
-                .snapshots
-                .get(ir_key)
-                .map(|it| (*it.table).clone())
-                .unwrap_or_default();
-            let (proxies, infra) = match found {
-                Ok((proxies, infra)) => (MaybeKnown::Is(proxies), MaybeKnown::Is(infra)),
-                Err(why) => (MaybeKnown::Unknown(why.clone()), MaybeKnown::Unknown(why)),
-            };
-            let snapshot = MaybeKnown::Is(SnapshotFacts { table, held_back: None });
-            (
-                Arc::clone(ir_key),
-                FleetEvidence {
-                    snapshot,
-                    proxies,
-                    infra,
-                },
-            )
-        };
-        let new = wanted_fleets.filter(|ir_key| !self.fleets.borrow().contains_key(*ir_key));
-        let new: Vec<_> = new
-            .filter_map(|ir_key| {
-                outcome
-                    .translation
-                    .fleets
-                    .get(ir_key)
-                    .zip(outcome.snapshots.get(ir_key))
-            })
-            .collect();
-        if !new.is_empty() {
-            let answers = cluster::block_on(async {
-                let cluster = Cluster::connect(&self.flags.connection).await?;
-                Ok(concurrently(&new, |(fleet, snapshot)| {
-                    proxies::query_fleet(&cluster, loaded, fleet, &snapshot.table, self.absence.is_installed)
-                })
-                .await)
-            })?;
-            self.fleets
-                .borrow_mut()
-                .extend(answers.into_iter().map(|((fleet, _), it)| of_fleet(&fleet.ir_key, it)));
-        }
         let mut fleets = self.fleets.borrow().clone();
-        let others: Vec<_> = outcome
-            .snapshots
-            .keys()
-            .filter(|ir_key| !fleets.contains_key(*ir_key))
-            .collect();
-        fleets.extend(
-            others
-                .into_iter()
-                .map(|ir_key| of_fleet(ir_key, Err("its proxies weren't queried".to_owned()))),
-        );
+        for ir_key in outcome.snapshots.keys() {
+            if !fleets.contains_key(ir_key) {
+                let not_queried = Err("its proxies weren't queried".to_owned());
+                fleets.insert(Arc::clone(ir_key), fleet_evidence(outcome, ir_key, not_queried));
+            }
+        }
+
         let rate_limits = outcome.config.rate_limit_service.map(|service| RateLimitFacts {
             connected: MaybeKnown::unknown("only an agent knows whether the rate limit service is connected"),
             refused: None,
             fail_closed: service.fail_closed,
         });
-        let now = offline::now().map(|now| now.unix_seconds());
         Ok(LiveEvidence {
             fleets,
             rate_limits,
-            now,
+            now: offline::now().map(|now| now.unix_seconds()),
             ..LiveEvidence::default()
         })
     }
 
-    /// The source of an answer that is undetermined for the reasons `unknown`.
-    fn source(&self, loaded: &TranslatedCluster, unknown: impl IntoIterator<Item = String>) -> Option<ReportSource> {
-        let unread = loaded
-            .sources
-            .cluster
-            .as_ref()
-            .map(|reading| reading.unread.missing())
-            .unwrap_or_default();
-        let unknown = unknown
-            .into_iter()
-            .chain(loaded.stored.failure.as_ref().map(ToString::to_string))
-            .collect();
+    /// Queries the proxies of those `wanted_fleets` that weren't queried yet, and keeps the answers.
+    fn query_new_fleets<'k>(
+        &self,
+        loaded: &TranslatedCluster,
+        wanted_fleets: impl Iterator<Item = &'k Arc<str>>,
+    ) -> Result<(), Failure> {
+        let outcome = &loaded.outcome;
+        let mut new_fleets = Vec::new();
+        for ir_key in wanted_fleets {
+            if !self.fleets.borrow().contains_key(ir_key)
+                && let Some(fleet) = outcome.translation.fleets.get(ir_key)
+                && let Some(snapshot) = outcome.snapshots.get(ir_key)
+            {
+                new_fleets.push((fleet, snapshot));
+            }
+        }
+        if new_fleets.is_empty() {
+            return Ok(());
+        }
+
+        let answers = cluster::block_on(async {
+            let cluster = Cluster::connect(&self.flags.connection).await?;
+            let queries = concurrently(&new_fleets, |(fleet, snapshot)| {
+                proxies::query_fleet(&cluster, loaded, fleet, &snapshot.table, self.absence.is_installed)
+            });
+            Ok(queries.await)
+        })?;
+
+        let mut fleets = self.fleets.borrow_mut();
+        for ((fleet, _), answer) in answers {
+            fleets.insert(
+                Arc::clone(&fleet.ir_key),
+                fleet_evidence(outcome, &fleet.ir_key, answer),
+            );
+        }
+        Ok(())
+    }
+
+    /// The source of an answer that is undetermined for the reasons `why_unknown`.
+    fn source(
+        &self,
+        loaded: &TranslatedCluster,
+        why_unknown: impl IntoIterator<Item = String>,
+    ) -> Option<ReportSource> {
+        let unread = match &loaded.sources.cluster {
+            Some(reading) => reading.unread.missing(),
+            None => Vec::new(),
+        };
+        let mut unknown = Vec::from_iter(why_unknown);
+        if let Some(failure) = &loaded.stored.failure {
+            unknown.push(failure.to_string());
+        }
         Some(ReportSource {
             kind: "cluster".to_owned(),
             why: self.absence.failure.to_string(),
@@ -257,21 +262,22 @@ impl<'a> DirectClient<'a> {
 
 impl Queries for DirectClient<'_> {
     fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
-        let loaded = self.loaded(
-            questions.iter().map(|it| (it.kind.row(), it.key.clone())).collect(),
-            &[],
-        )?;
+        let named = questions
+            .iter()
+            .map(|question| (question.kind.row(), question.key.clone()));
+        let loaded = self.loaded(named.collect(), &[])?;
         let questions = local::questions(questions, &loaded.outcome.config)?;
-        let live = self.evidence(&loaded, concern::of_questions(&loaded.context(None), &questions).keys())?;
+
+        let scope = concern::of_questions(&loaded.context(None), &questions);
+        let live = self.evidence(&loaded, scope.keys())?;
+
         let context = loaded.context(Some(&live));
         let source = self.source(&loaded, None);
-        Ok(questions
-            .iter()
-            .map(|question| Report {
-                source: source.clone(),
-                ..explain(question, &context)
-            })
-            .collect())
+        let reports = questions.iter().map(|question| Report {
+            source: source.clone(),
+            ..explain(question, &context)
+        });
+        Ok(reports.collect())
     }
 
     fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
@@ -282,20 +288,20 @@ impl Queries for DirectClient<'_> {
             at_once,
         } = &request;
         let (loaded, filter) = self.selected(targets, namespace.as_ref(), selector)?;
+
         let context = loaded.context(None);
-        let concern = if *at_once {
+        let scope = if *at_once {
             EvidenceScope::new()
         } else {
             concern::of_objects(&context, concern::objects(&context, &filter))
         };
-        let live = self.evidence(&loaded, concern.keys())?;
+        let live = self.evidence(&loaded, scope.keys())?;
+
         let context = loaded.context(Some(&live));
-        let found = status(&context, &filter);
-        let source = self.source(&loaded, None);
         Ok(StatusList {
             hidden: hidden(context.cluster_read(), &filter),
-            source,
-            ..found
+            source: self.source(&loaded, None),
+            ..status(&context, &filter)
         })
     }
 
@@ -307,16 +313,23 @@ impl Queries for DirectClient<'_> {
             selector,
         } = &request;
         let (loaded, filter) = self.selected(targets, namespace.as_ref(), selector)?;
+
         let context = loaded.context(None);
-        let concern = concern::of_objects(
+        let scope = concern::of_objects(
             &context,
             Selection::new(&context, &filter, ReadableObjects::Everything).objects(),
         );
-        let live = self.evidence(&loaded, concern.keys())?;
+        let live = self.evidence(&loaded, scope.keys())?;
+
         let context = loaded.context(Some(&live));
         let drawn = local::graph(&context, &filter, *limit);
         let hidden = hidden(context.cluster_read(), &filter);
-        let unknown = hidden.first().filter(|_| drawn.nodes.is_empty()).cloned();
+        // An empty graph is no answer if objects may be hidden.
+        let unknown = if drawn.nodes.is_empty() {
+            hidden.first().cloned()
+        } else {
+            None
+        };
         Ok(Graph {
             hidden,
             source: self.source(&loaded, unknown),
@@ -325,29 +338,21 @@ impl Queries for DirectClient<'_> {
     }
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-        let loaded = self.loaded(
-            gateway
-                .map(|key| (ObjectKind::Gateway, key.clone()))
-                .into_iter()
-                .collect(),
-            &[],
-        )?;
+        let named = gateway.map(|key| (ObjectKind::Gateway, key.clone()));
+        let loaded = self.loaded(Vec::from_iter(named), &[])?;
+
+        // A first trace without live data shows which proxies to query.
         let context = loaded.context(None);
+        let address_selects_gateway = gateway.is_none() && request.address.parse::<IpAddr>().is_ok();
         let live = match local::trace(&context, request, gateway) {
-            Ok(first) if gateway.is_some() || request.address.parse::<IpAddr>().is_err() => {
-                let passed = first
-                    .winner()
-                    .and_then(|route| route.object.as_ref())
-                    .into_iter()
-                    .chain(&first.gateway);
-                self.evidence(
-                    &loaded,
-                    concern::of_objects(&context, passed.filter_map(kind_and_key)).keys(),
-                )?
+            Ok(first_trace) if !address_selects_gateway => {
+                let scope = concern::of_objects(&context, route_and_gateway(&first_trace));
+                self.evidence(&loaded, scope.keys())?
             }
-            // The addresses of the Gateways may decide.
+            // The addresses of the Gateways may decide, so the second trace needs those of all.
             Ok(_) | Err(_) => self.evidence(&loaded, loaded.outcome.snapshots.keys())?,
         };
+
         let context = loaded.context(Some(&live));
         let (trace, unknown) = with_uncertainty(&context, local::trace(&context, request, gateway)?);
         Ok(Trace {
@@ -357,16 +362,16 @@ impl Queries for DirectClient<'_> {
     }
 
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
-        let manifests: Vec<_> = objects
-            .iter()
-            .filter_map(|it| Some((it.row(), it.manifest().ok()?)))
-            .collect();
-        let loaded = self.loaded(objects.iter().map(|it| (it.row(), it.key())).collect(), &manifests)?;
-        let (preview, unknown) = preview(
-            &loaded.outcome,
-            &loaded.sources.cluster.clone().unwrap_or_default(),
-            objects,
-        );
+        let mut named = Vec::new();
+        let mut manifests = Vec::new();
+        for object in objects {
+            named.push((object.row(), object.key()));
+            manifests.push((object.row(), manifest(object)?));
+        }
+        let loaded = self.loaded(named, &manifests)?;
+
+        let reading = loaded.sources.cluster.clone().unwrap_or_default();
+        let (preview, unknown) = preview(&loaded.outcome, &reading, objects);
         Ok(Preview {
             source: self.source(&loaded, unknown),
             ..preview
@@ -398,6 +403,46 @@ impl Queries for DirectClient<'_> {
     }
 }
 
+/// The live state of one fleet, given the `answer` of its proxies or why there is none.
+fn fleet_evidence(
+    outcome: &PipelineOutput,
+    ir_key: &str,
+    answer: Result<(Vec<ProxyFacts>, InfraFacts), String>,
+) -> FleetEvidence {
+    let table = outcome.snapshots.get(ir_key).map(|snapshot| (*snapshot.table).clone());
+    let snapshot = MaybeKnown::Is(SnapshotFacts {
+        table: table.unwrap_or_default(),
+        held_back: None,
+    });
+    match answer {
+        Ok((proxies, infra)) => FleetEvidence {
+            snapshot,
+            proxies: MaybeKnown::Is(proxies),
+            infra: MaybeKnown::Is(infra),
+        },
+        Err(why) => FleetEvidence {
+            snapshot,
+            proxies: MaybeKnown::Unknown(why.clone()),
+            infra: MaybeKnown::Unknown(why),
+        },
+    }
+}
+
+/// The Route and the Gateway that a traced request passes.
+fn route_and_gateway(trace: &Trace) -> Vec<(ExplainKind, ObjectKey)> {
+    let route = trace.winner().and_then(|route| route.object.as_ref());
+    let passed = route.into_iter().chain(&trace.gateway);
+    passed.filter_map(kind_and_key).collect()
+}
+
+/// The key of the object that a name selects; `None` without a name, or if it is looked for in all namespaces.
+fn single_object_key(kind: ExplainKind, namespace: Option<&str>, name: Option<&str>) -> Option<ObjectKey> {
+    if namespace.is_none() && kind.is_namespaced() {
+        return None;
+    }
+    Some(kind.key(namespace.unwrap_or_default(), name?))
+}
+
 fn kind_and_key(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
     Some((
         ExplainKind::parse(&object.kind)?,
@@ -411,30 +456,33 @@ fn hidden(reading: Option<&ClusterRead>, filter: &Filter) -> Vec<String> {
         return Vec::new();
     };
     let namespace = filter.namespace.as_deref();
-    let usual = ExplainKind::every()
-        .filter(|kind| filter.objects.is_empty() && kind.is_listed())
-        .map(|kind| (kind, None));
+    let mut selected = filter.objects.clone();
+    if selected.is_empty() {
+        let listed_by_default = ExplainKind::every().filter(|kind| kind.is_listed());
+        selected.extend(listed_by_default.map(|kind| (kind, None)));
+    }
+
     let mut hidden = Vec::new();
     let mut unlisted = Vec::new();
-    for (kind, name) in filter.objects.iter().cloned().chain(usual) {
-        match name.filter(|_| namespace.is_some() || !kind.is_namespaced()) {
-            Some(name) => hidden.extend(unread.object(kind.row(), &kind.key(namespace.unwrap_or_default(), &name))),
-            None if kind.row().has(Capability::ReadByReference) => {
-                hidden.push(format!("{} that no object refers to", kind.plural()));
-            }
-            None if unread.list(kind.row(), namespace.unwrap_or_default()).is_some() => unlisted.push(kind.plural()),
-            None => {
-                let is_meant =
-                    |(of, key): &ObjectId| *of == kind.row() && namespace.is_none_or(|it| *it == *key.namespace);
-                hidden.extend(
-                    unread
-                        .failed()
-                        .filter(|(id, _)| is_meant(id))
-                        .map(|(_, why)| why.clone()),
-                );
+    for (kind, name) in selected {
+        if let Some(key) = single_object_key(kind, namespace, name.as_deref()) {
+            hidden.extend(unread.object(kind.row(), &key));
+        } else if kind.row().has(Capability::ReadByReference) {
+            hidden.push(format!("{} that no object refers to", kind.plural()));
+        } else if unread.list(kind.row(), namespace.unwrap_or_default()).is_some() {
+            unlisted.push(kind.plural());
+        } else {
+            for ((failed_kind, key), why) in unread.failed() {
+                let is_in_namespace = namespace.is_none_or(|namespace| *namespace == *key.namespace);
+                if *failed_kind == kind.row() && is_in_namespace {
+                    hidden.push(why.clone());
+                }
             }
         }
     }
-    hidden.extend((!unlisted.is_empty()).then(|| format!("{} that couldn't be listed", list(unlisted, "and"))));
+
+    if !unlisted.is_empty() {
+        hidden.push(format!("{} that couldn't be listed", list(unlisted, "and")));
+    }
     hidden
 }

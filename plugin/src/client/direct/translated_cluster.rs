@@ -31,35 +31,30 @@ impl TranslatedCluster {
         mut wanted: ReadScope,
         manifests: &[(ObjectKind, Value)],
     ) -> Self {
-        let read = match cluster_objects::configuration(cluster, namespace).await {
-            Ok(found) => {
-                found.ok_or_else(|| format!("there is no configuration in ConfigMap {namespace}/{CONFIG_MAP}"))
-            }
-            Err(failure) => Err(failure.short_reason()),
+        let (mut configuration, why_unread) = match read_configuration(cluster, namespace).await {
+            Ok(configuration) => (configuration, None),
+            Err(why) => (Configuration::default(), Some(why)),
         };
-        let unread = read.as_ref().err().cloned();
-        let mut configuration = read.unwrap_or_default();
         namespace.clone_into(&mut configuration.settings.controller_namespace);
         configuration.settings.input_lacks_control_plane = true;
 
         wanted
             .objects
             .extend(ReadScope::by_configuration(&configuration).objects);
-        manifests
-            .iter()
-            .for_each(|manifest| wanted.add_references(manifest, ObjectKind::ALL));
-        let mut stored = ClusterObjects::read(cluster, wanted).await;
-        stored.unread.configuration = unread;
-        if !configuration.settings.extension_kinds().is_empty() {
-            let why = "only an agent reads the objects of extension servers".to_owned();
-            stored.unread.lists.insert(
-                ObjectKind::Extension,
-                UnlistedKind {
-                    why,
-                    ..UnlistedKind::default()
-                },
-            );
+        for manifest in manifests {
+            wanted.add_references(manifest, ObjectKind::ALL);
         }
+
+        let mut stored = ClusterObjects::read(cluster, wanted).await;
+        stored.unread.configuration = why_unread;
+        if !configuration.settings.extension_kinds().is_empty() {
+            let unlisted = UnlistedKind {
+                why: "only an agent reads the objects of extension servers".to_owned(),
+                ..UnlistedKind::default()
+            };
+            stored.unread.lists.insert(ObjectKind::Extension, unlisted);
+        }
+
         let (outcome, sources) = translate_cluster(
             &stored.objects,
             manifests,
@@ -77,5 +72,16 @@ impl TranslatedCluster {
 
     pub(super) const fn context<'a>(&'a self, live: Option<&'a LiveEvidence>) -> ExplainContext<'a> {
         ExplainContext::new(&self.outcome, &self.sources, live)
+    }
+}
+
+/// The configuration of the control plane in `namespace`, or why it is unknown.
+async fn read_configuration(cluster: &Cluster, namespace: &str) -> Result<Configuration, String> {
+    match cluster_objects::configuration(cluster, namespace).await {
+        Ok(Some(configuration)) => Ok(configuration),
+        Ok(None) => Err(format!(
+            "there is no configuration in ConfigMap {namespace}/{CONFIG_MAP}"
+        )),
+        Err(failure) => Err(failure.short_reason()),
     }
 }
