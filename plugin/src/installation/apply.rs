@@ -5,12 +5,11 @@ use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
 use gateway_shared::install::{InstallKind, InstallObject, InstallStep, NAME, SECRETS, Validity, validity};
-use serde_json::Value;
 use tokio::time::Instant;
 
 use super::facts::ClusterState;
 use super::live::{self, ApplyResult};
-use super::objects::{Key, key};
+use super::objects::{Key, has_ca_bundle, key, string_at};
 use super::waiting;
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
@@ -73,18 +72,19 @@ impl ApplyCounts {
         if self.is_unchanged() {
             return "unchanged".to_owned();
         }
-        let message = [
+
+        let mut parts = Vec::new();
+        for (count, outcome) in [
             (created, "created"),
             (changed, "changed"),
             (unchanged, "unchanged"),
             (removed, "removed"),
-        ];
-        message
-            .iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, word)| format!("{count} {word}"))
-            .collect::<Vec<_>>()
-            .join(", ")
+        ] {
+            if count > 0 {
+                parts.push(format!("{count} {outcome}"));
+            }
+        }
+        parts.join(", ")
     }
 }
 
@@ -106,17 +106,14 @@ impl Installer<'_> {
         for object in &self.objects {
             steps.entry(object.step).or_default().push(object);
         }
+
         let mut tally = ApplyCounts::default();
         for (step, objects) in steps {
             let mut running = StepProgress::start(step.display_name());
-            match self.step(step, &objects, deadline, &mut running, printer).await {
-                Ok(StepResult {
-                    tally: done,
-                    mark,
-                    message,
-                }) => {
-                    tally.add(done);
-                    running.end(mark, &message, printer);
+            match self.run_step(step, &objects, deadline, &mut running, printer).await {
+                Ok(result) => {
+                    tally.add(result.tally);
+                    running.end(result.mark, &result.message, printer);
                 }
                 Err(failure) => {
                     running.end(Mark::No, "failed", printer);
@@ -147,8 +144,8 @@ impl Installer<'_> {
         Ok(tally)
     }
 
-    /// One step.
-    async fn step(
+    /// Applies the objects of one step, and waits until they are ready.
+    async fn run_step(
         &self,
         step: InstallStep,
         objects: &[&InstallObject],
@@ -156,10 +153,11 @@ impl Installer<'_> {
         running: &mut StepProgress,
         printer: &mut Printer<'_>,
     ) -> Result<StepResult, Failure> {
-        let tally = match step {
-            InstallStep::Certificates => return self.certificates(objects, deadline, running, printer).await,
-            _ => self.apply(objects, running).await?,
-        };
+        if step == InstallStep::Certificates {
+            return self.certificates(objects, deadline, running, printer).await;
+        }
+
+        let tally = self.apply(objects, running).await?;
         let message = match step {
             InstallStep::Definitions => {
                 let definitions = objects
@@ -184,15 +182,15 @@ impl Installer<'_> {
         for (done, object) in objects.iter().enumerate() {
             running.count(done, objects.len());
             let before = self.facts.existing.get(&key(object));
-            let applied = live::apply(self.cluster, object, before, false)
-                .await
-                .map_err(|failure| match object.kind {
-                    InstallKind::PodMonitor => failure.hint(
+            match live::apply(self.cluster, object, before, false).await {
+                Ok((result, _)) => tally.count(result),
+                Err(failure) if object.kind == InstallKind::PodMonitor => {
+                    return Err(failure.hint(
                         "a PodMonitor requires the Prometheus Operator: install it, or set podMonitor.enabled to false",
-                    ),
-                    _ => failure,
-                });
-            tally.count(applied?.0);
+                    ));
+                }
+                Err(failure) => return Err(failure),
+            }
         }
         Ok(tally)
     }
@@ -206,20 +204,22 @@ impl Installer<'_> {
         printer: &mut Printer<'_>,
     ) -> Result<StepResult, Failure> {
         let mut tally = ApplyCounts::default();
-        let webhook = self
+        let webhook_wanted = self
             .objects
             .iter()
             .any(|object| object.kind == InstallKind::MutatingWebhookConfiguration);
-        if !certificates_needed(self.facts, webhook) {
+        if !certificates_needed(self.facts, webhook_wanted) {
             return Ok(self.certificates_done(tally, "unchanged").await);
         }
+
         for job in objects {
             // Jobs are immutable, so an existing one is deleted and recreated.
             if self.facts.existing.contains_key(&key(job)) {
                 live::delete(self.cluster, job.kind, job.namespace.as_deref(), &job.name).await?;
                 self.wait_until_deleted(&key(job), deadline).await?;
             }
-            tally.count(live::apply(self.cluster, job, None, false).await?.0);
+            let (result, _) = live::apply(self.cluster, job, None, false).await?;
+            tally.count(result);
             waiting::certificates(self.cluster, job, deadline, running, printer).await?;
         }
         Ok(self.certificates_done(tally, "created").await)
@@ -227,21 +227,29 @@ impl Installer<'_> {
 
     /// The result of the certificates step, with the expiry of the agent's certificate if it can be read.
     async fn certificates_done(&self, tally: ApplyCounts, message: &str) -> StepResult {
-        let secret = live::get(self.cluster, InstallKind::Secret, Some(self.namespace), NAME).await;
-        let encoded = secret
-            .ok()
-            .flatten()
-            .and_then(|secret| Some(secret.pointer("/data/tls.crt")?.as_str()?.to_owned()));
-        let pem = encoded.and_then(|text| base64::engine::general_purpose::STANDARD.decode(text).ok());
-        let (mark, message) = certificate_status(message, pem.and_then(|pem| validity(&pem)), SystemTime::now());
+        let validity = self.agent_certificate_validity().await;
+        let (mark, message) = certificate_status(message, validity, SystemTime::now());
         StepResult { tally, mark, message }
     }
 
+    /// `None` if the certificate can't be read. The status line then names no date, and the next steps still find out
+    /// whether the agent can start.
+    async fn agent_certificate_validity(&self) -> Option<Validity> {
+        let answer = live::get(self.cluster, InstallKind::Secret, Some(self.namespace), NAME).await;
+        let Ok(Some(secret)) = answer else {
+            return None;
+        };
+        let encoded = string_at(&secret, "/data/tls.crt")?;
+        let pem = base64::engine::general_purpose::STANDARD.decode(encoded).ok()?;
+        validity(&pem)
+    }
+
     async fn wait_until_deleted(&self, (kind, namespace, name): &Key, deadline: Instant) -> Result<(), Failure> {
-        while live::get(self.cluster, *kind, namespace.as_deref(), name)
-            .await?
-            .is_some()
-        {
+        loop {
+            let existing = live::get(self.cluster, *kind, namespace.as_deref(), name).await?;
+            if existing.is_none() {
+                return Ok(());
+            }
             if Instant::now() >= deadline {
                 return Err(Failure::new(
                     Exit::TimedOut,
@@ -250,7 +258,6 @@ impl Installer<'_> {
             }
             tokio::time::sleep(Duration::from_millis(200)).await;
         }
-        Ok(())
     }
 }
 
@@ -272,9 +279,9 @@ fn certificates_needed(facts: &ClusterState, webhook_wanted: bool) -> bool {
         .existing
         .iter()
         .find(|((kind, ..), _)| *kind == InstallKind::MutatingWebhookConfiguration);
-    let bundle = webhook.and_then(|(_, webhook)| webhook.pointer("/webhooks/0/clientConfig/caBundle"));
-    let known = bundle.and_then(Value::as_str).is_some_and(|bundle| !bundle.is_empty());
-    SECRETS.iter().any(|name| !facts.secrets.contains(*name)) || !facts.ca_published || (webhook_wanted && !known)
+    let webhook_has_ca = webhook.is_some_and(|(_, webhook)| has_ca_bundle(webhook));
+    let lacks_secret = SECRETS.iter().any(|name| !facts.secrets.contains(*name));
+    lacks_secret || !facts.ca_published || (webhook_wanted && !webhook_has_ca)
 }
 
 #[cfg(test)]

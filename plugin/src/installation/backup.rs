@@ -10,7 +10,7 @@ use kube::api::{Api, DeleteParams, PostParams};
 use serde_json::Value;
 
 use super::facts::ClusterState;
-use super::objects::{is_ours, key};
+use super::objects::{is_ours, key, string_at};
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
 
@@ -19,36 +19,38 @@ pub const NAME: &str = gateway_shared::names::TAKE_OVER_BACKUP;
 
 const KEY: &str = "objects.json";
 
+/// The kinds that a restore leaves alone.
+const NOT_BACKED_UP: [InstallKind; 4] = [
+    InstallKind::CustomResourceDefinition,
+    InstallKind::Namespace,
+    InstallKind::GatewayClass,
+    InstallKind::Job,
+];
+
 /// The objects to back up: the current version of each one that will be replaced, or the earlier backup of one that a
 /// previous attempt already replaced. CRDs, the namespace, GatewayClasses and Jobs are left out.
 pub fn objects_to_back_up(facts: &ClusterState, objects: &[InstallObject], earlier: &[InstallObject]) -> Vec<Value> {
-    let kept = [
-        InstallKind::CustomResourceDefinition,
-        InstallKind::Namespace,
-        InstallKind::GatewayClass,
-        InstallKind::Job,
-    ];
-    objects
-        .iter()
-        .filter(|object| !kept.contains(&object.kind))
-        .filter_map(|object| {
-            let existing = facts.existing.get(&key(object))?;
-            let kept = || {
-                earlier
-                    .iter()
-                    .find(|kept| key(kept) == key(object))
-                    .map(|kept| &kept.content)
-            };
-            if is_ours(existing) { kept() } else { Some(existing) }
-        })
-        .map(|existing| {
-            let mut existing = existing.clone();
-            if let Value::Object(fields) = &mut existing {
-                fields.remove("status");
-            }
-            existing
-        })
-        .collect()
+    let mut backup = Vec::new();
+    for object in objects.iter().filter(|object| !NOT_BACKED_UP.contains(&object.kind)) {
+        let object_key = key(object);
+        let Some(existing) = facts.existing.get(&object_key) else {
+            continue;
+        };
+        if !is_ours(existing) {
+            backup.push(without_status(existing));
+        } else if let Some(original) = earlier.iter().find(|original| key(original) == object_key) {
+            backup.push(without_status(&original.content));
+        }
+    }
+    backup
+}
+
+fn without_status(object: &Value) -> Value {
+    let mut object = object.clone();
+    if let Value::Object(fields) = &mut object {
+        fields.remove("status");
+    }
+    object
 }
 
 /// Backs up the objects that will be replaced.
@@ -66,13 +68,28 @@ pub async fn save(
     if replaced.is_empty() {
         return Ok(());
     }
-    let text = serde_json::to_vec(&replaced).map_err(|error| {
+
+    let secret = backup_secret(namespace, &replaced)?;
+    let api = api(cluster, namespace);
+    let params = PostParams::default();
+    let what = "back up the existing objects in a Secret";
+    if earlier.is_some() {
+        cluster.request(what, api.replace(NAME, &params, &secret)).await?;
+    } else {
+        cluster.request(what, api.create(&params, &secret)).await?;
+    }
+    Ok(())
+}
+
+/// The Secret that holds `objects`.
+fn backup_secret(namespace: &str, objects: &[Value]) -> Result<Secret, Failure> {
+    let text = serde_json::to_vec(objects).map_err(|error| {
         Failure::new(
             Exit::Undetermined,
             format!("can't back up the existing objects: {error}"),
         )
     })?;
-    let secret = Secret {
+    Ok(Secret {
         metadata: ObjectMeta {
             name: Some(NAME.to_owned()),
             namespace: Some(namespace.to_owned()),
@@ -81,17 +98,7 @@ pub async fn save(
         },
         data: Some(BTreeMap::from([(KEY.to_owned(), ByteString(text))])),
         ..Secret::default()
-    };
-    let api = api(cluster, namespace);
-    let params = PostParams::default();
-    let what = "back up the existing objects in a Secret";
-    match earlier {
-        Some(_) => cluster
-            .request(what, api.replace(NAME, &params, &secret))
-            .await
-            .map(drop),
-        None => cluster.request(what, api.create(&params, &secret)).await.map(drop),
-    }
+    })
 }
 
 /// The objects in the backup, if there is one.
@@ -119,9 +126,10 @@ pub async fn load(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<Insta
 fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
     let mut objects = Vec::new();
     for content in contents {
-        let text = |key: &str| content.get(key).and_then(Value::as_str).unwrap_or_default();
-        let Some(kind) = InstallKind::from_version_and_kind(text("apiVersion"), text("kind")) else {
-            return Err(format!("unexpected kind {}", text("kind")));
+        let api_version = string_at(&content, "/apiVersion").unwrap_or_default();
+        let kind_name = string_at(&content, "/kind").unwrap_or_default();
+        let Some(kind) = InstallKind::from_version_and_kind(api_version, kind_name) else {
+            return Err(format!("unexpected kind {kind_name}"));
         };
         let step = match kind {
             InstallKind::Deployment | InstallKind::Service | InstallKind::PodDisruptionBudget => InstallStep::Agent,
@@ -141,13 +149,11 @@ fn objects(contents: Vec<Value>) -> Result<Vec<InstallObject>, String> {
 /// When the API server doesn't answer or refuses.
 pub async fn delete(cluster: &Cluster, namespace: &str) -> Result<(), Failure> {
     let api = api(cluster, namespace);
+    let what = format!("delete Secret {NAME}");
     cluster
-        .request(
-            &format!("delete Secret {NAME}"),
-            api.delete(NAME, &DeleteParams::default()),
-        )
-        .await
-        .map(drop)
+        .request(&what, api.delete(NAME, &DeleteParams::default()))
+        .await?;
+    Ok(())
 }
 
 fn api(cluster: &Cluster, namespace: &str) -> Api<Secret> {

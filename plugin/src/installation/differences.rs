@@ -65,53 +65,71 @@ pub(crate) async fn compare(
         failure,
         ..
     } = stored;
-    failure.clone().map_or(Ok(()), Err)?;
+    if let Some(failure) = failure {
+        return Err(failure.clone());
+    }
+
+    let is_serving = objects.iter().any(|(kind, _)| *kind == ObjectKind::Gateway);
     let mut differences = Differences {
+        found: differences_of_single_objects(objects, &configuration.settings.controller_name),
         notices: notices(objects),
+        unlisted: unread_kinds(unread, is_serving),
         ..Differences::default()
     };
-    let raw = |kind: ObjectKind| RawKind::ALL.iter().copied().find(|raw| raw.row() == kind);
-    let alone =
-        |(kind, value): &(ObjectKind, Value)| difference(raw(*kind)?, value, &configuration.settings.controller_name);
-    differences.found.extend(objects.iter().filter_map(alone));
-    // Without a Gateway nothing is served, so the other kinds don't matter.
-    let is_serving = objects.iter().any(|(kind, _)| *kind == ObjectKind::Gateway);
-    let kinds: BTreeSet<ObjectKind> = unread
-        .lists
-        .keys()
-        .copied()
-        .chain(unread.failed().map(|(id, _)| id.0))
-        .collect();
-    let matters = |kind: &ObjectKind| is_serving || *kind == ObjectKind::Gateway || raw(*kind).is_some();
-    let named = kinds.into_iter().filter(matters).map(|kind| kind.names().plural);
-    differences.unlisted = named.filter(|plural| !plural.is_empty()).collect();
-    // Objects that can't be read would look as if they were missing.
+
+    // In a translation, objects that can't be read would look as if they were missing.
     if is_serving && differences.unlisted.is_empty() {
-        let (resources, before) = decode_cluster_objects(objects, offline::now(), &mut UnreadObjects::default());
-        let running = differences.proxies(cluster).await?;
+        let (resources, statuses) = decode_cluster_objects(objects, offline::now(), &mut UnreadObjects::default());
+        let running = differences.list_proxies(cluster).await?;
         differences.downgrades = downgrades::find(&running, &resources, configuration);
-        differences.add(takeover_differences(resources, &before, &configuration.settings));
+        differences.add(takeover_differences(resources, &statuses, &configuration.settings));
     }
+
     // Objects that fail closed come first.
     differences
         .found
-        .sort_by(|a, b| (!a.closes, &a.object).cmp(&(!b.closes, &b.object)));
+        .sort_by(|a, b| b.closes.cmp(&a.closes).then_with(|| a.object.cmp(&b.object)));
     Ok(differences)
+}
+
+fn raw_kind(kind: ObjectKind) -> Option<RawKind> {
+    RawKind::ALL.iter().copied().find(|raw| raw.row() == kind)
+}
+
+/// The differences that an object shows by itself, without a translation.
+fn differences_of_single_objects(objects: &[(ObjectKind, Value)], controller_name: &str) -> Vec<Difference> {
+    objects
+        .iter()
+        .filter_map(|(kind, object)| difference(raw_kind(*kind)?, object, controller_name))
+        .collect()
+}
+
+/// The plural names of the kinds that matter and weren't read in full. `is_serving`: the cluster has a Gateway.
+fn unread_kinds(unread: &UnreadObjects, is_serving: bool) -> Vec<&'static str> {
+    let mut kinds: BTreeSet<ObjectKind> = unread.lists.keys().copied().collect();
+    kinds.extend(unread.failed().map(|((kind, _), _)| *kind));
+
+    let mut plurals = Vec::new();
+    for kind in kinds {
+        // Without a Gateway nothing is served, so the other kinds don't matter.
+        let matters = is_serving || kind == ObjectKind::Gateway || raw_kind(kind).is_some();
+        let plural = kind.names().plural;
+        if matters && !plural.is_empty() {
+            plurals.push(plural);
+        }
+    }
+    plurals
 }
 
 impl Differences {
     /// Adds the differences of objects that have none yet.
-    fn add(&mut self, more: Vec<Difference>) {
-        let known = self.found.len();
-        for difference in more {
-            if !self.found.iter().take(known).any(|it| it.object == difference.object) {
-                self.found.push(difference);
-            }
-        }
+    fn add(&mut self, mut more: Vec<Difference>) {
+        more.retain(|new| !self.found.iter().any(|known| known.object == new.object));
+        self.found.extend(more);
     }
 
     /// Lists the Deployments and DaemonSets of proxies. If that is forbidden, records the kind.
-    async fn proxies(&mut self, cluster: &Cluster) -> Result<Vec<Value>, Failure> {
+    async fn list_proxies(&mut self, cluster: &Cluster) -> Result<Vec<Value>, Failure> {
         let labels = FLEET_LABELS.map(|(key, value)| format!("{key}={value}")).join(",");
         let mut found = Vec::new();
         for kind in [InstallKind::Deployment, InstallKind::DaemonSet] {

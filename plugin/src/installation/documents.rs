@@ -1,7 +1,5 @@
 //! Prints the objects of an installation, as manifests or as a table.
 
-use std::fmt::Write as _;
-
 use gateway_shared::install::InstallObject;
 use gateway_shared::install::changes::FieldChange;
 use serde_json::{Value, json};
@@ -29,8 +27,8 @@ pub fn print(objects: &[InstallObject], format: DocumentFormat, printer: &mut Pr
                 let document = yaml(content).map_err(|error| {
                     Failure::new(Exit::Undetermined, format!("can't encode the output as YAML: {error}"))
                 })?;
-                // Writing to a String can't fail.
-                let _ = write!(text, "---\n{document}");
+                text.push_str("---\n");
+                text.push_str(&document);
             }
             printer.data(&text)
         }
@@ -50,18 +48,18 @@ pub fn changes(title: &str, changes: &[FieldChange], printer: &mut Printer<'_>) 
     const MAX_CHANGES: usize = 12;
     printer.note(&format!("  {title}"));
     let (descriptions, changes): (Vec<&FieldChange>, Vec<&FieldChange>) =
-        changes.iter().partition(|it| it.is_description());
-    for FieldChange {
-        path, before, after, ..
-    } in changes.iter().take(MAX_CHANGES)
-    {
-        let style = printer.style;
-        let text = style.field_change(path, before.as_deref(), after.as_deref());
-        let text = if style.unicode { text } else { text.replace('→', "->") };
+        changes.iter().partition(|change| change.is_description());
+
+    let style = printer.style;
+    for change in changes.iter().take(MAX_CHANGES) {
+        let mut text = style.field_change(&change.path, change.before.as_deref(), change.after.as_deref());
+        if !style.unicode {
+            text = text.replace('→', "->");
+        }
         printer.note(&format!("    {text}"));
     }
-    if let Some(more) = changes.len().checked_sub(MAX_CHANGES).filter(|more| *more > 0) {
-        printer.note(&format!("    and {more} more"));
+    if changes.len() > MAX_CHANGES {
+        printer.note(&format!("    and {} more", changes.len() - MAX_CHANGES));
     }
     if !descriptions.is_empty() {
         printer.note(&format!("    changed field descriptions: {}", descriptions.len()));

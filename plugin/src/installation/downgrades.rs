@@ -4,6 +4,7 @@ use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_shared::api::kubernetes::metadata::Object as _;
 use gateway_shared::infra::object::envoy_container;
 use gateway_shared::infra::render::render;
+use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::fleets::fleet::Fleet;
@@ -12,6 +13,7 @@ use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKi
 use gateway_shared::translate::translate::{TranslationCache, translate};
 use serde_json::Value;
 
+use super::objects::image_name_and_tag;
 use super::version::{Version, version};
 use crate::offline::Configuration;
 
@@ -23,40 +25,44 @@ pub(super) fn find(running: &[Value], resources: &Resources, configuration: &Con
     }
     let translation = translate(resources, &configuration.settings, &mut TranslationCache::default());
     let settings = configuration.infra();
-    let of_fleet = |fleet: &Fleet| {
-        let words = match render(&fleet.infra, &settings) {
-            Ok(objects) => {
-                let (wanted, after) = objects
-                    .iter()
-                    .find_map(|it| Some((&it.content, envoy_image(&it.content)?)))?;
-                let mut images = running
-                    .iter()
-                    .filter(|it| owner(it) == owner(wanted))
-                    .filter_map(envoy_image);
-                images.find_map(|before| downgrade(before, after))?
-            }
-            Err(faults) => {
-                let fault = faults.first()?.to_string();
-                format!(
-                    "its proxies would no longer be updated: {}",
-                    fault.trim_start_matches("proxy.config.")
-                )
-            }
-        };
-        let object = StatusSubject::new(StatusSubjectKind::Gateway, fleet.gateways.first()?.gateway.key());
-        Some(Difference {
-            closes: false,
-            object,
-            words,
-        })
+
+    let mut differences = Vec::new();
+    for fleet in translation.fleets.values() {
+        // For a fleet that stays as it is, the Gateway's status says why, and is compared by itself.
+        if fleet.keeps_current_config() {
+            continue;
+        }
+        if let Some(words) = describe_change(fleet, running, &settings)
+            && let Some(first) = fleet.gateways.first()
+        {
+            differences.push(Difference {
+                closes: false,
+                object: StatusSubject::new(StatusSubjectKind::Gateway, first.gateway.key()),
+                words,
+            });
+        }
+    }
+    differences
+}
+
+/// What would get worse for the proxies of `fleet`, if anything.
+fn describe_change(fleet: &Fleet, running: &[Value], settings: &InfraSettings) -> Option<String> {
+    let objects = match render(&fleet.infra, settings) {
+        Ok(objects) => objects,
+        Err(faults) => {
+            let fault = faults.first()?.to_string();
+            let fault = fault.trim_start_matches("proxy.config.");
+            return Some(format!("its proxies would no longer be updated: {fault}"));
+        }
     };
-    // For a fleet that stays as it is, the Gateway's status says why, and is compared by itself.
-    translation
-        .fleets
-        .values()
-        .filter(|fleet| !fleet.keeps_current_config())
-        .filter_map(|fleet| of_fleet(fleet))
-        .collect()
+    let mut contents = objects.iter().map(|object| &object.content);
+    let new_workload = contents.find(|content| envoy_image(content).is_some())?;
+    let new_image = envoy_image(new_workload)?;
+
+    running
+        .iter()
+        .filter(|workload| owner(workload) == owner(new_workload))
+        .find_map(|workload| downgrade(envoy_image(workload)?, new_image))
 }
 
 /// The values of a workload's owner labels.
@@ -71,8 +77,10 @@ fn envoy_image(workload: &Value) -> Option<&str> {
 
 /// Describes the change of image, unless it is known not to lower the version.
 fn downgrade(before: &str, after: &str) -> Option<String> {
+    if before == after {
+        return None;
+    }
     let change = match (envoy_version(before), envoy_version(after)) {
-        _ if before == after => return None,
         (Some(before), Some(after)) if before <= after => return None,
         (Some(_), Some(_)) => "would be downgraded",
         _ => "may be downgraded",
@@ -87,9 +95,9 @@ fn downgrade(before: &str, after: &str) -> Option<String> {
 
 /// The version in an image's tag, such as `distroless-v1.39.6`.
 fn envoy_version(image: &str) -> Option<Version> {
-    let (_, tag) = image.split('@').next()?.rsplit('/').next()?.split_once(':')?;
+    let (_, tag) = image_name_and_tag(image);
     // `v1.39-latest` has no patch version, and follows the newest one.
-    tag.split('-')
+    tag?.split('-')
         .filter(|part| part.matches('.').count() == 2)
         .find_map(version)
 }
@@ -130,7 +138,7 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
         let found = find(&[running], &resources, &Configuration::default());
         found
             .into_iter()
-            .map(|it| format!("{}: {}", it.object, it.words))
+            .map(|difference| format!("{}: {}", difference.object, difference.words))
             .collect()
     }
 

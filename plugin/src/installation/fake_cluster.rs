@@ -8,6 +8,7 @@ use kube::client::Body;
 use kube::{Client, Config};
 use serde_json::{Value, json};
 
+use super::objects::label;
 use crate::cluster::Cluster;
 
 /// The requests other than reads, such as `DELETE /api/v1/namespaces/gw`.
@@ -75,32 +76,30 @@ fn look_up(objects: &[InstallObject], path: &str, query: &str) -> Option<Value> 
         [] => return None,
     };
     let kind = InstallKind::all().find(|kind| kind.group() == group && kind.plural() == plural)?;
-    let selector = query
-        .split('&')
-        .find_map(|pair| pair.strip_prefix("labelSelector="))
-        .unwrap_or_default();
-    let selector = selector.replace("%3D", "=").replace("%2F", "/").replace("%2C", ",");
-    let labelled = |object: &InstallObject| {
-        let wanted = selector.split(',').filter_map(|pair| pair.split_once('='));
-        let labels = object.content.pointer("/metadata/labels").cloned().unwrap_or_default();
-        wanted
-            .into_iter()
-            .all(|(key, value)| labels.get(key).and_then(Value::as_str) == Some(value))
-    };
-    let is_in = |object: &&InstallObject| {
-        object.kind == kind && (namespace.is_none() || object.namespace.as_deref() == namespace)
-    };
-    let mut there = objects.iter().filter(is_in);
-    match name {
-        Some(name) => there
-            .find(|object| object.name == *name)
-            .map(|object| object.content.clone()),
-        None => {
-            let items: Vec<&Value> = there
-                .filter(|object| labelled(object))
-                .map(|object| &object.content)
-                .collect();
-            Some(json!({ "kind": "List", "apiVersion": kind.api_version(), "metadata": {}, "items": items }))
-        }
+
+    let mut candidates = objects
+        .iter()
+        .filter(|object| object.kind == kind && (namespace.is_none() || object.namespace.as_deref() == namespace));
+    if let Some(name) = name {
+        let object = candidates.find(|object| object.name == *name)?;
+        return Some(object.content.clone());
     }
+
+    let items: Vec<&Value> = candidates
+        .map(|object| &object.content)
+        .filter(|object| matches_label_selector(object, query))
+        .collect();
+    Some(json!({ "kind": "List", "apiVersion": kind.api_version(), "metadata": {}, "items": items }))
+}
+
+/// Whether `object` has the labels that the `labelSelector` in `query` asks for.
+fn matches_label_selector(object: &Value, query: &str) -> bool {
+    let encoded = query.split('&').find_map(|pair| pair.strip_prefix("labelSelector="));
+    let selector = encoded
+        .unwrap_or_default()
+        .replace("%3D", "=")
+        .replace("%2F", "/")
+        .replace("%2C", ",");
+    let mut terms = selector.split(',').filter_map(|term| term.split_once('='));
+    terms.all(|(name, value)| label(object, name) == Some(value))
 }

@@ -4,15 +4,17 @@ use std::path::Path;
 use std::time::Duration;
 
 use gateway_shared::install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
-use http_body_util::BodyExt as _;
+use http_body_util::{BodyExt as _, Limited};
 use kube::client::Body;
 use serde::Deserialize as _;
 use serde_json::Value;
 use tonic::codegen::http::uri::PathAndQuery;
-use tonic::codegen::http::{Request, StatusCode, Uri};
+use tonic::codegen::http::{Request, Response, StatusCode, Uri};
 
+use super::objects::{annotation, string_at};
 use super::version::{self, Version};
 use crate::args::installation::install::Channel;
+use crate::cluster::{error_chain, proxy_for};
 use crate::exit::{Exit, Failure};
 use crate::input::{Reader, SourceFile};
 
@@ -24,6 +26,9 @@ pub const OLDEST_COMPLETE_VERSION: &str = "v1.6.1";
 
 /// The maximum download size, in bytes. A release is about 1 MiB.
 const MAX_DOWNLOAD_BYTES: usize = 32 << 20;
+
+/// The maximum number of requests for one download, which limits its redirects.
+const MAX_REQUESTS: usize = 5;
 
 /// Where the CRDs come from.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,7 +54,7 @@ pub struct GatewayApiCrds {
 
 impl CrdSource {
     /// Parses `--gateway-api-crds`.
-    pub fn of(flag: Option<&str>, channel: Channel) -> Self {
+    pub fn from_flag(flag: Option<&str>, channel: Channel) -> Self {
         match flag {
             None => Self::Release(channel),
             Some("none") => Self::None,
@@ -65,16 +70,12 @@ impl GatewayApiCrds {
     /// # Errors
     /// When the file can't be read or holds other objects.
     pub fn new(source: CrdSource, reader: &mut Reader<'_>) -> Result<Self, Failure> {
-        let objects = match &source {
-            CrdSource::File(path) => {
-                let mut objects = Vec::new();
-                for file in reader.all(&[Path::new(path).to_path_buf()])? {
-                    objects.extend(objects_in(&file)?);
-                }
-                objects
+        let mut objects = Vec::new();
+        if let CrdSource::File(path) = &source {
+            for file in reader.read_all(&[Path::new(path).to_path_buf()])? {
+                objects.extend(objects_in(&file)?);
             }
-            _ => Vec::new(),
-        };
+        }
         Ok(Self { source, objects })
     }
 
@@ -142,18 +143,19 @@ impl GatewayApiCrds {
 
     /// The release channel of the CRDs.
     pub fn channel(&self) -> Option<Channel> {
-        match (&self.source, self.annotation("gateway.networking.k8s.io/channel")) {
-            (CrdSource::Release(channel), _) => Some(*channel),
-            (_, Some("experimental")) => Some(Channel::Experimental),
-            (_, Some("standard")) => Some(Channel::Standard),
+        if let CrdSource::Release(channel) = self.source {
+            return Some(channel);
+        }
+        match self.annotation("gateway.networking.k8s.io/channel")? {
+            "experimental" => Some(Channel::Experimental),
+            "standard" => Some(Channel::Standard),
             _ => None,
         }
     }
 
     /// The value of an annotation on the CRDs.
     fn annotation(&self, name: &str) -> Option<&str> {
-        self.definitions()
-            .find_map(|object| object.content.get("metadata")?.get("annotations")?.get(name)?.as_str())
+        self.definitions().find_map(|object| annotation(&object.content, name))
     }
 
     /// The CRDs among the objects.
@@ -169,96 +171,126 @@ fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
     let bad = |message: String| Failure::new(Exit::BadInput, format!("{}: {message}", file.name));
     let mut objects = Vec::new();
     for document in gateway_shared::yaml::documents(&file.text).map_err(|error| bad(error.to_string()))? {
-        let mut content =
+        let content =
             Value::deserialize(document).map_err(|error| bad(format!("not valid Gateway API CRDs: {error}")))?;
-        if content.is_null() {
-            continue;
+        if !content.is_null() {
+            objects.push(object_to_apply(content).map_err(bad)?);
         }
-        let text = |key: &str| content.get(key).and_then(Value::as_str).unwrap_or_default();
-        let allowed = [
-            InstallKind::CustomResourceDefinition,
-            InstallKind::ValidatingAdmissionPolicy,
-            InstallKind::ValidatingAdmissionPolicyBinding,
-        ];
-        let kind =
-            InstallKind::from_version_and_kind(text("apiVersion"), text("kind")).filter(|kind| allowed.contains(kind));
-        let Some(kind) = kind else {
-            return Err(bad(format!(
-                "`{}` `{}` is not part of the Gateway API CRDs, so nothing in the file was applied",
-                text("apiVersion"),
-                text("kind")
-            )));
-        };
-        if let Some(Value::Object(metadata)) = content.get_mut("metadata") {
-            metadata.remove("creationTimestamp");
-        }
-        if let Value::Object(content) = &mut content {
-            content.remove("status");
-        }
-        objects.push(InstallObject::new(InstallStep::Definitions, kind, content).labelled(MANAGED_BY, MANAGER));
     }
-    // The admission policy forbids experimental CRDs over standard ones, so it is applied after the CRDs.
-    objects.sort_by_key(|object| object.kind != InstallKind::CustomResourceDefinition);
     if objects.is_empty() {
         return Err(bad("the file contains no objects".to_owned()));
     }
+
+    // The admission policy forbids experimental CRDs over standard ones, so it is applied after the CRDs.
+    objects.sort_by_key(|object| object.kind != InstallKind::CustomResourceDefinition);
     Ok(objects)
+}
+
+/// A CRD or its admission policy, without the fields that the API server sets. Any other kind is an error.
+fn object_to_apply(mut content: Value) -> Result<InstallObject, String> {
+    let api_version = string_at(&content, "/apiVersion").unwrap_or_default();
+    let kind_name = string_at(&content, "/kind").unwrap_or_default();
+    let Some(
+        kind @ (InstallKind::CustomResourceDefinition
+        | InstallKind::ValidatingAdmissionPolicy
+        | InstallKind::ValidatingAdmissionPolicyBinding),
+    ) = InstallKind::from_version_and_kind(api_version, kind_name)
+    else {
+        return Err(format!(
+            "`{api_version}` `{kind_name}` is not part of the Gateway API CRDs, so nothing in the file was applied"
+        ));
+    };
+
+    if let Some(Value::Object(metadata)) = content.get_mut("metadata") {
+        metadata.remove("creationTimestamp");
+    }
+    if let Value::Object(fields) = &mut content {
+        fields.remove("status");
+    }
+    Ok(InstallObject::new(InstallStep::Definitions, kind, content).labelled(MANAGED_BY, MANAGER))
 }
 
 /// Downloads the text at `url`, following a few redirects.
 async fn fetch(url: &str) -> Result<String, Failure> {
-    const REDIRECTIONS: usize = 5;
-    let failed = |why: String| {
-        Failure::new(Exit::Undetermined, format!("{url} can't be fetched: {why}"))
-            .hint("download it on another machine and pass the file: --gateway-api-crds=FILE")
-    };
-    let is_absolute_path = |to: &Uri| to.host().is_none() && !to.path().starts_with("//");
-    let download = async {
-        let mut at: Uri = url.parse().map_err(|_| failed("invalid URL".to_owned()))?;
-        for _ in 0..REDIRECTIONS {
-            let path = at.path_and_query().map_or("/", |path| path.as_str()).to_owned();
-            let mut root = at.clone().into_parts();
-            root.path_and_query = Some(PathAndQuery::from_static("/"));
-            let root = Uri::from_parts(root).map_err(|_| failed("invalid URL".to_owned()))?;
-            let mut config = kube::Config::new(root);
-            config.proxy_url = crate::cluster::proxy_for(&config.cluster_url)?;
-            let client = kube::Client::try_from(config).map_err(|error| failed(crate::cluster::error_chain(&error)))?;
-            let request = Request::get(path)
-                .body(Body::empty())
-                .map_err(|error| failed(error.to_string()))?;
-            let answer = client
-                .send(request)
-                .await
-                .map_err(|error| failed(crate::cluster::error_chain(&error)))?;
-            let next = answer
-                .headers()
-                .get("location")
-                .and_then(|place| place.to_str().ok()?.parse::<Uri>().ok());
-            match (answer.status(), next) {
-                (StatusCode::OK, _) => {
-                    let body = http_body_util::Limited::new(answer.into_body(), MAX_DOWNLOAD_BYTES);
-                    let bytes = body
-                        .collect()
-                        .await
-                        .map_err(|error| failed(error.to_string()))?
-                        .to_bytes();
-                    return String::from_utf8(bytes.to_vec())
-                        .map_err(|_| failed("the response is not UTF-8 text".to_owned()));
-                }
-                (status, Some(next)) if status.is_redirection() && next.scheme().is_some() => at = next,
-                (status, Some(next)) if status.is_redirection() && is_absolute_path(&next) => {
-                    let mut same_host = at.into_parts();
-                    same_host.path_and_query = next.into_parts().path_and_query;
-                    at = Uri::from_parts(same_host).map_err(|_| failed("it redirects to an invalid URL".to_owned()))?;
-                }
-                (status, _) => return Err(failed(format!("the server returned {status}"))),
+    let download = Download { url };
+    match tokio::time::timeout(Duration::from_secs(60), download.run()).await {
+        Ok(result) => result,
+        Err(_elapsed) => Err(download.failure("no response within 60 s")),
+    }
+}
+
+/// One download. Its failures name the URL that it started at.
+struct Download<'u> {
+    url: &'u str,
+}
+
+impl Download<'_> {
+    async fn run(&self) -> Result<String, Failure> {
+        let mut uri: Uri = self.url.parse().map_err(|_| self.failure("invalid URL"))?;
+        for _ in 0..MAX_REQUESTS {
+            let response = self.get(&uri).await?;
+            if response.status() == StatusCode::OK {
+                return self.read_body(response.into_body()).await;
+            }
+            uri = self.redirect_target(uri, &response)?;
+        }
+        Err(self.failure("too many redirects"))
+    }
+
+    /// Sends one request, through the proxy that the environment selects.
+    async fn get(&self, uri: &Uri) -> Result<Response<Body>, Failure> {
+        let mut root = uri.clone().into_parts();
+        root.path_and_query = Some(PathAndQuery::from_static("/"));
+        let root = Uri::from_parts(root).map_err(|_| self.failure("invalid URL"))?;
+
+        let mut config = kube::Config::new(root);
+        config.proxy_url = proxy_for(&config.cluster_url)?;
+        let client = kube::Client::try_from(config).map_err(|error| self.failure(&error_chain(&error)))?;
+
+        let path = uri.path_and_query().map_or("/", PathAndQuery::as_str);
+        let request = Request::get(path)
+            .body(Body::empty())
+            .map_err(|error| self.failure(&error.to_string()))?;
+        client
+            .send(request)
+            .await
+            .map_err(|error| self.failure(&error_chain(&error)))
+    }
+
+    async fn read_body(&self, body: Body) -> Result<String, Failure> {
+        let collected = Limited::new(body, MAX_DOWNLOAD_BYTES).collect().await;
+        let bytes = collected.map_err(|error| self.failure(&error.to_string()))?.to_bytes();
+        String::from_utf8(bytes.to_vec()).map_err(|_| self.failure("the response is not UTF-8 text"))
+    }
+
+    /// Where `response` redirects the request for `requested`. Fails if it is no redirect to a URL or an absolute path.
+    fn redirect_target(&self, requested: Uri, response: &Response<Body>) -> Result<Uri, Failure> {
+        let status = response.status();
+        if status.is_redirection()
+            && let Some(target) = location(response)
+        {
+            if target.scheme().is_some() {
+                return Ok(target);
+            }
+            let is_absolute_path = target.host().is_none() && !target.path().starts_with("//");
+            if is_absolute_path {
+                let mut same_host = requested.into_parts();
+                same_host.path_and_query = target.into_parts().path_and_query;
+                return Uri::from_parts(same_host).map_err(|_| self.failure("it redirects to an invalid URL"));
             }
         }
-        Err(failed("too many redirects".to_owned()))
-    };
-    tokio::time::timeout(Duration::from_secs(60), download)
-        .await
-        .unwrap_or_else(|_| Err(failed("no response within 60 s".to_owned())))
+        Err(self.failure(&format!("the server returned {status}")))
+    }
+
+    fn failure(&self, why: &str) -> Failure {
+        Failure::new(Exit::Undetermined, format!("{} can't be fetched: {why}", self.url))
+            .hint("download it on another machine and pass the file: --gateway-api-crds=FILE")
+    }
+}
+
+/// The `Location` header, if it is valid.
+fn location(response: &Response<Body>) -> Option<Uri> {
+    response.headers().get("location")?.to_str().ok()?.parse().ok()
 }
 
 #[cfg(test)]
@@ -293,7 +325,7 @@ mod tests {
     #[test]
     fn installed_crds_are_replaced_only_by_explicit_file_or_url() {
         let bundle = |flag| GatewayApiCrds {
-            source: CrdSource::of(flag, Channel::Standard),
+            source: CrdSource::from_flag(flag, Channel::Standard),
             objects: Vec::new(),
         };
         assert!(bundle(None).should_apply(false) && !bundle(None).should_apply(true));

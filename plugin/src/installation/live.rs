@@ -11,7 +11,7 @@ use serde::de::{DeserializeOwned, Error as _};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 
 /// The maximum number of concurrent requests.
 pub(crate) const MAX_CONCURRENT_REQUESTS: usize = 16;
@@ -54,14 +54,15 @@ pub async fn get(
 pub async fn list(cluster: &Cluster, kind: InstallKind, labels: &str) -> Result<Vec<Value>, Failure> {
     let api = api(cluster, kind, None);
     let params = ListParams::default().labels(labels);
-    let found = cluster
-        .request(&format!("list {}", kind.plural()), none_if_not_found(api.list(&params)))
-        .await?;
-    Ok(found.iter().flat_map(|found| &found.items).map(document).collect())
+    let what = format!("list {}", kind.plural());
+    match cluster.request(&what, none_if_not_found(api.list(&params))).await? {
+        Some(found) => Ok(found.items.iter().map(document).collect()),
+        None => Ok(Vec::new()),
+    }
 }
 
-/// The objects of a kind the gateway reads, in a namespace or (where it is empty) in all, in the best version there is; none where
-/// the API server doesn't know the kind.
+/// The objects of a kind that the agent reads, in the best version that the API server serves; none if it doesn't know
+/// the kind. An empty `namespace` means all namespaces.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -73,6 +74,7 @@ pub async fn objects(cluster: &Cluster, kind: ObjectKind, namespace: &str) -> Re
         let Some(mut page) = cluster.request(&what, none_if_not_found(api.list(&params))).await? else {
             continue;
         };
+
         let mut found = Vec::new();
         loop {
             found.extend(page.items.iter().map(document));
@@ -86,7 +88,7 @@ pub async fn objects(cluster: &Cluster, kind: ObjectKind, namespace: &str) -> Re
     Ok(Vec::new())
 }
 
-/// One object of a kind the gateway reads, in the best version there is, if it exists.
+/// One object of a kind that the agent reads, in the best version that the API server serves, if it exists.
 ///
 /// # Errors
 /// When the API server doesn't answer or refuses.
@@ -110,18 +112,16 @@ fn resource(kind: ObjectKind, version: &str) -> ApiResource {
     } else {
         format!("{group}/{version}")
     };
-    let group = group.to_owned();
-    let version = version.to_owned();
     ApiResource {
-        group,
-        version,
+        group: group.to_owned(),
+        version: version.to_owned(),
         api_version,
         kind: kind.to_owned(),
         plural: plural.to_owned(),
     }
 }
 
-/// Turns a forbidden read into `None`. The permissions check reports it instead.
+/// Turns a forbidden read into `None`. That means unknown, not absent: the caller or the permissions check reports it.
 ///
 /// # Errors
 /// When the read fails for another reason.
@@ -167,12 +167,8 @@ pub async fn list_typed<T: Resource<DynamicType = ()> + DeserializeOwned>(
     labels: &str,
 ) -> Result<Vec<T>, kube::Error> {
     let api: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<T>(&()));
-    api.list(&ListParams::default().labels(labels))
-        .await?
-        .items
-        .iter()
-        .map(typed)
-        .collect()
+    let list = api.list(&ListParams::default().labels(labels)).await?;
+    list.items.iter().map(typed).collect()
 }
 
 fn typed<T: DeserializeOwned>(object: &DynamicObject) -> Result<T, kube::Error> {
@@ -206,11 +202,10 @@ pub async fn apply(
     };
     let what = format!("apply {}", object.title());
     let api = api(cluster, object.kind, object.namespace.as_deref());
-    let after = document(
-        &cluster
-            .request(&what, api.patch(&object.name, &params, &Patch::Apply(&object.content)))
-            .await?,
-    );
+    let patch = Patch::Apply(&object.content);
+    let response = cluster.request(&what, api.patch(&object.name, &params, &patch)).await?;
+
+    let after = document(&response);
     let applied = match before {
         None => ApplyResult::Created,
         // Others may have written its status meanwhile.
@@ -227,49 +222,57 @@ pub async fn apply(
 pub async fn restore(cluster: &Cluster, object: &InstallObject) -> Result<(), Failure> {
     let api = api(cluster, object.kind, object.namespace.as_deref());
     let what = format!("restore {}", object.title());
-    let mut content: DynamicObject = serde_json::from_value(object.content.clone()).map_err(|error| {
-        Failure::new(
-            crate::exit::Exit::Undetermined,
-            format!("{} can't be read: {error}", object.title()),
-        )
-    })?;
-    (
-        content.metadata.uid,
-        content.metadata.creation_timestamp,
-        content.metadata.generation,
-    ) = (None, None, None);
+
+    let mut content: DynamicObject = serde_json::from_value(object.content.clone())
+        .map_err(|error| Failure::new(Exit::Undetermined, format!("{} can't be read: {error}", object.title())))?;
+    content.metadata.uid = None;
+    content.metadata.creation_timestamp = None;
+    content.metadata.generation = None;
+    cluster
+        .request(&what, replace_or_create(&api, &object.name, &mut content))
+        .await?;
+
+    // The write made the plugin the manager of each field that it changed, which `helm upgrade` would meet as a conflict.
+    if let Some(managers) = content.metadata.managed_fields
+        && !managers.is_empty()
+    {
+        let patch = Patch::Merge(serde_json::json!({ "metadata": { "managedFields": managers } }));
+        cluster
+            .request(&what, api.patch(&object.name, &PatchParams::default(), &patch))
+            .await?;
+    }
+    Ok(())
+}
+
+/// Writes `content` over the current version of the object `name`, or creates it.
+async fn replace_or_create(
+    api: &Api<DynamicObject>,
+    name: &str,
+    content: &mut DynamicObject,
+) -> Result<(), kube::Error> {
     let params = PostParams {
         field_manager: Some(MANAGER.to_owned()),
         ..PostParams::default()
     };
-    let put = async {
-        let mut tries = 0..CONFLICT_RETRIES;
-        loop {
-            let existing = api.get_opt(&object.name).await?;
-            content.metadata.resource_version = existing
-                .as_ref()
-                .and_then(|existing| existing.metadata.resource_version.clone());
-            let written = match existing {
-                Some(_) => api.replace(&object.name, &params, &content).await,
-                None => api.create(&params, &content).await,
-            };
-            match written {
-                // Retry on a conflict with another writer, such as the controller that updates its status.
-                Err(kube::Error::Api(status)) if status.code == 409 && tries.next().is_some() => {}
-                other => return other.map(drop),
+    let mut retries = 0;
+    loop {
+        let written = match api.get_opt(name).await? {
+            Some(existing) => {
+                content.metadata.resource_version = existing.metadata.resource_version;
+                api.replace(name, &params, content).await
             }
+            None => {
+                content.metadata.resource_version = None;
+                api.create(&params, content).await
+            }
+        };
+        match written {
+            Ok(_) => return Ok(()),
+            // Retry on a conflict with another writer, such as the controller that updates its status.
+            Err(kube::Error::Api(status)) if status.code == 409 && retries < CONFLICT_RETRIES => retries += 1,
+            Err(error) => return Err(error),
         }
-    };
-    cluster.request(&what, put).await?;
-    // The write made the plugin the manager of each field that it changed, which `helm upgrade` would meet as a conflict.
-    let Some(managers) = content.metadata.managed_fields.filter(|managers| !managers.is_empty()) else {
-        return Ok(());
-    };
-    let patch = Patch::Merge(serde_json::json!({ "metadata": { "managedFields": managers } }));
-    cluster
-        .request(&what, api.patch(&object.name, &PatchParams::default(), &patch))
-        .await
-        .map(drop)
+    }
 }
 
 /// How often a write is retried after a conflict.
@@ -287,14 +290,14 @@ pub async fn delete(
 ) -> Result<bool, Failure> {
     let api = api(cluster, kind, namespace);
     let params = DeleteParams::background();
-    let deleted = none_if_not_found(api.delete(name, &params));
-    Ok(cluster
-        .request(&format!("delete {} {name}", kind.kind()), deleted)
-        .await?
-        .is_some())
+    let what = format!("delete {} {name}", kind.kind());
+    let deleted = cluster
+        .request(&what, none_if_not_found(api.delete(name, &params)))
+        .await?;
+    Ok(deleted.is_some())
 }
 
-/// An object as a document.
+/// An object as a document. Encoding can't fail, because the object was decoded from JSON.
 fn document(object: &DynamicObject) -> Value {
     serde_json::to_value(object).unwrap_or_default()
 }

@@ -1,7 +1,7 @@
 //! The objects of an installation: their kinds, their keys, and what their labels say about who made them.
 
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
-use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY, MANAGER, VERSION};
+use gateway_shared::install::{CONFIG_KEY, InstallKind, InstallObject, MANAGED_BY, MANAGER, VERSION};
 use serde_json::Value;
 
 use super::version::{Version, version};
@@ -57,36 +57,81 @@ pub fn key(object: &InstallObject) -> Key {
 
 /// The key of an object of this kind in the cluster.
 pub fn key_of(kind: InstallKind, value: &Value) -> Key {
-    let text = |pointer| value.pointer(pointer).and_then(Value::as_str).map(str::to_owned);
-    (
-        kind,
-        text("/metadata/namespace"),
-        text("/metadata/name").unwrap_or_default(),
-    )
+    let namespace = string_at(value, "/metadata/namespace").map(str::to_owned);
+    let name = string_at(value, "/metadata/name").unwrap_or_default();
+    (kind, namespace, name.to_owned())
+}
+
+/// The string at a JSON pointer.
+pub(super) fn string_at<'v>(value: &'v Value, pointer: &str) -> Option<&'v str> {
+    value.pointer(pointer)?.as_str()
+}
+
+/// The items of the list at a JSON pointer; none if there is no list.
+pub(super) fn items_at<'v>(value: &'v Value, pointer: &str) -> &'v [Value] {
+    match value.pointer(pointer) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
+    }
+}
+
+/// The value of an object's label.
+pub(super) fn label<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
+    object.pointer("/metadata/labels")?.get(name)?.as_str()
+}
+
+/// The value of an object's annotation.
+pub(super) fn annotation<'v>(object: &'v Value, name: &str) -> Option<&'v str> {
+    object.pointer("/metadata/annotations")?.get(name)?.as_str()
+}
+
+/// Whether an object's status has this condition, and it is true.
+pub(super) fn is_condition_true(object: &Value, condition_type: &str) -> bool {
+    items_at(object, "/status/conditions").iter().any(|condition| {
+        string_at(condition, "/type") == Some(condition_type) && string_at(condition, "/status") == Some("True")
+    })
+}
+
+/// The image of a Deployment's first container.
+pub(super) fn first_image(deployment: &Value) -> Option<&str> {
+    string_at(deployment, "/spec/template/spec/containers/0/image")
+}
+
+/// `gateway` and `v1.9.0` for `docker.io/envoyproxy/gateway:v1.9.0`.
+pub(super) fn image_name_and_tag(image: &str) -> (&str, Option<&str>) {
+    let without_digest = image.split('@').next().unwrap_or_default();
+    let last_segment = without_digest.rsplit('/').next().unwrap_or_default();
+    match last_segment.split_once(':') {
+        Some((name, tag)) => (name, Some(tag)),
+        None => (last_segment, None),
+    }
+}
+
+/// The text of the configuration file in a control plane's ConfigMap.
+pub(super) fn config_text(config_map: &Value) -> Option<&str> {
+    config_map.get("data")?.get(CONFIG_KEY)?.as_str()
+}
+
+/// Whether the first webhook of a MutatingWebhookConfiguration has a CA bundle.
+pub(super) fn has_ca_bundle(configuration: &Value) -> bool {
+    string_at(configuration, "/webhooks/0/clientConfig/caBundle").is_some_and(|bundle| !bundle.is_empty())
 }
 
 /// Whether a document carries our label.
 pub fn is_ours(document: &Value) -> bool {
-    let labels = document.pointer("/metadata/labels");
-    labels.and_then(|labels| labels.get(MANAGED_BY)?.as_str()) == Some(MANAGER)
+    label(document, MANAGED_BY) == Some(MANAGER)
 }
 
 /// Whether the agent's Helm chart made a document, and the plugin hasn't applied it since.
 pub fn is_from_helm_chart(document: &Value) -> bool {
-    let chart = document
-        .pointer("/metadata/labels/helm.sh~1chart")
-        .and_then(Value::as_str);
+    let chart = label(document, "helm.sh/chart");
     chart.is_some_and(|chart| chart.starts_with("gateway-agent-")) && !is_ours(document)
 }
 
 /// Whether `service` has the port of the agent's API, which Envoy Gateway's Service lacks.
 pub fn has_api_port(service: &Value) -> bool {
-    let mut ports = service
-        .pointer("/spec/ports")
-        .and_then(Value::as_array)
-        .into_iter()
-        .flatten();
-    ports.any(|port| port.get("name").and_then(Value::as_str) == Some(API_PORT_NAME))
+    let ports = items_at(service, "/spec/ports");
+    ports.iter().any(|port| string_at(port, "/name") == Some(API_PORT_NAME))
 }
 
 /// `v1.10` if `object`, a Deployment or ConfigMap, is of Envoy Gateway 1.10 or newer. Older ones need no setting.
@@ -94,23 +139,17 @@ pub fn detect_behavior(object: &Value) -> Option<Behavior> {
     if is_ours(object) || is_from_helm_chart(object) {
         return None;
     }
-    let label = object
-        .pointer("/metadata/labels")
-        .and_then(|labels| labels.get(VERSION)?.as_str());
-    let image = object
-        .pointer("/spec/template/spec/containers/0/image")
-        .and_then(Value::as_str);
-    let tag = || {
-        image?
-            .split('@')
-            .next()?
-            .rsplit('/')
-            .next()?
-            .split_once(':')
-            .map(|(_, tag)| tag)
-    };
-    let Version(major, minor, ..) = label.and_then(version).or_else(|| version(tag()?))?;
+    let Version(major, minor, ..) = labelled_or_tagged_version(object)?;
     ((major, minor) >= (1, 10)).then_some(Behavior::V1_10)
+}
+
+/// The version in an object's label, or else in the tag of its image.
+fn labelled_or_tagged_version(object: &Value) -> Option<Version> {
+    if let Some(labelled) = label(object, VERSION).and_then(version) {
+        return Some(labelled);
+    }
+    let (_, tag) = image_name_and_tag(first_image(object)?);
+    version(tag?)
 }
 
 #[cfg(test)]

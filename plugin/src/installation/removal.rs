@@ -63,75 +63,87 @@ pub struct Removal {
 
 impl Removal {
     /// Decides what is removed and what is kept.
-    pub fn of(found: &InstalledObjects, scope: RemovalScope) -> Self {
-        let InstalledObjects {
-            namespace,
-            ours,
-            fleets,
-            classes,
-            with_finalizer,
-            definitions,
-            namespace_ours,
-            generated,
-            neighbours,
-        } = found;
+    pub fn plan(found: &InstalledObjects, scope: RemovalScope) -> Self {
+        let keeps_fleets = !found.fleets.is_empty() && !scope.fleets;
         // Without its CRDs, another control plane would take down all its proxies.
-        let crds = scope.crds && neighbours.is_empty();
+        let removes_crds = scope.crds && found.neighbours.is_empty();
+
         let mut removal = Self {
-            agent: ours.clone(),
+            agent: found.ours.clone(),
             ..Self::default()
         };
-        let fleets_stay = !fleets.is_empty() && !scope.fleets;
-        if fleets_stay {
-            removal.kept.push(format!(
-                "{} of running proxies, which keep serving their last configuration without updates (--fleets \
-                 removes them)",
-                object_count(fleets.len())
-            ));
-            removal.kept.push("the certificates, which proxies use".to_owned());
+        if keeps_fleets {
+            removal.keep_fleets(found);
         } else {
-            removal.fleets.clone_from(fleets);
-            removal.agent.extend(generated.iter().cloned());
+            removal.fleets.clone_from(&found.fleets);
+            removal.agent.extend_from_slice(&found.generated);
         }
-        for (name, made_by_us) in classes {
+
+        for (name, made_by_us) in &found.classes {
             // Deleting the GatewayClass would garbage-collect its proxies.
-            if *made_by_us && !fleets_stay || crds {
+            if removes_crds || (*made_by_us && !keeps_fleets) {
                 removal
                     .definitions
                     .push((InstallKind::GatewayClass, None, name.clone()));
             } else {
                 removal.kept.push(format!("GatewayClass {name}"));
             }
-            if with_finalizer.contains(name) {
+            if found.with_finalizer.contains(name) {
                 removal.released.push(name.clone());
             }
         }
-        let counted = |number: usize| format!("{number} CRD{}", if number == 1 { "" } else { "s" });
-        let (by_us, by_others): (Vec<_>, Vec<_>) = definitions.iter().partition(|(_, made_by_us)| *made_by_us);
-        if crds {
-            removal.definitions.extend(by_us.iter().map(|(key, _)| key.clone()));
-        } else if scope.crds && !by_us.is_empty() {
-            removal.kept.push(format!(
-                "{}, which the control plane in namespace {} needs (uninstall it first)",
-                counted(by_us.len()),
-                neighbours.join(" and the one in namespace ")
-            ));
-        } else if !by_us.is_empty() {
-            removal.kept.push(format!(
-                "{} and every object of their kinds (--crds removes them)",
-                counted(by_us.len())
-            ));
+
+        if removes_crds {
+            removal.remove_crds(found);
+        } else {
+            removal.keep_crds(found, scope);
         }
-        if crds && !by_others.is_empty() {
-            removal
-                .kept
-                .push(format!("{} that this plugin didn't install", counted(by_others.len())));
-        }
-        removal.namespace = *namespace_ours && !fleets_stay;
+
+        removal.namespace = found.namespace_ours && !keeps_fleets;
         if !removal.namespace {
-            removal.kept.push(format!("namespace {namespace}"));
+            removal.kept.push(format!("namespace {}", found.namespace));
         }
         removal
+    }
+
+    fn keep_fleets(&mut self, found: &InstalledObjects) {
+        self.kept.push(format!(
+            "{} of running proxies, which keep serving their last configuration without updates (--fleets removes \
+             them)",
+            object_count(found.fleets.len())
+        ));
+        self.kept.push("the certificates, which proxies use".to_owned());
+    }
+
+    /// Removes the CRDs that we installed, and keeps the others.
+    fn remove_crds(&mut self, found: &InstalledObjects) {
+        let mut foreign = 0;
+        for (key, made_by_us) in &found.definitions {
+            if *made_by_us {
+                self.definitions.push(key.clone());
+            } else {
+                foreign += 1;
+            }
+        }
+        if foreign > 0 {
+            self.kept
+                .push(format!("{} that this plugin didn't install", crd_count(foreign)));
+        }
+    }
+
+    /// Says why the CRDs that we installed are kept.
+    fn keep_crds(&mut self, found: &InstalledObjects, scope: RemovalScope) {
+        let installed_by_us = found.definitions.iter().filter(|(_, made_by_us)| *made_by_us).count();
+        if installed_by_us == 0 {
+            return;
+        }
+        let crds = crd_count(installed_by_us);
+        self.kept.push(if scope.crds {
+            let namespaces = found.neighbours.join(" and the one in namespace ");
+            format!("{crds}, which the control plane in namespace {namespaces} needs (uninstall it first)")
+        } else {
+            format!("{crds} and every object of their kinds (--crds removes them)")
+        });
     }
 
     /// Whether there is nothing to do.
@@ -150,14 +162,21 @@ impl Removal {
     /// How many objects of each kind are removed.
     pub fn summary(&self) -> String {
         let mut counts: BTreeMap<InstallKind, usize> = BTreeMap::new();
-        let all = self.agent.iter().chain(&self.fleets).chain(&self.definitions);
-        for (kind, ..) in all {
+        for (kind, ..) in self.agent.iter().chain(&self.fleets).chain(&self.definitions) {
             *counts.entry(*kind).or_default() += 1;
         }
         if self.namespace {
             *counts.entry(InstallKind::Namespace).or_default() += 1;
         }
         gateway_shared::install::format_counts(counts.into_iter())
+    }
+}
+
+/// `1 CRD`, `2 CRDs`.
+fn crd_count(count: usize) -> String {
+    match count {
+        1 => "1 CRD".to_owned(),
+        count => format!("{count} CRDs"),
     }
 }
 
@@ -170,12 +189,12 @@ pub fn is_definition(name: &str) -> bool {
 
 /// The objects that the agent and its Job create for their own use, beyond the installed ones.
 pub fn generated_objects(namespace: &str) -> Vec<Key> {
-    let of = |kind, name: &str| (kind, Some(namespace.to_owned()), name.to_owned());
-    let mut keys: Vec<Key> = SECRETS.iter().map(|name| of(InstallKind::Secret, name)).collect();
-    keys.push(of(InstallKind::Secret, backup::NAME));
-    keys.push(of(InstallKind::ConfigMap, AUTHORITY_CONFIG_MAP));
-    keys.push(of(InstallKind::ConfigMap, REFUSED_CONFIG_MAP));
-    keys.push(of(InstallKind::Lease, LEASE));
+    let key = |kind, name: &str| (kind, Some(namespace.to_owned()), name.to_owned());
+    let mut keys: Vec<Key> = SECRETS.iter().map(|name| key(InstallKind::Secret, name)).collect();
+    keys.push(key(InstallKind::Secret, backup::NAME));
+    keys.push(key(InstallKind::ConfigMap, AUTHORITY_CONFIG_MAP));
+    keys.push(key(InstallKind::ConfigMap, REFUSED_CONFIG_MAP));
+    keys.push(key(InstallKind::Lease, LEASE));
     keys
 }
 
@@ -217,7 +236,7 @@ mod tests {
 
     #[test]
     fn default_uninstall_keeps_proxies_certificates_classes_and_crds() {
-        let removal = Removal::of(&found(), RemovalScope::default());
+        let removal = Removal::plan(&found(), RemovalScope::default());
         assert_eq!(removal.summary(), "1 Deployment");
         assert!(!removal.namespace && removal.definitions.is_empty() && removal.fleets.is_empty());
         assert_eq!(removal.released, ["eg", "mine"]);
@@ -236,7 +255,7 @@ mod tests {
 
     #[test]
     fn fleets_and_crds_flags_remove_everything_the_plugin_created() {
-        let removal = Removal::of(
+        let removal = Removal::plan(
             &found(),
             RemovalScope {
                 fleets: true,
@@ -248,7 +267,7 @@ mod tests {
             removal.definitions,
             [(InstallKind::GatewayClass, None, "eg".to_owned())]
         );
-        let removal = Removal::of(
+        let removal = Removal::plan(
             &found(),
             RemovalScope {
                 fleets: true,
@@ -274,7 +293,7 @@ mod tests {
             neighbours: vec!["gateways".to_owned()],
             ..found()
         };
-        let removal = Removal::of(
+        let removal = Removal::plan(
             &found,
             RemovalScope {
                 fleets: true,

@@ -1,24 +1,25 @@
 //! Merges flags, files and the values saved by an earlier installation into the installation options.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
 use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
+use gateway_shared::install::chart::ChartValues;
 use gateway_shared::install::chart::keys::ValuesKeyCheck;
 use gateway_shared::install::configuration::ConfigFile;
 use gateway_shared::install::options::DEFAULT_INSTANCE;
 use gateway_shared::install::values::{self, Values};
-use gateway_shared::install::{
-    CHART, CLUSTER_DOMAIN, CONFIG_KEY, InstallKind, InstallOptions, NAME, VALUES_ANNOTATION,
-};
+use gateway_shared::install::{CHART, CLUSTER_DOMAIN, InstallKind, InstallOptions, NAME, VALUES_ANNOTATION};
 use gateway_shared::reading;
 use gateway_shared::resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::{Value, json};
 
-use super::objects::{detect_behavior, is_from_helm_chart, is_ours};
+use super::objects::{annotation, config_text, detect_behavior, first_image, is_from_helm_chart, is_ours, string_at};
 use crate::args::installation::install::{InstallFlags, NamespaceMode};
 use crate::exit::{Exit, Failure};
 use crate::input::Reader;
@@ -41,43 +42,52 @@ pub fn read(
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<InstallInput, Failure> {
-    let mut config = match &settings.config {
-        Some(path) => {
-            let file = reader.file(path)?;
-            Some(ConfigFile::read(&file.name, &file.text).map_err(|findings| invalid_configuration(&findings))?)
-        }
-        None => None,
-    };
-    let values: Values = match &settings.values {
-        Some(path) => {
-            let file = reader.file(path)?;
-            decode::plain(&file.name, &file.text)
-                .and_then(|ValuesKeyCheck| decode::plain(&file.name, &file.text))
-                .map_err(|finding| Failure::new(Exit::BadInput, finding.to_string()))?
-        }
+    let mut config = None;
+    if let Some(path) = &settings.config {
+        let file = reader.file(path)?;
+        config = Some(parse_config(&file.name, &file.text)?);
+    }
+    let values = match &settings.values {
+        Some(path) => read_values(path, reader)?,
         None => Values::default(),
     };
-    if let (None, Some(text)) = (&config, values.chart.non_empty_string("configFile")) {
-        config = Some(ConfigFile::read("configFile", text).map_err(|findings| invalid_configuration(&findings))?);
-    }
-    // Errors depend on the configuration in the cluster, so `options` reports them.
-    let merged = config.clone().unwrap_or_default().with_values(&Values {
-        chart: values.chart.clone(),
-        ..Values::default()
-    });
-    for warning in merged
-        .ok()
-        .as_ref()
-        .or(config.as_ref())
-        .iter()
-        .flat_map(|config| &config.warnings)
+    if config.is_none()
+        && let Some(text) = values.chart.non_empty_string("configFile")
     {
-        printer.warning(&warning.to_string());
+        config = Some(parse_config("configFile", text)?);
     }
+
+    print_config_warnings(config.as_ref(), &values.chart, printer);
     Ok(InstallInput {
-        values: values.overlaid(flags(settings)),
+        values: values.overlaid(values_from_flags(settings)),
         config,
     })
+}
+
+fn parse_config(source: &str, text: &str) -> Result<ConfigFile, Failure> {
+    ConfigFile::read(source, text).map_err(|findings| invalid_configuration(&findings))
+}
+
+/// Reads a values file. It is decoded twice: first to find unknown keys, then for its values.
+fn read_values(path: &Path, reader: &mut Reader<'_>) -> Result<Values, Failure> {
+    let file = reader.file(path)?;
+    decode::plain(&file.name, &file.text)
+        .and_then(|ValuesKeyCheck| decode::plain(&file.name, &file.text))
+        .map_err(|finding| Failure::new(Exit::BadInput, finding.to_string()))
+}
+
+/// Prints the warnings about `config`, after merging the configuration in the `chart` values into it.
+fn print_config_warnings(config: Option<&ConfigFile>, chart: &ChartValues, printer: &mut Printer<'_>) {
+    let config = config.cloned().unwrap_or_default();
+    let chart_values = Values {
+        chart: chart.clone(),
+        ..Values::default()
+    };
+    // Errors depend on the configuration in the cluster, so `options` reports them.
+    let merged = config.clone().with_values(&chart_values).unwrap_or(config);
+    for warning in &merged.warnings {
+        printer.warning(&warning.to_string());
+    }
 }
 
 /// `settings` with the namespace of `namespaceOverride`, if the values have one.
@@ -98,39 +108,60 @@ pub fn in_namespace(settings: &InstallFlags, input: &InstallInput) -> Result<Ins
 }
 
 fn invalid_configuration(findings: &[impl ToString]) -> Failure {
-    let failure = Failure::new(Exit::BadInput, "invalid configuration:");
-    findings.iter().map(ToString::to_string).fold(failure, Failure::hint)
+    with_hints(Failure::new(Exit::BadInput, "invalid configuration:"), findings)
+}
+
+fn with_hints(mut failure: Failure, hints: &[impl ToString]) -> Failure {
+    for hint in hints {
+        failure = failure.hint(hint.to_string());
+    }
+    failure
 }
 
 /// The values that the flags set.
-fn flags(settings: &InstallFlags) -> Values {
-    let amounts = |list: &[(String, String)]| {
-        let amounts = list
-            .iter()
-            .map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
-        (!list.is_empty()).then(|| amounts.collect::<BTreeMap<_, _>>())
-    };
-    let requests = amounts(&settings.requests);
-    let limits = amounts(&settings.limits);
-    let resources = (requests.is_some() || limits.is_some()).then(|| ResourceRequirements {
-        requests,
-        limits,
-        ..ResourceRequirements::default()
-    });
+fn values_from_flags(settings: &InstallFlags) -> Values {
     Values {
         image: settings.image.clone(),
         replicas: settings.replicas,
-        resources,
+        resources: resources_from_flags(settings),
         gateway_class: settings.gateway_class.clone(),
         namespace_mode: settings.namespace_mode.map(|mode| match mode {
             NamespaceMode::ControllerNamespace => values::NamespaceMode::ControllerNamespace,
             NamespaceMode::GatewayNamespace => values::NamespaceMode::GatewayNamespace,
         }),
-        watch_namespaces: settings.watch_namespaces.as_ref().map(|names| {
-            let all = names.iter().any(|name| name == "*");
-            if all { Vec::new() } else { names.clone() }
-        }),
+        watch_namespaces: settings.watch_namespaces.as_deref().map(watched_namespaces),
         ..Values::default()
+    }
+}
+
+/// The resources in `--requests` and `--limits`, if either is given.
+fn resources_from_flags(settings: &InstallFlags) -> Option<ResourceRequirements> {
+    if settings.requests.is_empty() && settings.limits.is_empty() {
+        return None;
+    }
+    Some(ResourceRequirements {
+        requests: quantities(&settings.requests),
+        limits: quantities(&settings.limits),
+        ..ResourceRequirements::default()
+    })
+}
+
+fn quantities(amounts: &[(String, String)]) -> Option<BTreeMap<String, Quantity>> {
+    if amounts.is_empty() {
+        return None;
+    }
+    let quantities = amounts
+        .iter()
+        .map(|(resource, amount)| (resource.clone(), Quantity(amount.clone())));
+    Some(quantities.collect())
+}
+
+/// The names in `--watch-namespaces`. `*` gives an empty list, which means all namespaces.
+fn watched_namespaces(names: &[String]) -> Vec<String> {
+    if names.iter().any(|name| name == "*") {
+        Vec::new()
+    } else {
+        names.to_vec()
     }
 }
 
@@ -154,56 +185,45 @@ pub struct PreviousInstall {
 impl PreviousInstall {
     /// Reads the live Deployment and ConfigMap. The plugin and the agent's Helm chart save their values on the
     /// Deployment, which are ignored if they can't be parsed. For another Deployment, the values come from its spec.
-    pub fn of(deployment: Option<&Value>, config_map: Option<&Value>) -> Self {
-        let text = |of: Option<&Value>, path: &[&str]| {
-            let value = path.iter().try_fold(of?, |value, key| value.get(key))?;
-            value.as_str().map(str::to_owned)
+    pub fn from_objects(deployment: Option<&Value>, config_map: Option<&Value>) -> Self {
+        let mut previous = Self {
+            config: config_map.and_then(config_text).map(str::to_owned),
+            ..Self::default()
         };
-        let instance = text(
-            deployment,
-            &["spec", "selector", "matchLabels", "app.kubernetes.io/instance"],
-        );
-        let remembered = text(deployment, &["metadata", "annotations", VALUES_ANNOTATION]);
-        let saved = remembered.and_then(|text| serde_json::from_str::<Values>(&text).ok());
-        let image = deployment.and_then(|it| it.pointer("/spec/template/spec/containers/0/image")?.as_str());
-        let mut replaced_image = None;
-        let values = match deployment {
-            Some(deployment) if is_from_helm_chart(deployment) => {
-                let mut values = saved.unwrap_or_else(|| values_from_deployment(deployment));
-                // A packaged chart has a default image of its own.
-                if let Some(image) = image.filter(|image| *image != values.image()) {
-                    values.image = Some(image.to_owned());
-                }
-                values
-            }
-            Some(deployment) if !is_ours(deployment) => {
-                replaced_image = image.map(str::to_owned);
-                values_from_deployment(deployment)
-            }
-            _ => saved.unwrap_or_default(),
+        let Some(deployment) = deployment else {
+            return previous;
         };
-        let behavior = deployment.and_then(detect_behavior);
-        Self {
-            instance,
-            values,
-            config: text(config_map, &["data", CONFIG_KEY]),
-            behavior,
-            replaced_image,
-            autoscaled: false,
+        let instance = string_at(deployment, "/spec/selector/matchLabels/app.kubernetes.io~1instance");
+        previous.instance = instance.map(str::to_owned);
+        previous.behavior = detect_behavior(deployment);
+
+        let saved =
+            annotation(deployment, VALUES_ANNOTATION).and_then(|text| serde_json::from_str::<Values>(text).ok());
+        let image = first_image(deployment);
+        if is_ours(deployment) {
+            previous.values = saved.unwrap_or_default();
+        } else if is_from_helm_chart(deployment) {
+            previous.values = saved.unwrap_or_else(|| values_from_deployment(deployment));
+            // A packaged chart has a default image of its own.
+            if let Some(image) = image
+                && image != previous.values.image()
+            {
+                previous.values.image = Some(image.to_owned());
+            }
+        } else {
+            previous.values = values_from_deployment(deployment);
+            previous.replaced_image = image.map(str::to_owned);
         }
+        previous
     }
 
     /// Leaves the replica count to the autoscaler, if one of `autoscalers` that isn't ours targets the agent's
     /// Deployment.
     #[must_use]
     pub fn scaled_by(mut self, autoscalers: &[Value], namespace: &str) -> Self {
-        self.autoscaled = autoscalers.iter().any(|autoscaler| {
-            let is = |pointer: &str, text: &str| autoscaler.pointer(pointer).and_then(Value::as_str) == Some(text);
-            !is_ours(autoscaler)
-                && is("/metadata/namespace", namespace)
-                && is("/spec/scaleTargetRef/kind", InstallKind::Deployment.kind())
-                && is("/spec/scaleTargetRef/name", NAME)
-        });
+        self.autoscaled = autoscalers
+            .iter()
+            .any(|autoscaler| !is_ours(autoscaler) && scales_agent(autoscaler, namespace));
         if self.autoscaled {
             self.values.replicas = None;
         }
@@ -212,60 +232,74 @@ impl PreviousInstall {
 
     /// Its configuration, or the default if that is missing or invalid.
     pub fn config_file(&self) -> ConfigFile {
-        let text = self.config.as_deref();
-        text.and_then(|text| ConfigFile::read("", text).ok())
-            .unwrap_or_default()
+        match &self.config {
+            Some(text) => ConfigFile::read("", text).unwrap_or_default(),
+            None => ConfigFile::default(),
+        }
     }
 
     /// The instance label of its objects, or of those that would be created in `namespace`. Cluster-scoped names
     /// include it, so it differs between namespaces.
     pub fn instance_in(&self, namespace: &str) -> String {
-        let other = if namespace == DEFAULT_CONTROLLER_NAMESPACE {
-            DEFAULT_INSTANCE
-        } else {
-            namespace
-        };
-        self.instance.clone().unwrap_or_else(|| other.to_owned())
+        match &self.instance {
+            Some(instance) => instance.clone(),
+            None if namespace == DEFAULT_CONTROLLER_NAMESPACE => DEFAULT_INSTANCE.to_owned(),
+            None => namespace.to_owned(),
+        }
     }
+
+    /// Its configuration for an installation with `new_values`, without the images that must not carry over.
+    fn config_to_keep(&self, new_values: &Values) -> Result<ConfigFile, Failure> {
+        let Some(text) = &self.config else {
+            return Ok(ConfigFile::default());
+        };
+        ConfigFile::read("ConfigMap envoy-gateway-config", text)
+            .and_then(|config| config.without_images(&self.values.chart, &new_values.chart))
+            .and_then(|config| config.without_shutdown_manager(self.replaced_image.as_deref()))
+            .map_err(|findings| invalid_configuration(&findings))
+    }
+}
+
+/// Whether `autoscaler` targets the agent's Deployment in `namespace`.
+fn scales_agent(autoscaler: &Value, namespace: &str) -> bool {
+    string_at(autoscaler, "/metadata/namespace") == Some(namespace)
+        && string_at(autoscaler, "/spec/scaleTargetRef/kind") == Some(InstallKind::Deployment.kind())
+        && string_at(autoscaler, "/spec/scaleTargetRef/name") == Some(NAME)
 }
 
 /// The values to carry over from an Envoy Gateway Deployment, since they were set for a reason. Its image isn't carried
 /// over.
 fn values_from_deployment(deployment: &Value) -> Values {
+    // The API server has validated the Deployment, so it has a spec that can be decoded.
     let Ok(Deployment { spec: Some(spec), .. }) = reading::read(deployment) else {
         return Values::default();
     };
     let pod = spec.template.spec.unwrap_or_default();
-    let container = pod
-        .containers
-        .into_iter()
-        .find(|container| container.name == NAME)
-        .unwrap_or_default();
-    let mut variables = container.env.into_iter().flatten();
-    // The selector is immutable, and has the name.
-    let name = spec
-        .selector
-        .match_labels
-        .unwrap_or_default()
-        .remove("app.kubernetes.io/name");
-    let chart = name
-        .filter(|name| name != CHART)
-        .and_then(|name| reading::read(&json!({ "nameOverride": name })).ok());
+    let pull_secrets = pod.image_pull_secrets.unwrap_or_default();
+
+    let container = pod.containers.into_iter().find(|container| container.name == NAME);
+    let container = container.unwrap_or_default();
+    let variables = container.env.unwrap_or_default();
+    let cluster_domain = variables.into_iter().find(|variable| variable.name == CLUSTER_DOMAIN);
+
     Values {
         replicas: spec.replicas.filter(|replicas| *replicas > 0),
         resources: container.resources,
-        image_pull_secrets: pod
-            .image_pull_secrets
-            .into_iter()
-            .flatten()
-            .map(|secret| secret.name)
-            .collect(),
-        cluster_domain: variables
-            .find(|variable| variable.name == CLUSTER_DOMAIN)
-            .and_then(|domain| domain.value),
-        chart: chart.unwrap_or_default(),
+        image_pull_secrets: pull_secrets.into_iter().map(|secret| secret.name).collect(),
+        cluster_domain: cluster_domain.and_then(|variable| variable.value),
+        chart: name_override(&spec.selector).unwrap_or_default(),
         ..Values::default()
     }
+}
+
+/// The chart values that keep the name in `selector`, which is immutable; `None` for the default name.
+fn name_override(selector: &LabelSelector) -> Option<ChartValues> {
+    let name = selector.match_labels.as_ref()?.get("app.kubernetes.io/name")?;
+    if name == CHART {
+        return None;
+    }
+    // Any string is a valid value.
+    reading::read(&json!({ "nameOverride": name })).ok()
 }
 
 /// The options: the requested settings merged over the earlier ones.
@@ -274,45 +308,32 @@ fn values_from_deployment(deployment: &Value) -> Values {
 /// When the options are invalid. The error lists every fault.
 pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -> Result<InstallOptions, Failure> {
     let InstallInput { values, config } = input;
-    let instance = earlier.instance_in(namespace);
+    let values = earlier.values.clone().overlaid(values);
+
+    let config = match config {
+        Some(named) => named,
+        None => earlier.config_to_keep(&values)?,
+    };
     // A new configuration file without `behavior` must not change how the existing manifests are served.
     let behavior = earlier.config_file().file.behavior.or(earlier.behavior);
-    let PreviousInstall {
-        instance: _,
-        values: before,
-        config: there,
-        behavior: _,
-        replaced_image,
-        autoscaled,
-    } = earlier;
-    let values = before.clone().overlaid(values);
-    let config = match (config, there) {
-        (Some(named), _) => named,
-        (None, Some(text)) => ConfigFile::read("ConfigMap envoy-gateway-config", &text)
-            .and_then(|config| config.without_images(&before.chart, &values.chart))
-            .and_then(|config| config.without_shutdown_manager(replaced_image.as_deref()))
-            .map_err(|findings| invalid_configuration(&findings))?,
-        (None, None) => ConfigFile::default(),
-    };
+    let config = config
+        .with_values(&values)
+        .and_then(|config| config.or_behavior(behavior))
+        .map_err(|findings| invalid_configuration(&findings))?;
+
     let options = InstallOptions {
         namespace: namespace.to_owned(),
-        instance,
+        instance: earlier.instance_in(namespace),
         version: VERSION.to_owned(),
-        config: config
-            .with_values(&values)
-            .and_then(|it| it.or_behavior(behavior))
-            .map_err(|findings| invalid_configuration(&findings))?,
+        config,
         values,
-        autoscaled,
+        autoscaled: earlier.autoscaled,
     };
     let faults = options.faults();
-    if faults.is_empty() {
-        return Ok(options);
+    if !faults.is_empty() {
+        return Err(with_hints(Failure::usage("invalid installation settings:"), &faults));
     }
-    Err(faults
-        .iter()
-        .map(ToString::to_string)
-        .fold(Failure::usage("invalid installation settings:"), Failure::hint))
+    Ok(options)
 }
 
 /// The version that is installed: this program's own.
@@ -320,13 +341,13 @@ pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::{MANAGED_BY, MANAGER};
+    use gateway_shared::install::{CONFIG_KEY, MANAGED_BY, MANAGER};
 
     use super::*;
 
     fn input_from_flags(settings: &InstallFlags) -> InstallInput {
         InstallInput {
-            values: flags(settings),
+            values: values_from_flags(settings),
             config: None,
         }
     }
@@ -339,7 +360,7 @@ mod tests {
             "spec": { "selector": { "matchLabels": { "app.kubernetes.io/instance": "gw" } } },
         });
         let config = json!({ "data": { CONFIG_KEY: "kind: EnvoyGateway\n# by hand\n" } });
-        let earlier = PreviousInstall::of(Some(&deployment), Some(&config));
+        let earlier = PreviousInstall::from_objects(Some(&deployment), Some(&config));
         let settings = InstallFlags {
             image: Some("r.example/a:2".to_owned()),
             ..InstallFlags::default()
@@ -369,7 +390,7 @@ mod tests {
                 "template": { "spec": { "containers": [container], "imagePullSecrets": [{ "name": "reg" }] } },
             },
         });
-        let values = PreviousInstall::of(Some(&deployment), None).values;
+        let values = PreviousInstall::from_objects(Some(&deployment), None).values;
         assert_eq!((values.replicas, values.cluster_domain()), (Some(3), "corp.local"));
         assert_eq!(
             (values.image, values.image_pull_secrets),
@@ -384,10 +405,11 @@ mod tests {
                 "spec": { "scaleTargetRef": { "kind": "Deployment", "name": name } },
             })
         };
-        let scaled = PreviousInstall::of(Some(&deployment), None).scaled_by(&[autoscaler("gw", "envoy-gateway")], "gw");
+        let scaled = PreviousInstall::from_objects(Some(&deployment), None)
+            .scaled_by(&[autoscaler("gw", "envoy-gateway")], "gw");
         assert_eq!((scaled.autoscaled, scaled.values.replicas), (true, None));
         let of_others = [autoscaler("shop", "envoy-gateway"), autoscaler("gw", "web")];
-        let alone = PreviousInstall::of(Some(&deployment), None).scaled_by(&of_others, "gw");
+        let alone = PreviousInstall::from_objects(Some(&deployment), None).scaled_by(&of_others, "gw");
         assert_eq!((alone.autoscaled, alone.values.replicas), (false, Some(3)));
     }
 
@@ -397,7 +419,7 @@ mod tests {
         let chosen = |deployment: Option<Value>, there: &str, named: Option<&str>| {
             let map = json!({ "data": { CONFIG_KEY: format!("kind: EnvoyGateway\n{there}") } });
             let config = named.map(|text| ConfigFile::read("f", &format!("kind: EnvoyGateway\n{text}")).unwrap());
-            let earlier = PreviousInstall::of(deployment.as_ref(), Some(&map));
+            let earlier = PreviousInstall::from_objects(deployment.as_ref(), Some(&map));
             options(
                 "gw",
                 InstallInput {
@@ -427,7 +449,7 @@ mod tests {
         for (image, is_kept) in [("r.example/gateway:v1.9.0", false), ("r.example/drain:v1", true)] {
             let provider = json!({"type": "Kubernetes", "kubernetes": {"shutdownManager": {"image": image}}});
             let map = json!({"data": {CONFIG_KEY: format!("kind: EnvoyGateway\nprovider: {provider}")}});
-            let earlier = PreviousInstall::of(Some(&stock), Some(&map));
+            let earlier = PreviousInstall::from_objects(Some(&stock), Some(&map));
             let installed = options(
                 "gw",
                 InstallInput {
@@ -456,7 +478,7 @@ mod tests {
             },
             "spec": { "template": { "spec": { "containers": [{ "image": "r.example/packaged:v0.1.0" }] } } },
         });
-        let values = PreviousInstall::of(Some(&deployment), None).values;
+        let values = PreviousInstall::from_objects(Some(&deployment), None).values;
         assert_eq!(
             (values.replicas(), values.image().as_str()),
             (2, "r.example/packaged:v0.1.0")

@@ -1,5 +1,6 @@
 //! Version skew between this program, the agent, the Envoys and the CRDs.
 
+use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
@@ -38,6 +39,9 @@ impl VersionSkew {
     }
 }
 
+/// The fix for a component that is older than the plugin.
+const UPGRADE: &str = "run `kubectl gateway upgrade`";
+
 /// The versions that were found. Unknown ones are absent.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -72,56 +76,94 @@ pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
         installed_gateway_api,
         definitions,
     } = found;
+
     let mut problems = Vec::new();
-    let upgrade = "run `kubectl gateway upgrade`";
     if let Some(agent) = agent {
-        if release(agent) < release(client) {
-            problems.push(VersionSkew::new("the agent is older than the plugin", upgrade));
-        } else if release(agent) > release(client) {
-            let fix = "use the kubectl-gateway of its version";
-            problems.push(VersionSkew::new("the agent is newer than the plugin", fix));
-        }
+        problems.extend(agent_skew(agent, client));
     }
-    if let Some(api) = agent_api.as_ref().filter(|api| *api != API_VERSION) {
-        let cause = format!("the agent uses API {api}, but the plugin uses {API_VERSION}");
-        problems.push(VersionSkew::new(&cause, "use the same version of both"));
+    if let Some(api) = agent_api {
+        problems.extend(api_skew(api));
     }
-    for envoy in proxies.iter().flatten().filter(|envoy| !is_supported_envoy(envoy)) {
-        let cause = format!("proxies run Envoy {envoy}, but their configuration is generated for {ENVOY_VERSION}");
-        let fix = "set an image of that version in their EnvoyProxy, or use the default image";
-        problems.push(VersionSkew::new(&cause, fix));
+    for envoy in proxies.iter().flatten() {
+        problems.extend(envoy_skew(envoy));
     }
-    if let Some(kubernetes) = kubernetes
-        .as_ref()
-        .filter(|it| version(it).is_some_and(|it| it < OLDEST_KUBERNETES))
-    {
-        let Version(major, minor, ..) = OLDEST_KUBERNETES;
-        let cause = format!("Kubernetes {kubernetes} is too old");
-        problems.push(VersionSkew::new(&cause, &format!("{major}.{minor} or newer is needed")));
+    if let Some(kubernetes) = kubernetes {
+        problems.extend(kubernetes_skew(kubernetes));
     }
-    if installed_gateway_api.as_ref().is_some_and(BTreeSet::is_empty) {
-        problems.push(VersionSkew::new(
-            "the Gateway API isn't installed",
-            "run `kubectl gateway install`",
-        ));
+    if let Some(versions) = installed_gateway_api {
+        problems.extend(gateway_api_skews(versions));
     }
-    for older in installed_gateway_api
-        .iter()
-        .flatten()
-        .filter(|it| release(it) < release(gateway_api::OLDEST_COMPLETE_VERSION))
-    {
-        let cause = format!("the Gateway API CRDs have version {older}, so kinds and fields may be missing");
-        let fix = "upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`";
-        problems.push(VersionSkew {
-            works: true,
-            ..VersionSkew::new(&cause, fix)
-        });
-    }
-    for older in definitions.iter().flatten().filter(|it| release(it) < release(client)) {
-        let cause = format!("the {ENVOY_GATEWAY} CRDs have version {older}, older than the plugin");
-        problems.push(VersionSkew::new(&cause, upgrade));
+    for crd_version in definitions.iter().flatten() {
+        problems.extend(crd_skew(crd_version, client));
     }
     problems
+}
+
+fn agent_skew(agent: &str, client: &str) -> Option<VersionSkew> {
+    match release(agent).cmp(&release(client)) {
+        Ordering::Less => Some(VersionSkew::new("the agent is older than the plugin", UPGRADE)),
+        Ordering::Equal => None,
+        Ordering::Greater => Some(VersionSkew::new(
+            "the agent is newer than the plugin",
+            "use the kubectl-gateway of its version",
+        )),
+    }
+}
+
+fn api_skew(api: &str) -> Option<VersionSkew> {
+    if api == API_VERSION {
+        return None;
+    }
+    let cause = format!("the agent uses API {api}, but the plugin uses {API_VERSION}");
+    Some(VersionSkew::new(&cause, "use the same version of both"))
+}
+
+fn envoy_skew(envoy: &str) -> Option<VersionSkew> {
+    if is_supported_envoy(envoy) {
+        return None;
+    }
+    let cause = format!("proxies run Envoy {envoy}, but their configuration is generated for {ENVOY_VERSION}");
+    let fix = "set an image of that version in their EnvoyProxy, or use the default image";
+    Some(VersionSkew::new(&cause, fix))
+}
+
+fn kubernetes_skew(kubernetes: &str) -> Option<VersionSkew> {
+    if version(kubernetes)? >= OLDEST_KUBERNETES {
+        return None;
+    }
+    let Version(major, minor, ..) = OLDEST_KUBERNETES;
+    let cause = format!("Kubernetes {kubernetes} is too old");
+    Some(VersionSkew::new(&cause, &format!("{major}.{minor} or newer is needed")))
+}
+
+fn gateway_api_skews(versions: &BTreeSet<String>) -> Vec<VersionSkew> {
+    if versions.is_empty() {
+        return vec![VersionSkew::new(
+            "the Gateway API isn't installed",
+            "run `kubectl gateway install`",
+        )];
+    }
+
+    let mut skews = Vec::new();
+    for installed in versions {
+        if release(installed) < release(gateway_api::OLDEST_COMPLETE_VERSION) {
+            let cause = format!("the Gateway API CRDs have version {installed}, so kinds and fields may be missing");
+            let fix = "upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`";
+            skews.push(VersionSkew {
+                works: true,
+                ..VersionSkew::new(&cause, fix)
+            });
+        }
+    }
+    skews
+}
+
+fn crd_skew(installed: &str, client: &str) -> Option<VersionSkew> {
+    if release(installed) >= release(client) {
+        return None;
+    }
+    let cause = format!("the {ENVOY_GATEWAY} CRDs have version {installed}, older than the plugin");
+    Some(VersionSkew::new(&cause, UPGRADE))
 }
 
 /// The major and minor version: `1.9` for `1.9.3`.

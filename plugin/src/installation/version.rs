@@ -10,15 +10,17 @@ pub struct Version(pub u64, pub u64, pub u64, pub bool);
 /// Reads `v1.2.3`, `1.34.1+k3s1`, `v1.6.0-rc.1`, `1.34`.
 pub fn version(text: &str) -> Option<Version> {
     let text = text.trim().trim_start_matches('v');
-    let text = text.split('+').next()?;
-    let (numbers, before) = match text.split_once('-') {
-        Some((numbers, before)) => (numbers, Some(before)),
-        None => (text, None),
+    let without_build = text.split('+').next()?;
+    let (numbers, is_release) = match without_build.split_once('-') {
+        Some((numbers, _prerelease)) => (numbers, false),
+        None => (without_build, true),
     };
-    let mut parts = numbers.split('.').map(str::parse::<u64>);
-    let major = parts.next()?.ok()?;
-    let mut rest = || parts.next().map_or(Some(0), Result::ok);
-    Some(Version(major, rest()?, rest()?, before.is_none()))
+
+    let mut parts = numbers.split('.');
+    let major = parts.next()?.parse().ok()?;
+    let minor = parts.next().unwrap_or("0").parse().ok()?;
+    let patch = parts.next().unwrap_or("0").parse().ok()?;
+    Some(Version(major, minor, patch, is_release))
 }
 
 #[cfg(test)]

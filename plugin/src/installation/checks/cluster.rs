@@ -1,143 +1,159 @@
 //! Checks that the cluster lets the user create the objects of an installation.
 
-use crate::installation::checks::control_planes::may_change;
+use std::collections::BTreeMap;
+
+use gateway_shared::install::{InstallKind, InstallObject};
+use gateway_shared::reports::shell::ShellCommand;
+
 use crate::installation::checks::{InstallCheck, InstallPlan};
 use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::facts::{ClusterState, NamespaceProblem};
-use crate::installation::objects::{is_from_helm_chart, key};
-use gateway_shared::install::{InstallKind, InstallObject, MANAGED_BY};
-use gateway_shared::reports::shell::ShellCommand;
-use serde_json::Value;
-use std::collections::BTreeMap;
+use crate::installation::objects::{is_from_helm_chart, is_ours, key};
+
+/// The kinds whose existing objects cause no name conflict here. Namespaces and GatewayClasses may have any owner, other
+/// checks cover CRDs and the Deployment, and the Job is recreated whenever it is needed.
+const KINDS_WITHOUT_CONFLICTS: [InstallKind; 5] = [
+    InstallKind::Namespace,
+    InstallKind::GatewayClass,
+    InstallKind::CustomResourceDefinition,
+    InstallKind::Deployment,
+    InstallKind::Job,
+];
 
 /// Checks for namespaces that are missing or terminating.
 pub(super) fn namespaces(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let is_made = |name: &String| {
-        plan.objects
-            .iter()
-            .any(|object| object.kind == InstallKind::Namespace && object.name == *name)
-    };
-    let judged = facts.unusable_namespaces.iter().filter_map(|(name, why)| match why {
-        NamespaceProblem::Absent if is_made(name) => None,
-        NamespaceProblem::Absent => Some(InstallCheck::failed(
-            format!("namespace {name} doesn't exist, and the agent needs RBAC permissions in it"),
-            format!(
-                "create it first ({}), or remove it from --watch-namespaces",
-                ShellCommand::new("kubectl create namespace").argument(name)
-            ),
-        )),
-        NamespaceProblem::Terminating => Some(InstallCheck::failed(
-            format!("namespace {name} is being deleted"),
-            format!(
-                "try again when it is deleted; to see what blocks it: {}",
-                ShellCommand::new("kubectl get namespace")
+    let mut checks = Vec::new();
+    for (name, problem) in &facts.unusable_namespaces {
+        match problem {
+            NamespaceProblem::Absent if creates_namespace(plan, name) => {}
+            NamespaceProblem::Absent => {
+                let create = ShellCommand::new("kubectl create namespace").argument(name);
+                checks.push(InstallCheck::failed(
+                    format!("namespace {name} doesn't exist, and the agent needs RBAC permissions in it"),
+                    format!("create it first ({create}), or remove it from --watch-namespaces"),
+                ));
+            }
+            NamespaceProblem::Terminating => {
+                let get = ShellCommand::new("kubectl get namespace")
                     .argument(name)
-                    .words("-o yaml")
-            ),
-        )),
-    });
-    judged.collect()
+                    .words("-o yaml");
+                checks.push(InstallCheck::failed(
+                    format!("namespace {name} is being deleted"),
+                    format!("try again when it is deleted; to see what blocks it: {get}"),
+                ));
+            }
+        }
+    }
+    checks
+}
+
+fn creates_namespace(plan: &InstallPlan<'_>, name: &str) -> bool {
+    plan.objects
+        .iter()
+        .any(|object| object.kind == InstallKind::Namespace && object.name == name)
 }
 
 /// Checks for existing objects that have our names but aren't managed by us.
 pub(super) fn objects(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let foreign = plan.objects.iter().filter(|object| {
-        let Some(there) = facts.existing.get(&key(object)) else {
-            return false;
-        };
-        let labels = there.pointer("/metadata/labels").and_then(Value::as_object);
-        let managed_by = labels.and_then(|labels| labels.get(MANAGED_BY)).and_then(Value::as_str);
-        // Namespaces and GatewayClasses may have any owner. Other checks cover CRDs and the Deployment.
-        let judged = [
-            InstallKind::Namespace,
-            InstallKind::GatewayClass,
-            InstallKind::CustomResourceDefinition,
-            InstallKind::Deployment,
-            // It is recreated whenever it is needed.
-            InstallKind::Job,
-        ];
-        !judged.contains(&object.kind) && !may_change(managed_by, plan.take_over) && !is_from_helm_chart(there)
-    });
-    let foreign: Vec<String> = foreign.map(InstallObject::qualified_name).collect();
     let mut checks = Vec::new();
-    if let [first, rest @ ..] = foreign.as_slice() {
-        let more = if rest.is_empty() {
-            "is".to_owned()
-        } else {
-            format!("and {} more objects are", rest.len())
-        };
-        checks.push(InstallCheck::failed(
-            format!("{first} {more} not managed by kubectl gateway"),
-            "remove or rename the conflicting objects, or choose another namespace: -n",
-        ));
+    if !plan.take_over {
+        checks.extend(check_name_conflicts(facts, plan));
     }
-    checks.extend(
-        plan.objects
-            .iter()
-            .filter(|object| object.kind == InstallKind::GatewayClass)
-            .filter_map(|class| {
-                let there = facts.classes.iter().find(|there| there.name == class.name)?;
-                let name = plan.options.config.file.controller_name();
-                (there.controller_name != name).then(|| {
-                    InstallCheck::failed(
-                        format!(
-                            "GatewayClass {} belongs to controller {}",
-                            there.name, there.controller_name
-                        ),
-                        "choose another name: --gateway-class",
-                    )
-                })
-            }),
-    );
+    for object in plan.objects {
+        if object.kind == InstallKind::GatewayClass {
+            checks.extend(check_class_controller(&object.name, facts, plan));
+        }
+    }
     checks
+}
+
+/// Fails if objects of another manager would be overwritten.
+fn check_name_conflicts(facts: &ClusterState, plan: &InstallPlan<'_>) -> Option<InstallCheck> {
+    let mut foreign: Vec<&InstallObject> = Vec::new();
+    for object in plan.objects {
+        if !KINDS_WITHOUT_CONFLICTS.contains(&object.kind)
+            && let Some(existing) = facts.existing.get(&key(object))
+            && !is_ours(existing)
+            && !is_from_helm_chart(existing)
+        {
+            foreign.push(object);
+        }
+    }
+
+    let first = foreign.first()?.qualified_name();
+    let text = match foreign.len() - 1 {
+        0 => format!("{first} is not managed by kubectl gateway"),
+        more => format!("{first} and {more} more objects are not managed by kubectl gateway"),
+    };
+    Some(InstallCheck::failed(
+        text,
+        "remove or rename the conflicting objects, or choose another namespace: -n",
+    ))
+}
+
+/// Fails if the GatewayClass `name` exists and has another controller.
+fn check_class_controller(name: &str, facts: &ClusterState, plan: &InstallPlan<'_>) -> Option<InstallCheck> {
+    let class = facts.classes.iter().find(|class| class.name == name)?;
+    if class.controller_name == plan.options.config.file.controller_name() {
+        return None;
+    }
+    Some(InstallCheck::failed(
+        format!("GatewayClass {name} belongs to controller {}", class.controller_name),
+        "choose another name: --gateway-class",
+    ))
 }
 
 /// Checks that the user has the required RBAC permissions.
 pub(super) fn permissions(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let denied: Vec<String> = by_verbs_and_namespace(&facts.denied)
-        .into_iter()
-        .map(|((verbs, place), resources)| format!("{verbs} {}{place}", resources.join(", ")))
-        .collect();
-    let mut checks = Vec::new();
-    if !denied.is_empty() {
-        checks.push(InstallCheck::failed(
-            format!("you may not {}", denied.join("; ")),
+    if !facts.denied.is_empty() {
+        return vec![InstallCheck::failed(
+            format!("you may not {}", describe_permissions(&facts.denied)),
             "ask a cluster administrator, or act as one: --context, --as",
-        ));
+        )];
     }
-    if checks.is_empty() && !facts.may_escalate {
-        checks.push(InstallCheck::warning(
+    if !facts.may_escalate {
+        return vec![InstallCheck::warning(
             "you can only create roles with RBAC permissions that you have yourself",
             "if the API server rejects a role, ask a cluster administrator to install",
-        ));
+        )];
     }
-    checks
+    Vec::new()
 }
 
-/// The denied resources, grouped by verbs and namespace.
-fn by_verbs_and_namespace(denied: &[RequiredPermission]) -> BTreeMap<(String, String), Vec<String>> {
-    let mut verbs: BTreeMap<(String, String), Vec<&str>> = BTreeMap::new();
+/// `create, patch configmaps, services in namespace gw; get namespaces`. Resources with the same verbs and namespace
+/// share one phrase.
+fn describe_permissions(permissions: &[RequiredPermission]) -> String {
+    let mut verbs_by_resource: BTreeMap<(String, String), Vec<&str>> = BTreeMap::new();
     for RequiredPermission {
         verb,
         group,
         resource,
         namespace,
-    } in denied
+    } in permissions
     {
         let resource = if group.is_empty() {
             (*resource).to_owned()
         } else {
             format!("{resource}.{group}")
         };
-        let place = namespace
-            .as_ref()
-            .map(|namespace| format!(" in namespace {namespace}"))
-            .unwrap_or_default();
-        verbs.entry((resource, place)).or_default().push(verb);
+        let place = match namespace {
+            Some(namespace) => format!(" in namespace {namespace}"),
+            None => String::new(),
+        };
+        verbs_by_resource.entry((resource, place)).or_default().push(verb);
     }
-    let mut places: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for ((resource, place), verbs) in verbs {
-        places.entry((verbs.join(", "), place)).or_default().push(resource);
+
+    let mut resources_by_verbs: BTreeMap<(String, String), Vec<String>> = BTreeMap::new();
+    for ((resource, place), verbs) in verbs_by_resource {
+        resources_by_verbs
+            .entry((verbs.join(", "), place))
+            .or_default()
+            .push(resource);
     }
-    places
+
+    let phrases: Vec<String> = resources_by_verbs
+        .iter()
+        .map(|((verbs, place), resources)| format!("{verbs} {}{place}", resources.join(", ")))
+        .collect();
+    phrases.join("; ")
 }

@@ -1,67 +1,96 @@
 //! Checks our own CRDs: whether they exist, who manages them, and whether objects are stored in versions that the new
 //! CRDs lack.
 
+use std::collections::BTreeMap;
+
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
 use gateway_shared::install::{InstallKind, InstallObject, MANAGER};
-use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::{ClusterState, InstalledCrd};
+use crate::installation::objects::{items_at, string_at};
 use crate::installation::version::version;
 
+/// Installed CRDs by name.
+type CrdsByName<'f> = BTreeMap<&'f str, &'f InstalledCrd>;
+
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    // The check of the Gateway API reports that CRDs may not be listed.
     let Some(definitions) = &facts.definitions else {
         return Vec::new();
     };
-    let there: Vec<(&String, &InstalledCrd)> = definitions
+    let installed: CrdsByName<'_> = definitions
         .iter()
         .filter(|(name, _)| name.ends_with(ENVOY_GATEWAY))
+        .map(|(name, crd)| (name.as_str(), crd))
         .collect();
-    let mut checks: Vec<InstallCheck> = ours(plan)
-        .filter_map(|object| {
-            let lost = lost_versions(definitions.get(&object.name)?, object);
-            (!lost.is_empty()).then(|| {
-                InstallCheck::failed(
-                    format!(
-                        "objects of {} are stored as {}, which this version doesn't support",
-                        object.name,
-                        lost.join(", ")
-                    ),
-                    "use a newer kubectl-gateway",
-                )
-            })
-        })
-        .collect();
-    let newer = there.iter().find(|(_, definition)| {
-        is_ours(definition) && definition.version.as_deref().and_then(version) > version(&plan.options.version)
-    });
-    if let Some((name, definition)) = newer {
-        checks.push(InstallCheck::failed(
-            format!(
-                "CRD {name} has version {}, newer than the plugin",
-                definition.version.as_deref().unwrap_or_default()
-            ),
-            "use the kubectl-gateway of that version",
-        ));
-    }
-    let foreign = there.iter().filter(|(_, definition)| !is_ours(definition)).count();
-    // With the Helm chart or `crds.enabled: false`, the CRDs are expected to have another owner.
-    let is_expected = plan.options.values.chart.flag("crds.enabled") == Some(false)
-        || facts.running.is_some() && managers::runs_chart(facts, plan);
-    if foreign > 0 && !plan.replace_crds && !plan.take_over && !is_expected {
-        checks.push(InstallCheck::warning(
-            format!("{foreign} {ENVOY_GATEWAY} CRDs are not managed by kubectl gateway"),
-            "they will be kept; --replace-crds replaces them, and keeps the objects",
-        ));
+
+    let mut checks = check_stored_versions(&installed, plan);
+    checks.extend(check_newer_than_plugin(&installed, plan));
+    checks.extend(check_other_manager(&installed, facts, plan));
+    checks
+}
+
+/// Fails for each CRD whose objects are stored in a version that the new CRD lacks.
+fn check_stored_versions(installed: &CrdsByName<'_>, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    let mut checks = Vec::new();
+    for object in plan.objects {
+        if object.kind != InstallKind::CustomResourceDefinition {
+            continue;
+        }
+        let Some(crd) = installed.get(object.name.as_str()) else {
+            continue;
+        };
+        let lost = lost_versions(crd, object);
+        if !lost.is_empty() {
+            let text = format!(
+                "objects of {} are stored as {}, which this version doesn't support",
+                object.name,
+                lost.join(", ")
+            );
+            checks.push(InstallCheck::failed(text, "use a newer kubectl-gateway"));
+        }
     }
     checks
 }
 
-/// Our own CRDs among the objects to apply.
-fn ours<'a>(plan: &InstallPlan<'a>) -> impl Iterator<Item = &'a InstallObject> {
-    plan.objects
-        .iter()
-        .filter(|object| object.kind == InstallKind::CustomResourceDefinition && object.name.ends_with(ENVOY_GATEWAY))
+/// Fails for the first CRD that a newer plugin installed.
+fn check_newer_than_plugin(installed: &CrdsByName<'_>, plan: &InstallPlan<'_>) -> Option<InstallCheck> {
+    for (name, crd) in installed {
+        if is_ours(crd)
+            && let Some(crd_version) = &crd.version
+            && version(crd_version) > version(&plan.options.version)
+        {
+            return Some(InstallCheck::failed(
+                format!("CRD {name} has version {crd_version}, newer than the plugin"),
+                "use the kubectl-gateway of that version",
+            ));
+        }
+    }
+    None
+}
+
+/// Warns of CRDs that are kept because another tool manages them.
+fn check_other_manager(
+    installed: &CrdsByName<'_>,
+    facts: &ClusterState,
+    plan: &InstallPlan<'_>,
+) -> Option<InstallCheck> {
+    let foreign = installed.values().filter(|crd| !is_ours(crd)).count();
+    if foreign == 0 || plan.replace_crds || plan.take_over {
+        return None;
+    }
+
+    // With `crds.enabled: false` or the Helm chart, the CRDs are expected to have another owner.
+    let are_disabled = plan.options.values.chart.flag("crds.enabled") == Some(false);
+    let is_health_check_of_chart = facts.running.is_some() && managers::runs_chart(facts, plan);
+    if are_disabled || is_health_check_of_chart {
+        return None;
+    }
+    Some(InstallCheck::warning(
+        format!("{foreign} {ENVOY_GATEWAY} CRDs are not managed by kubectl gateway"),
+        "they will be kept; --replace-crds replaces them, and keeps the objects",
+    ))
 }
 
 /// Whether we manage the CRD.
@@ -69,18 +98,15 @@ fn is_ours(definition: &InstalledCrd) -> bool {
     definition.managed_by.as_deref() == Some(MANAGER)
 }
 
-/// Versions in which objects are stored, and which `object` doesn't have.
-pub(super) fn lost_versions(there: &InstalledCrd, object: &InstallObject) -> Vec<String> {
-    let versions = object.content.pointer("/spec/versions").and_then(Value::as_array);
-    let known: Vec<&str> = versions
-        .into_iter()
-        .flatten()
-        .filter_map(|version| version.get("name").and_then(Value::as_str))
-        .collect();
-    there
-        .stored_versions
+/// The versions in which objects of the `installed` CRD are stored, and which its `replacement` doesn't have.
+pub(super) fn lost_versions(installed: &InstalledCrd, replacement: &InstallObject) -> Vec<String> {
+    let versions = items_at(&replacement.content, "/spec/versions");
+    let kept: Vec<&str> = versions
         .iter()
-        .filter(|stored| !known.contains(&stored.as_str()))
-        .cloned()
-        .collect()
+        .filter_map(|version| string_at(version, "/name"))
+        .collect();
+
+    let mut lost = installed.stored_versions.clone();
+    lost.retain(|stored| !kept.contains(&stored.as_str()));
+    lost
 }

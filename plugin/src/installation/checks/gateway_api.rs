@@ -1,6 +1,6 @@
 //! Checks the Gateway API CRDs: whether they exist, are too old or too new, and who manages them.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_shared::api::kinds::{GATEWAY_API, ObjectKind};
 
@@ -8,10 +8,13 @@ use super::{InstallCheck, InstallPlan};
 use crate::args::installation::install::Channel;
 use crate::installation::facts::{ClusterState, InstalledCrd, SAFE_UPGRADES};
 use crate::installation::gateway_api::{GatewayApiCrds, OLDEST_COMPLETE_VERSION};
-use crate::installation::version::version;
+use crate::installation::version::{Version, version};
 
 /// The required kinds, by plural name. The others are optional.
 const NEEDED: &[&str] = &["gatewayclasses", "gateways"];
+
+/// The installed Gateway API CRDs, by plural name.
+type CrdsByPlural<'f> = BTreeMap<&'f str, &'f InstalledCrd>;
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let Some(definitions) = &facts.definitions else {
@@ -20,131 +23,146 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
             "you may not list CRDs",
         )];
     };
-    let installed_crds: Vec<(&str, &InstalledCrd)> = definitions
+    let installed: CrdsByPlural<'_> = definitions
         .iter()
-        .filter_map(|(name, definition)| Some((name.strip_suffix(&format!(".{GATEWAY_API}"))?, definition)))
+        .filter_map(|(name, crd)| Some((plural_name(name)?, crd)))
         .collect();
-    let applied = plan.bundle.should_apply(!installed_crds.is_empty());
-    if applied && facts.safe_upgrades && plan.bundle.channel() == Some(Channel::Experimental) {
-        return vec![InstallCheck::failed(
-            format!(
-                "{} is rejected by the admission policy {SAFE_UPGRADES}",
-                plan.bundle.description()
-            ),
-            format!(
-                "use the standard channel: --gateway-api-crds={}; or, to switch channels permanently, delete the \
-                 policy: kubectl delete validatingadmissionpolicies,validatingadmissionpolicybindings {SAFE_UPGRADES}",
-                GatewayApiCrds::release_url(Channel::Standard)
-            ),
-        )];
-    }
-    match (installed_crds.is_empty(), applied) {
-        (true, true) => {
-            vec![InstallCheck::passed(format!(
-                "Gateway API is not installed yet: {} will be installed",
-                plan.bundle.description()
-            ))]
+    let is_installed = !installed.is_empty();
+    let bundle = plan.bundle;
+
+    if !bundle.should_apply(is_installed) {
+        if is_installed {
+            return vec![check_kept(&installed)];
         }
-        (true, false) => vec![InstallCheck::failed(
+        return vec![InstallCheck::failed(
             "Gateway API is not installed, and --gateway-api-crds=none skips it",
             "remove the flag, or install the Gateway API CRDs first",
-        )],
-        (false, false) => vec![check_kept(&installed_crds)],
-        (false, true) => check_replaced(&installed_crds, plan.bundle),
+        )];
     }
+    if facts.safe_upgrades && bundle.channel() == Some(Channel::Experimental) {
+        return vec![rejected_by_safe_upgrades(bundle)];
+    }
+    if is_installed {
+        return check_replaced(&installed, bundle);
+    }
+    let text = format!(
+        "Gateway API is not installed yet: {} will be installed",
+        bundle.description()
+    );
+    vec![InstallCheck::passed(text)]
+}
+
+/// `gateways` for `gateways.gateway.networking.k8s.io`; `None` for a CRD of another group.
+fn plural_name(crd_name: &str) -> Option<&str> {
+    crd_name.strip_suffix(GATEWAY_API)?.strip_suffix('.')
+}
+
+fn rejected_by_safe_upgrades(bundle: &GatewayApiCrds) -> InstallCheck {
+    InstallCheck::failed(
+        format!(
+            "{} is rejected by the admission policy {SAFE_UPGRADES}",
+            bundle.description()
+        ),
+        format!(
+            "use the standard channel: --gateway-api-crds={}; or, to switch channels permanently, delete the \
+             policy: kubectl delete validatingadmissionpolicies,validatingadmissionpolicybindings {SAFE_UPGRADES}",
+            GatewayApiCrds::release_url(Channel::Standard)
+        ),
+    )
 }
 
 /// Checks installed CRDs that will be kept.
-fn check_kept(installed_crds: &[(&str, &InstalledCrd)]) -> InstallCheck {
-    let description = describe_installed(installed_crds);
-    let has = |plural: &str| installed_crds.iter().any(|(name, _)| *name == plural);
-    if let Some(missing) = NEEDED.iter().find(|plural| !has(plural)) {
+fn check_kept(installed: &CrdsByPlural<'_>) -> InstallCheck {
+    let description = describe_installed(installed);
+    let release_url = GatewayApiCrds::release_url(channel(installed));
+    if let Some(missing) = NEEDED.iter().find(|plural| !installed.contains_key(**plural)) {
         return InstallCheck::failed(
             format!("{description}, but without {missing}.{GATEWAY_API}"),
-            format!(
-                "install all its CRDs: --gateway-api-crds={}",
-                GatewayApiCrds::release_url(channel(installed_crds))
-            ),
+            format!("install all its CRDs: --gateway-api-crds={release_url}"),
         );
     }
-    let read = ObjectKind::ALL
-        .iter()
-        .map(|kind| kind.names())
-        .filter(|names| names.group == GATEWAY_API);
-    let missing: Vec<&str> = read
-        .filter(|names| !has(names.plural))
-        .map(|names| names.kind)
-        .collect();
-    let oldest = installed_crds
-        .iter()
-        .filter_map(|(_, definition)| version(definition.bundle_version.as_deref()?))
-        .min();
-    let upgrade = format!(
-        "it will be kept; to upgrade it: --gateway-api-crds={}",
-        GatewayApiCrds::release_url(channel(installed_crds))
-    );
-    match (oldest, missing.as_slice()) {
-        (None, _) => InstallCheck::warning(
+
+    let Some(oldest) = versions(installed).first().copied() else {
+        return InstallCheck::warning(
             format!("{description}, but its version is unknown"),
             "its CRDs have no valid version annotation and will be kept",
-        ),
-        (Some(oldest), []) if Some(oldest) >= version(OLDEST_COMPLETE_VERSION) => InstallCheck::passed(description),
-        (Some(_), []) => InstallCheck::warning(format!("{description}, older than {OLDEST_COMPLETE_VERSION}"), upgrade),
-        (Some(_), missing) => InstallCheck::warning(format!("{description}, without {}", missing.join(", ")), upgrade),
+        );
+    };
+    let upgrade = format!("it will be kept; to upgrade it: --gateway-api-crds={release_url}");
+    let missing = missing_kinds(installed);
+    if !missing.is_empty() {
+        InstallCheck::warning(format!("{description}, without {}", missing.join(", ")), upgrade)
+    } else if Some(oldest) < version(OLDEST_COMPLETE_VERSION) {
+        InstallCheck::warning(format!("{description}, older than {OLDEST_COMPLETE_VERSION}"), upgrade)
+    } else {
+        InstallCheck::passed(description)
     }
 }
 
+/// The Gateway API kinds that the agent reads and that have no CRD.
+fn missing_kinds(installed: &CrdsByPlural<'_>) -> Vec<&'static str> {
+    let mut missing = Vec::new();
+    for kind in ObjectKind::ALL {
+        let names = kind.names();
+        if names.group == GATEWAY_API && !installed.contains_key(names.plural) {
+            missing.push(names.kind);
+        }
+    }
+    missing
+}
+
 /// Checks installed CRDs that the user asked to replace.
-fn check_replaced(installed_crds: &[(&str, &InstalledCrd)], bundle: &GatewayApiCrds) -> Vec<InstallCheck> {
-    let description = describe_installed(installed_crds);
+fn check_replaced(installed: &CrdsByPlural<'_>, bundle: &GatewayApiCrds) -> Vec<InstallCheck> {
+    let description = describe_installed(installed);
+    let replacement = bundle.description();
+
     let mut checks = Vec::new();
-    let newest = installed_crds
-        .iter()
-        .filter_map(|(_, definition)| version(definition.bundle_version.as_deref()?))
-        .max();
-    if newest > bundle.version() && bundle.version().is_some() {
+    if let Some(new_version) = bundle.version()
+        && versions(installed).last().is_some_and(|newest| *newest > new_version)
+    {
         checks.push(InstallCheck::failed(
-            format!("{description}, newer than {}", bundle.description()),
+            format!("{description}, newer than {replacement}"),
             "CRDs can't be downgraded: remove --gateway-api-crds to keep the installed ones",
         ));
     }
+
     for object in bundle.definitions() {
-        let Some(definition) = installed_crds
-            .iter()
-            .find(|(name, _)| object.name == format!("{name}.{GATEWAY_API}"))
-        else {
+        let Some(crd) = plural_name(&object.name).and_then(|plural| installed.get(plural)) else {
             continue;
         };
-        let lost = super::crds::lost_versions(definition.1, object);
+        let lost = super::crds::lost_versions(crd, object);
         if !lost.is_empty() {
             checks.push(InstallCheck::failed(
                 format!(
-                    "objects of {} are stored as {}, which {} no longer supports",
+                    "objects of {} are stored as {}, which {replacement} no longer supports",
                     object.name,
-                    lost.join(", "),
-                    bundle.description()
+                    lost.join(", ")
                 ),
                 "first migrate them to a newer version and remove the old one from status.storedVersions",
             ));
         }
     }
+
     if checks.is_empty() {
         checks.push(InstallCheck::passed(format!(
-            "{description} and will be replaced by {}",
-            bundle.description()
+            "{description} and will be replaced by {replacement}"
         )));
     }
     checks
 }
 
+/// The valid versions of the CRDs, oldest first.
+fn versions(installed: &CrdsByPlural<'_>) -> BTreeSet<Version> {
+    installed
+        .values()
+        .filter_map(|crd| version(crd.bundle_version.as_deref()?))
+        .collect()
+}
+
 /// The channel that is installed.
-fn channel(installed_crds: &[(&str, &InstalledCrd)]) -> Channel {
-    let is = |channel| {
-        installed_crds
-            .iter()
-            .any(|(_, definition)| definition.channel.as_deref() == Some(channel))
-    };
-    if is("standard") && !is("experimental") {
+fn channel(installed: &CrdsByPlural<'_>) -> Channel {
+    let has_channel = |name: &str| installed.values().any(|crd| crd.channel.as_deref() == Some(name));
+    if has_channel("standard") && !has_channel("experimental") {
         Channel::Standard
     } else {
         Channel::default()
@@ -152,25 +170,21 @@ fn channel(installed_crds: &[(&str, &InstalledCrd)]) -> Channel {
 }
 
 /// `Gateway API 1.6.1 experimental is installed`.
-fn describe_installed(installed_crds: &[(&str, &InstalledCrd)]) -> String {
-    let every = |of: fn(&InstalledCrd) -> Option<&String>| {
-        let all: BTreeSet<&str> = installed_crds
-            .iter()
-            .filter_map(|(_, definition)| of(definition))
-            .map(String::as_str)
-            .collect();
-        all.into_iter()
-            .map(|text| text.trim_start_matches('v'))
-            .collect::<Vec<_>>()
-            .join(" and ")
-    };
-    let description = format!(
-        "Gateway API {} {}",
-        every(|d| d.bundle_version.as_ref()),
-        every(|d| d.channel.as_ref())
-    );
-    format!(
-        "{} is installed",
-        description.split_whitespace().collect::<Vec<_>>().join(" ")
-    )
+fn describe_installed(installed: &CrdsByPlural<'_>) -> String {
+    let mut versions = BTreeSet::new();
+    let mut channels = BTreeSet::new();
+    for crd in installed.values() {
+        versions.extend(crd.bundle_version.as_deref());
+        channels.extend(crd.channel.as_deref());
+    }
+
+    let versions: Vec<&str> = versions.iter().map(|version| version.trim_start_matches('v')).collect();
+    let mut words = vec![
+        "Gateway API".to_owned(),
+        versions.join(" and "),
+        Vec::from_iter(channels).join(" and "),
+        "is installed".to_owned(),
+    ];
+    words.retain(|word| !word.is_empty());
+    words.join(" ")
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
-use crate::installation::objects::is_from_helm_chart;
+use crate::installation::objects::{annotation, is_from_helm_chart, items_at, label, string_at};
 
 /// A tool, and the traces that it leaves on the objects that it applies.
 struct Tool {
@@ -41,50 +41,50 @@ const TOOLS: &[Tool] = &[
     },
 ];
 
+impl Tool {
+    /// The tool's name and, if `object` names it, the tool's own object. `None` if the tool left no trace on `object`.
+    fn describe_if_managing(&self, object: &Value) -> Option<String> {
+        for (key, owner_kind) in self.keys {
+            if let Some(value) = label(object, key).or_else(|| annotation(object, key)) {
+                // Argo CD's tracking ID is the Application's name, a colon and the object's key.
+                let owner = value.split(':').next().unwrap_or(value);
+                return Some(format!("{} ({owner_kind} {owner})", self.name));
+            }
+        }
+
+        for entry in items_at(object, "/metadata/managedFields") {
+            let field_manager = string_at(entry, "/manager").unwrap_or_default();
+            if self
+                .field_managers
+                .iter()
+                .any(|prefix| field_manager.starts_with(prefix))
+            {
+                return Some(self.name.to_owned());
+            }
+        }
+        None
+    }
+}
+
 /// The tool that manages an object, such as `Flux (HelmRelease eg)`.
 pub fn manager(object: &Value) -> Option<String> {
-    let text = |map: &str, key: &str| object.get("metadata")?.get(map)?.get(key)?.as_str();
-    let entries = object.pointer("/metadata/managedFields").and_then(Value::as_array);
-    let writers: Vec<&str> = entries
-        .into_iter()
-        .flatten()
-        .filter_map(|it| it.get("manager")?.as_str())
-        .collect();
-    let found = TOOLS.iter().find_map(
-        |Tool {
-             name,
-             keys,
-             field_managers,
-         }| {
-            let named = keys.iter().find_map(|(key, kind)| {
-                // Argo CD's tracking ID is the Application's name, a colon and the object's key.
-                let owner = text("labels", key)
-                    .or_else(|| text("annotations", key))?
-                    .split(':')
-                    .next()?;
-                Some(format!("{name} ({kind} {owner})"))
-            });
-            let wrote = writers
-                .iter()
-                .any(|writer| field_managers.iter().any(|prefix| writer.starts_with(prefix)));
-            named.or_else(|| wrote.then(|| (*name).to_owned()))
-        },
-    );
+    if let Some(tool) = TOOLS.iter().find_map(|tool| tool.describe_if_managing(object)) {
+        return Some(tool);
+    }
+
     // Helm's annotations stay after a take-over, but its label doesn't.
-    let helm = (text("labels", MANAGED_BY) == Some("Helm")).then(|| {
-        text("annotations", "meta.helm.sh/release-name")
-            .map_or_else(|| "Helm".to_owned(), |release| format!("Helm (release {release})"))
-    });
-    found.or(helm)
+    if label(object, MANAGED_BY) != Some("Helm") {
+        return None;
+    }
+    match annotation(object, "meta.helm.sh/release-name") {
+        Some(release) => Some(format!("Helm (release {release})")),
+        None => Some("Helm".to_owned()),
+    }
 }
 
 /// The Deployment of the control plane that runs now.
-fn deployment<'a>(facts: &'a ClusterState, plan: &InstallPlan<'_>) -> Option<&'a Value> {
-    facts.existing.get(&(
-        InstallKind::Deployment,
-        Some(plan.options.namespace.clone()),
-        NAME.to_owned(),
-    ))
+pub(super) fn deployment<'a>(facts: &'a ClusterState, plan: &InstallPlan<'_>) -> Option<&'a Value> {
+    facts.existing_in(&plan.options.namespace, InstallKind::Deployment, NAME)
 }
 
 /// Whether the agent's Helm chart installed the control plane that runs now.

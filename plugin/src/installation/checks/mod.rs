@@ -148,45 +148,41 @@ pub fn health(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck>
 
 /// The machine-readable result: the checks, and the objects that would be served differently.
 pub fn document(checks: &[InstallCheck], differences: &Differences) -> InstallationCheck {
-    let checked = |InstallCheck { mark, text, fix }: &InstallCheck| {
-        let state = match mark {
-            Mark::Yes => CheckResultState::Good,
-            Mark::No => CheckResultState::Bad,
-            Mark::Warning => CheckResultState::Doubtful,
-            Mark::Unknown | Mark::NotReached => CheckResultState::Unknown,
-        };
-        CheckResult {
-            state,
-            text: text.clone(),
-            fix: fix.clone(),
-        }
+    let all_differences = differences.found.iter().chain(&differences.downgrades);
+    InstallationCheck {
+        api_version: API_VERSION.to_owned(),
+        kind: "InstallationCheck".to_owned(),
+        checks: checks.iter().map(check_result).collect(),
+        differences: all_differences.map(migration_difference).collect(),
+    }
+}
+
+fn check_result(InstallCheck { mark, text, fix }: &InstallCheck) -> CheckResult {
+    let state = match mark {
+        Mark::Yes => CheckResultState::Good,
+        Mark::No => CheckResultState::Bad,
+        Mark::Warning => CheckResultState::Doubtful,
+        Mark::Unknown | Mark::NotReached => CheckResultState::Unknown,
     };
-    let different = |Difference { closes, object, words }: &Difference| {
-        let ObjectKey { namespace, name } = &object.key;
-        let kind = object.kind.names().kind.to_owned();
-        let object = ReportedObject {
-            kind,
+    CheckResult {
+        state,
+        text: text.clone(),
+        fix: fix.clone(),
+    }
+}
+
+fn migration_difference(Difference { closes, object, words }: &Difference) -> MigrationDifference {
+    let ObjectKey { namespace, name } = &object.key;
+    MigrationDifference {
+        object: ReportedObject {
+            kind: object.kind.names().kind.to_owned(),
             namespace: namespace.to_string(),
             name: name.to_string(),
             generation: None,
             origin: None,
-        };
-        MigrationDifference {
-            object,
-            closes: *closes,
-            why: words.clone(),
-        }
-    };
-    InstallationCheck {
-        api_version: API_VERSION.to_owned(),
-        kind: "InstallationCheck".to_owned(),
-        checks: checks.iter().map(checked).collect(),
-        differences: differences
-            .found
-            .iter()
-            .chain(&differences.downgrades)
-            .map(different)
-            .collect(),
+        },
+        closes: *closes,
+        why: words.clone(),
     }
 }
 
@@ -204,13 +200,12 @@ pub fn lines(checks: &[InstallCheck], style: &Style) -> String {
             Some(fix) => format!("{text}: {fix}"),
             None => text.clone(),
         };
-        for (line, text) in wrap(&words, style.width.saturating_sub(4)).iter().enumerate() {
-            let lead = if line == 0 {
-                format!("  {sign} ")
+        for (index, line) in wrap(&words, style.width.saturating_sub(4)).iter().enumerate() {
+            if index == 0 {
+                lines.push_str(&format!("  {sign} {line}\n"));
             } else {
-                "    ".to_owned()
-            };
-            lines.push_str(&format!("{lead}{text}\n"));
+                lines.push_str(&format!("    {line}\n"));
+            }
         }
     }
     lines
@@ -219,7 +214,9 @@ pub fn lines(checks: &[InstallCheck], style: &Style) -> String {
 /// Prints the results.
 pub fn print(checks: &[InstallCheck], printer: &mut Printer<'_>) {
     let style = printer.style;
-    lines(checks, &style).lines().for_each(|line| printer.note(line));
+    for line in lines(checks, &style).lines() {
+        printer.note(line);
+    }
 }
 
 #[cfg(test)]

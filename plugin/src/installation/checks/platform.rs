@@ -1,12 +1,27 @@
 //! Checks that the values suit the cluster's platform.
 
+use gateway_shared::install::values::Values;
+
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
 use crate::installation::platform::Platform;
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let values = &plan.options.values;
-    let restricted = match facts.platform {
+    let mut checks = Vec::new();
+    checks.extend(check_restrictions(facts.platform, values));
+    if facts.kubernetes_version.contains("-gke") && values.query_groups.is_none() {
+        checks.push(InstallCheck::warning(
+            "on GKE, system:authenticated is any Google account: it could connect to the agent, though not read your objects",
+            "list the groups that use `kubectl gateway` under `queryGroups` in --values",
+        ));
+    }
+    checks
+}
+
+/// Whether `values` respect the restrictions of `platform`, if it has any.
+fn check_restrictions(platform: Platform, values: &Values) -> Option<InstallCheck> {
+    match platform {
         Platform::Other => None,
         Platform::OpenShift if values.fixed_user == Some(true) => Some(InstallCheck::warning(
             "OpenShift rejects pods with a fixed user ID unless a SecurityContextConstraint allows it",
@@ -22,12 +37,5 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         Platform::GkeAutopilot => Some(InstallCheck::passed(
             "GKE Autopilot: nothing is created in kube-system (clientCertificates: false)",
         )),
-    };
-    let open = (facts.kubernetes_version.contains("-gke") && values.query_groups.is_none()).then(|| {
-        InstallCheck::warning(
-            "on GKE, system:authenticated is any Google account: it could connect to the agent, though not read your objects",
-            "list the groups that use `kubectl gateway` under `queryGroups` in --values",
-        )
-    });
-    restricted.into_iter().chain(open).collect()
+    }
 }

@@ -6,18 +6,19 @@ use gateway_shared::reports::report::LayerName;
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow};
 use gateway_shared::reports::words::{age, proxies};
-use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
-use crate::installation::facts::health::{InstallationHealth, Leader, ValueOrReason};
-use crate::installation::objects::key;
+use crate::installation::facts::health::{Leader, ValueOrReason};
+use crate::installation::objects::{has_ca_bundle, key};
 use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
 use crate::installation::waiting::rollout::RolloutProgress;
 use crate::render::style::Mark;
 
 /// How many days before a certificate expires to warn.
 const EXPIRY_WARNING_DAYS: i64 = 14;
+
+const SECONDS_PER_DAY: i64 = 86_400;
 
 /// How many unhealthy proxies are listed by name.
 const MAX_LISTED_PROXIES: usize = 5;
@@ -49,33 +50,29 @@ pub(super) fn roles(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         .iter()
         .filter(|object| ROLES.contains(&object.kind))
         .collect();
-    let is_hidden = |object: &InstallObject| {
-        facts
-            .denied
-            .iter()
-            .any(|right| right.verb == "get" && right.resource == object.kind.plural())
-    };
-    if let Some(hidden) = roles.iter().find(|object| is_hidden(object)) {
+    if let Some(hidden) = roles.iter().find(|role| is_get_denied(facts, role.kind)) {
         let why = format!("you may not get {}", hidden.kind.plural());
         return vec![InstallCheck::unknown("whether the agent has its RBAC permissions", why)];
     }
-    let missing: Vec<String> = roles
+
+    let mut missing = roles.iter().filter(|role| !facts.existing.contains_key(&key(role)));
+    let Some(first) = missing.next() else {
+        return vec![InstallCheck::passed("the agent has its RBAC permissions")];
+    };
+    let missing = match missing.count() {
+        0 => first.qualified_name(),
+        more => format!("{} and {more} more", first.qualified_name()),
+    };
+    let text = format!("the agent lacks RBAC permissions (missing {missing})");
+    vec![InstallCheck::failed(text, "kubectl gateway upgrade")]
+}
+
+/// Whether the user may not get some of the installation's objects of this kind.
+fn is_get_denied(facts: &ClusterState, kind: InstallKind) -> bool {
+    facts
+        .denied
         .iter()
-        .filter(|object| !facts.existing.contains_key(&key(object)))
-        .map(|object| object.qualified_name())
-        .collect();
-    match missing.as_slice() {
-        [] => vec![InstallCheck::passed("the agent has its RBAC permissions")],
-        [first, rest @ ..] => {
-            let more = if rest.is_empty() {
-                String::new()
-            } else {
-                format!(" and {} more", rest.len())
-            };
-            let text = format!("the agent lacks RBAC permissions (missing {first}{more})");
-            vec![InstallCheck::failed(text, "kubectl gateway upgrade")]
-        }
-    }
+        .any(|permission| permission.verb == "get" && permission.resource == kind.plural())
 }
 
 /// Whether agents run, and answer.
@@ -84,22 +81,10 @@ pub(super) fn agents(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         return Vec::new();
     };
     let namespace = &plan.options.namespace;
-    let mut checks = vec![match &running.rollout {
-        Ok(Some(RolloutProgress::Ready(words))) => InstallCheck::passed(format!("the agent is running: {words}")),
-        Ok(Some(RolloutProgress::Waiting(words))) => InstallCheck::failed(
-            format!("the agent isn't ready: {words}"),
-            ShellCommand::new("kubectl describe pods")
-                .namespace(namespace)
-                .words("-l control-plane=envoy-gateway")
-                .to_string(),
-        ),
-        Ok(None) => InstallCheck::failed(
-            format!("no agent is installed in namespace {namespace}"),
-            "kubectl gateway install",
-        ),
-        Err(why) => InstallCheck::unknown("agent status", why),
-    }];
-    if let (Ok(Some(_)), Err(why)) = (&running.rollout, &running.agent_version) {
+
+    let mut checks = vec![check_rollout(&running.rollout, namespace)];
+    let is_installed = matches!(running.rollout, Ok(Some(_)));
+    if is_installed && let Err(why) = &running.agent_version {
         let logs = ShellCommand::new("kubectl logs deployment/envoy-gateway").namespace(namespace);
         checks.push(InstallCheck::failed(
             format!("the agent doesn't respond: {why}"),
@@ -107,6 +92,23 @@ pub(super) fn agents(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         ));
     }
     checks
+}
+
+fn check_rollout(rollout: &ValueOrReason<Option<RolloutProgress>>, namespace: &str) -> InstallCheck {
+    match rollout {
+        Ok(Some(RolloutProgress::Ready(words))) => InstallCheck::passed(format!("the agent is running: {words}")),
+        Ok(Some(RolloutProgress::Waiting(words))) => {
+            let describe = ShellCommand::new("kubectl describe pods")
+                .namespace(namespace)
+                .words("-l control-plane=envoy-gateway");
+            InstallCheck::failed(format!("the agent isn't ready: {words}"), describe.to_string())
+        }
+        Ok(None) => InstallCheck::failed(
+            format!("no agent is installed in namespace {namespace}"),
+            "kubectl gateway install",
+        ),
+        Err(why) => InstallCheck::unknown("agent status", why),
+    }
 }
 
 /// Whether there is a leader. Only the leader creates proxies and writes statuses.
@@ -118,83 +120,63 @@ pub(super) fn leader(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
     if election.is_some_and(|election| election.disable == Some(true)) {
         return Vec::new();
     }
-    let no_leader = |text: String| {
-        InstallCheck::failed(
-            text,
-            "statuses and proxies are not updated until a leader is elected: check the agent's log",
-        )
-    };
-    vec![match &running.leader {
-        Ok(Some(
-            leader @ Leader {
-                holder,
-                renewed,
-                lease_seconds,
-                is_gone,
-            },
-        )) if !holder.is_empty() => {
-            let since = running.now.saturating_sub(*renewed);
-            if since > *lease_seconds {
-                let since = age(u64::try_from(since).unwrap_or_default());
-                no_leader(format!(
-                    "the leader {holder} hasn't renewed its lease for {since}, and no replica took over"
-                ))
-            } else if *is_gone {
-                let left = age(u64::try_from(lease_seconds.saturating_sub(since))
-                    .unwrap_or_default()
-                    .max(1));
-                InstallCheck::warning(
-                    format!(
-                        "the Lease's holder, pod {}, is gone, and no replica leads yet",
-                        leader.pod()
-                    ),
-                    format!("statuses and proxies are not updated until the Lease expires in {left}"),
-                )
-            } else {
-                InstallCheck::passed(format!("{} is the leader", leader.pod()))
-            }
-        }
-        Ok(_) => no_leader("no agent is the leader".to_owned()),
+
+    let check = match &running.leader {
+        Ok(Some(leader)) if !leader.holder.is_empty() => check_lease_holder(leader, running.now),
+        Ok(_) => no_leader("no agent is the leader"),
         Err(why) => InstallCheck::unknown("which agent is the leader", why),
-    }]
+    };
+    vec![check]
+}
+
+/// Whether the holder of the Lease still leads at the time `now`.
+fn check_lease_holder(leader: &Leader, now: i64) -> InstallCheck {
+    let since_renewal = now.saturating_sub(leader.renewed);
+    if since_renewal > leader.lease_seconds {
+        let since = age(since_renewal.max(0).unsigned_abs());
+        return no_leader(&format!(
+            "the leader {} hasn't renewed its lease for {since}, and no replica took over",
+            leader.holder
+        ));
+    }
+
+    if leader.is_gone {
+        let until_expiry = leader.lease_seconds.saturating_sub(since_renewal);
+        let left = age(until_expiry.max(1).unsigned_abs());
+        return InstallCheck::warning(
+            format!(
+                "the Lease's holder, pod {}, is gone, and no replica leads yet",
+                leader.pod()
+            ),
+            format!("statuses and proxies are not updated until the Lease expires in {left}"),
+        );
+    }
+    InstallCheck::passed(format!("{} is the leader", leader.pod()))
+}
+
+fn no_leader(text: &str) -> InstallCheck {
+    InstallCheck::failed(
+        text,
+        "statuses and proxies are not updated until a leader is elected: check the agent's log",
+    )
 }
 
 /// Whether the certificates of the control plane are there and valid.
 pub(super) fn certificates(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    const DAY: i64 = 86_400;
     let Some(running) = &facts.running else {
         return Vec::new();
     };
-    let namespace = &plan.options.namespace;
-    let anew = |name: &str| {
-        let delete = ShellCommand::new("kubectl delete secret")
-            .argument(name)
-            .namespace(namespace);
-        format!("{delete}, then kubectl gateway upgrade")
-    };
+
     let mut checks = Vec::new();
-    let mut first: Option<&Validity> = None;
-    for (name, known) in &running.certificates {
-        match known {
+    let mut validities = Vec::new();
+    for (secret, certificate) in &running.certificates {
+        match certificate {
             Ok(Some(validity)) => {
-                let left = i64::try_from(validity.ends)
-                    .unwrap_or(i64::MAX)
-                    .saturating_sub(running.now);
-                if left < 0 {
-                    checks.push(InstallCheck::failed(
-                        format!("the certificate in Secret {name} expired on {}", validity.day),
-                        anew(name),
-                    ));
-                } else if left < EXPIRY_WARNING_DAYS * DAY {
-                    checks.push(InstallCheck::warning(
-                        format!("the certificate in Secret {name} expires on {}", validity.day),
-                        anew(name),
-                    ));
-                }
-                first = first.filter(|known| known.ends <= validity.ends).or(Some(validity));
+                checks.extend(check_expiry(&plan.options.namespace, secret, validity, running.now));
+                validities.push(validity);
             }
             Ok(None) => checks.push(InstallCheck::failed(
-                format!("Secret {name} has no certificate"),
+                format!("Secret {secret} has no certificate"),
                 "kubectl gateway upgrade",
             )),
             Err(why) => {
@@ -203,57 +185,77 @@ pub(super) fn certificates(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<
             }
         }
     }
-    if let (true, Some(first)) = (checks.is_empty(), first) {
+
+    if checks.is_empty()
+        && let Some(earliest) = validities.iter().min_by_key(|validity| validity.ends)
+    {
         checks.push(InstallCheck::passed(format!(
             "certificates are valid until {}",
-            first.day
+            earliest.day
         )));
     }
     checks
 }
 
+/// The check for a certificate that has expired at the time `now`, or expires soon.
+fn check_expiry(namespace: &str, secret: &str, validity: &Validity, now: i64) -> Option<InstallCheck> {
+    let ends = i64::try_from(validity.ends).unwrap_or(i64::MAX);
+    let seconds_left = ends.saturating_sub(now);
+    if seconds_left >= EXPIRY_WARNING_DAYS * SECONDS_PER_DAY {
+        return None;
+    }
+
+    let delete = ShellCommand::new("kubectl delete secret")
+        .argument(secret)
+        .namespace(namespace);
+    let fix = format!("{delete}, then kubectl gateway upgrade");
+    let day = &validity.day;
+    Some(if seconds_left < 0 {
+        InstallCheck::failed(format!("the certificate in Secret {secret} expired on {day}"), fix)
+    } else {
+        InstallCheck::warning(format!("the certificate in Secret {secret} expires on {day}"), fix)
+    })
+}
+
 /// Whether the API server trusts the webhook that injects the zone into proxy pods.
 pub(super) fn webhooks(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let mut wanted = plan
-        .objects
-        .iter()
-        .filter(|object| object.kind == InstallKind::MutatingWebhookConfiguration);
-    let Some(wanted) = wanted.next() else { return Vec::new() };
-    let there = facts.existing.get(&key(wanted));
-    let authority = there.and_then(|there| there.pointer("/webhooks/0/clientConfig/caBundle")?.as_str());
+    let kind = InstallKind::MutatingWebhookConfiguration;
+    let Some(wanted) = plan.objects.iter().find(|object| object.kind == kind) else {
+        return Vec::new();
+    };
+
     let effect = "new proxies don't get their topology zone";
-    vec![match (there, authority) {
-        (_, Some(text)) if !text.is_empty() => InstallCheck::passed("the topology injector webhook has a CA bundle"),
-        (Some(Value::Object(_)), _) => InstallCheck::warning(
+    let check = match facts.existing.get(&key(wanted)) {
+        Some(webhook) if has_ca_bundle(webhook) => {
+            InstallCheck::passed("the topology injector webhook has a CA bundle")
+        }
+        Some(_) => InstallCheck::warning(
             format!("the webhook {} has no CA bundle yet, so {effect}", wanted.name),
             "the leader agent sets it",
         ),
-        _ => InstallCheck::warning(
+        None => InstallCheck::warning(
             format!("the webhook {} doesn't exist, so {effect}", wanted.name),
             "kubectl gateway upgrade",
         ),
-    }]
+    };
+    vec![check]
 }
 
 /// Whether the versions of this program, the agent and the Envoys are compatible.
 pub(super) fn versions(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let Some(InstallationHealth {
-        agent_version: Ok(found),
-        ..
-    }) = &facts.running
-    else {
-        return Vec::new();
-    };
-    check_versions(found)
+    // If the agent doesn't respond, the check of the agents reports that.
+    match facts.running.as_ref().map(|running| &running.agent_version) {
+        Some(Ok(found)) => check_versions(found),
+        Some(Err(_)) | None => Vec::new(),
+    }
 }
 
 /// Whether the proxies have the current configuration.
 pub(super) fn fleet(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    facts
-        .running
-        .as_ref()
-        .map(|running| check_proxies(&running.proxies))
-        .unwrap_or_default()
+    match &facts.running {
+        Some(running) => check_proxies(&running.proxies),
+        None => Vec::new(),
+    }
 }
 
 /// The checks for an agent outside a cluster: whether it responds, its version and its proxies.
@@ -263,11 +265,10 @@ pub fn check_standalone(
 ) -> Vec<InstallCheck> {
     match agent {
         Ok(found) => {
-            let answers = InstallCheck::passed("the agent responds");
-            std::iter::once(answers)
-                .chain(check_versions(found))
-                .chain(check_proxies(proxies))
-                .collect()
+            let mut checks = vec![InstallCheck::passed("the agent responds")];
+            checks.extend(check_versions(found));
+            checks.extend(check_proxies(proxies));
+            checks
         }
         Err(why) => {
             vec![InstallCheck::failed(
@@ -284,35 +285,40 @@ pub fn check_objects(rows: &ValueOrReason<Vec<StatusRow>>) -> Vec<InstallCheck> 
         Ok(rows) => rows,
         Err(why) => return vec![InstallCheck::unknown("whether Gateways and Routes serve", why)],
     };
-    let check = |(state, mark): (ObjectState, Mark)| {
-        let mut alike = rows.iter().filter(|row| row.state == state);
-        let StatusRow { object, layer, why, .. } = alike.next()?;
-        let more = Some(alike.count())
-            .filter(|more| *more > 0)
-            .map(|more| format!(" (and {more} more)"));
-        let place = if *layer == Some(LayerName::Warming) {
-            "traffic to "
-        } else {
-            ""
-        };
-        let unknown = if state == ObjectState::Unknown {
-            "unknown, because "
-        } else {
-            ""
-        };
-        let text = format!("{place}{object}{}: {unknown}{why}", more.unwrap_or_default());
-        Some(InstallCheck {
-            mark,
-            text,
-            fix: Some(object.explain_command().into()),
-        })
-    };
-    let marks = [
+
+    let mut checks = Vec::new();
+    for (state, mark) in [
         (ObjectState::Broken, Mark::No),
         (ObjectState::Unknown, Mark::Unknown),
         (ObjectState::Warning, Mark::Warning),
-    ];
-    marks.into_iter().filter_map(check).collect()
+    ] {
+        let mut in_state = rows.iter().filter(|row| row.state == state);
+        if let Some(first) = in_state.next() {
+            checks.push(InstallCheck {
+                mark,
+                text: describe_row(first, in_state.count()),
+                fix: Some(first.object.explain_command().into()),
+            });
+        }
+    }
+    checks
+}
+
+/// The object of `row` and its problem. `others` is the number of further objects in the same state.
+fn describe_row(row: &StatusRow, others: usize) -> String {
+    let mut subject = row.object.to_string();
+    if row.layer == Some(LayerName::Warming) {
+        subject = format!("traffic to {subject}");
+    }
+    if others > 0 {
+        subject += &format!(" (and {others} more)");
+    }
+
+    if row.state == ObjectState::Unknown {
+        format!("{subject}: unknown, because {}", row.why)
+    } else {
+        format!("{subject}: {}", row.why)
+    }
 }
 
 fn check_versions(found: &ComponentVersions) -> Vec<InstallCheck> {
@@ -322,19 +328,15 @@ fn check_versions(found: &ComponentVersions) -> Vec<InstallCheck> {
             "the plugin, agent and proxy versions are compatible",
         )];
     }
-    let check = |VersionSkew {
-                     works,
-                     message: _,
-                     cause,
-                     fix,
-                 }: VersionSkew| {
-        if works {
-            InstallCheck::warning(cause, fix)
-        } else {
-            InstallCheck::failed(cause, fix)
-        }
-    };
-    problems.into_iter().map(check).collect()
+    problems.into_iter().map(check_skew).collect()
+}
+
+fn check_skew(skew: VersionSkew) -> InstallCheck {
+    if skew.works {
+        InstallCheck::warning(skew.cause, skew.fix)
+    } else {
+        InstallCheck::failed(skew.cause, skew.fix)
+    }
 }
 
 fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
@@ -342,28 +344,30 @@ fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
         Ok(list) => list,
         Err(why) => return vec![InstallCheck::unknown("proxy status", why)],
     };
-    let ailing: Vec<&ProxyRow> = list
+    let unhealthy: Vec<&ProxyRow> = list
         .items
         .iter()
         .filter(|proxy| proxy.state != ProxyState::Current)
         .collect();
-    let mut checks: Vec<InstallCheck> = ailing
-        .iter()
-        .take(MAX_LISTED_PROXIES)
-        .map(|proxy| check_proxy(proxy))
-        .collect();
-    if let Some(more) = ailing.len().checked_sub(MAX_LISTED_PROXIES).filter(|more| *more > 0) {
-        checks.push(InstallCheck::warning(
-            format!("{} not listed here may have problems too", proxies(more)),
-            "kubectl gateway proxies",
-        ));
-    }
-    if checks.is_empty() {
-        checks.push(InstallCheck::passed(match list.items.len() {
+    if unhealthy.is_empty() {
+        let text = match list.items.len() {
             0 => "there is no Gateway, so there are no proxies".to_owned(),
             1 => "the proxy has the current configuration".to_owned(),
-            all => format!("all {all} proxies have the current configuration"),
-        }));
+            count => format!("all {count} proxies have the current configuration"),
+        };
+        return vec![InstallCheck::passed(text)];
+    }
+
+    let mut checks = Vec::new();
+    for proxy in unhealthy.iter().take(MAX_LISTED_PROXIES) {
+        checks.push(check_proxy(proxy));
+    }
+    if unhealthy.len() > MAX_LISTED_PROXIES {
+        let more = proxies(unhealthy.len() - MAX_LISTED_PROXIES);
+        checks.push(InstallCheck::warning(
+            format!("{more} not listed here may have problems too"),
+            "kubectl gateway proxies",
+        ));
     }
     checks
 }
@@ -376,12 +380,12 @@ fn check_proxy(proxy: &ProxyRow) -> InstallCheck {
         why,
         ..
     } = proxy;
-    let name = if name.is_empty() {
+    let subject = if name.is_empty() {
         "proxies".to_owned()
     } else {
         format!("proxy {name}")
     };
-    let text = format!("{name} of Gateway {}: {why}", gateways.join(", "));
+    let text = format!("{subject} of Gateway {}: {why}", gateways.join(", "));
     let fix = match gateways.first().and_then(|gateway| gateway.split_once('/')) {
         Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name).to_string(),
         None => "kubectl gateway proxies -o wide".to_owned(),

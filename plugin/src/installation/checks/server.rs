@@ -4,8 +4,9 @@ use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
 use crate::installation::version::{OLDEST_KUBERNETES, Version, version};
 
-/// The range of Kubernetes minor versions that Envoy Gateway 1.9 and this project are tested with.
-const TESTED: (u64, u64) = (33, 36);
+/// The oldest and the newest minor version of Kubernetes that Envoy Gateway 1.9 and this project are tested with.
+const OLDEST_TESTED: u64 = 33;
+const NEWEST_TESTED: u64 = 36;
 
 pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let server = facts.kubernetes_version.trim_start_matches('v');
@@ -18,18 +19,17 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
             format!("Kubernetes {server} is too old"),
             "Gateway API needs 1.30 or newer",
         ),
-        Some(Version(1, minor, ..)) if (TESTED.0..=TESTED.1).contains(&minor) => {
-            let count = plan.objects.len();
-            let rights = if facts.denied.is_empty() && facts.running.is_none() {
-                format!(", you may create all {count} objects")
-            } else {
-                String::new()
-            };
-            InstallCheck::passed(format!("Kubernetes 1.{minor}{rights}"))
+        Some(Version(1, minor, ..)) if (OLDEST_TESTED..=NEWEST_TESTED).contains(&minor) => {
+            let mut text = format!("Kubernetes 1.{minor}");
+            let is_preflight = facts.running.is_none();
+            if is_preflight && facts.denied.is_empty() {
+                text += &format!(", you may create all {} objects", plan.objects.len());
+            }
+            InstallCheck::passed(text)
         }
         Some(_) => InstallCheck::warning(
             format!("Kubernetes {server}"),
-            format!("it should work, but only 1.{} to 1.{} are tested", TESTED.0, TESTED.1),
+            format!("it should work, but only 1.{OLDEST_TESTED} to 1.{NEWEST_TESTED} are tested"),
         ),
     };
     vec![check]

@@ -287,9 +287,9 @@ fn health_check_failures_are_listed_in_causal_order() {
         "bad: proxy envoy-1 of Gateway infra/edge: rejected: kubectl gateway explain gateway/edge -n infra",
     ];
     assert_eq!(bad.len(), begins.len(), "{bad:#?}");
-    bad.iter()
-        .zip(begins)
-        .for_each(|(line, begin)| assert!(line.starts_with(begin), "{begin}\nnot in {line}"));
+    for (line, begin) in bad.iter().zip(begins) {
+        assert!(line.starts_with(begin), "{begin}\nnot in {line}");
+    }
 }
 
 #[test]
@@ -831,9 +831,9 @@ fn missing_or_terminating_namespace_fails_preflight() {
 fn hint_names_installed_channel_and_safe_upgrades_blocks_experimental() {
     let facts = |channel: &str| {
         let mut definitions = gateway_api("v1.5.1", ALL);
-        definitions
-            .values_mut()
-            .for_each(|definition| definition.channel = Some(channel.to_owned()));
+        for definition in definitions.values_mut() {
+            definition.channel = Some(channel.to_owned());
+        }
         ClusterState {
             definitions: Some(definitions),
             safe_upgrades: channel == "standard",

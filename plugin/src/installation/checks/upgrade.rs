@@ -1,115 +1,119 @@
 //! Checks of what an installation would change about the control plane that runs now.
 
-use crate::installation::checks::{InstallCheck, InstallPlan};
-use crate::installation::facts::behavior::BehaviorNotice;
-use crate::installation::facts::{ClusterState, ControlPlane};
-use crate::installation::settings::PreviousInstall;
-use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
+use gateway_shared::install::{CONFIG_MAP, InstallKind, VERSION};
 use gateway_shared::names::FLEET_MANAGED_BY;
 use gateway_shared::reports::shell::ShellCommand;
 
+use crate::installation::checks::{InstallCheck, InstallPlan, managers};
+use crate::installation::facts::ClusterState;
+use crate::installation::facts::behavior::BehaviorNotice;
+use crate::installation::objects::label;
+use crate::installation::settings::PreviousInstall;
+
+/// How many objects a notice of changed behavior names.
+const MAX_NAMED_OBJECTS: usize = 3;
+
 /// Checks for an image override left over from another version.
 pub(super) fn image(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let namespace = &plan.options.namespace;
-    let there = facts
-        .existing
-        .get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
-    let version = there.and_then(|there| ControlPlane::of(there).version);
-    match (plan.kept_image, version) {
-        (Some(image), Some(version)) if version != plan.options.version => vec![InstallCheck::failed(
-            format!(
-                "image {image} was set for {version} and would keep running, labeled as {}",
-                plan.options.version
-            ),
-            format!("pass the image for {}: --image", plan.options.version),
-        )],
-        _ => Vec::new(),
+    let new_version = plan.options.version.as_str();
+    if let Some(image) = plan.kept_image
+        && let Some(deployment) = managers::deployment(facts, plan)
+        && let Some(old_version) = label(deployment, VERSION)
+        && old_version != new_version
+    {
+        return vec![InstallCheck::failed(
+            format!("image {image} was set for {old_version} and would keep running, labeled as {new_version}"),
+            format!("pass the image for {new_version}: --image"),
+        )];
     }
+    Vec::new()
 }
 
 /// Checks for a change of namespace mode, which can leave proxies where the agent may no longer manage them.
 pub(super) fn mode(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let namespace = &plan.options.namespace;
-    let config = facts
-        .existing
-        .get(&(InstallKind::ConfigMap, Some(namespace.clone()), CONFIG_MAP.to_owned()));
-    let before = PreviousInstall::of(None, config)
-        .config_file()
-        .file
-        .gateway_namespace_mode();
-    let after = plan.options.config.file.gateway_namespace_mode();
-    let (label, value) = FLEET_MANAGED_BY;
-    match (before, after) {
-        (false, true) if config.is_some() => vec![InstallCheck::warning(
+    let Some(config_map) = facts.existing_in(namespace, InstallKind::ConfigMap, CONFIG_MAP) else {
+        return Vec::new();
+    };
+    let old_config = PreviousInstall::from_objects(None, Some(config_map)).config_file().file;
+
+    let were_beside_gateways = old_config.gateway_namespace_mode();
+    let will_be_beside_gateways = plan.options.config.file.gateway_namespace_mode();
+    if were_beside_gateways == will_be_beside_gateways {
+        Vec::new()
+    } else if will_be_beside_gateways {
+        vec![InstallCheck::warning(
             "proxies move to the namespaces of their Gateways, where their Services get new addresses",
             "update DNS records and other clients to the addresses in each Gateway's status",
-        )],
-        (true, false) => vec![InstallCheck::warning(
-            format!(
-                "the agent can no longer manage the proxies in the namespaces of their Gateways, so they keep \
-                 running unchanged; new proxies with new addresses are created in {namespace}"
-            ),
-            format!(
-                "once the new proxies serve traffic: {}",
-                ShellCommand::new(
-                    "kubectl delete deployments,daemonsets,services,configmaps,serviceaccounts,hpa,pdb -A"
-                )
-                .selector(label, value)
-                .joined("--field-selector metadata.namespace!=", namespace)
-            ),
-        )],
-        (false, _) | (true, true) => Vec::new(),
+        )]
+    } else {
+        vec![abandoned_proxies(namespace)]
     }
+}
+
+/// The warning for proxies that stay beside their Gateways when new ones are created in `namespace`.
+fn abandoned_proxies(namespace: &str) -> InstallCheck {
+    let (label, value) = FLEET_MANAGED_BY;
+    let delete =
+        ShellCommand::new("kubectl delete deployments,daemonsets,services,configmaps,serviceaccounts,hpa,pdb -A")
+            .selector(label, value)
+            .joined("--field-selector metadata.namespace!=", namespace);
+    InstallCheck::warning(
+        format!(
+            "the agent can no longer manage the proxies in the namespaces of their Gateways, so they keep running \
+             unchanged; new proxies with new addresses are created in {namespace}"
+        ),
+        format!("once the new proxies serve traffic: {delete}"),
+    )
 }
 
 /// Before a take-over, names the objects whose traffic will differ on purpose.
 pub(super) fn behavior(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    /// How many objects a check names.
-    const NAMED: usize = 3;
-    let check = |BehaviorNotice { objects, change }: &BehaviorNotice| {
-        let named = objects.iter().take(NAMED).cloned().collect::<Vec<_>>().join(", ");
-        let more = if objects.len() > NAMED {
-            format!(" and {} more", objects.len() - NAMED)
-        } else {
-            String::new()
-        };
-        InstallCheck::warning(format!("{named}{more} will behave differently"), *change)
-    };
-    facts
-        .differences
-        .notices
-        .iter()
-        .filter(|_| plan.take_over)
-        .map(check)
-        .collect()
+    if !plan.take_over {
+        return Vec::new();
+    }
+    facts.differences.notices.iter().map(behavior_warning).collect()
 }
 
-/// What to do about them.
-const ACCEPT: &str = "to continue anyway, pass --accept-differences";
+fn behavior_warning(BehaviorNotice { objects, change }: &BehaviorNotice) -> InstallCheck {
+    let named: Vec<&str> = objects.iter().take(MAX_NAMED_OBJECTS).map(String::as_str).collect();
+    let mut subject = named.join(", ");
+    if objects.len() > MAX_NAMED_OBJECTS {
+        subject += &format!(" and {} more", objects.len() - MAX_NAMED_OBJECTS);
+    }
+    InstallCheck::warning(format!("{subject} will behave differently"), *change)
+}
 
 /// Checks for objects that would fail closed or be partly ignored, and for proxies that would be downgraded. They block
 /// the installation until the user accepts that.
 pub(super) fn differences(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let check = |text: String, fix: &str| match plan.accept_differences {
-        true => InstallCheck::warning(text, "accepted by --accept-differences"),
-        false => InstallCheck::failed(text, fix),
+    let failed_unless_accepted = |text: String, fix: &str| {
+        if plan.accept_differences {
+            InstallCheck::warning(text, "accepted by --accept-differences")
+        } else {
+            InstallCheck::failed(text, fix)
+        }
     };
+
     let mut checks = Vec::new();
     for difference in &facts.differences.found {
-        let what = if difference.closes {
+        let effect = if difference.closes {
             "would fail closed"
         } else {
             "would be partly ignored"
         };
-        checks.push(check(
-            format!("{} {what}: {}", difference.object, difference.words),
-            ACCEPT,
+        let text = format!("{} {effect}: {}", difference.object, difference.words);
+        checks.push(failed_unless_accepted(
+            text,
+            "to continue anyway, pass --accept-differences",
         ));
     }
     for difference in &facts.differences.downgrades {
+        let text = format!("{}: {}", difference.object, difference.words);
         let fix = "change the Gateway's EnvoyProxy (container.image sets the image), or pass --accept-differences";
-        checks.push(check(format!("{}: {}", difference.object, difference.words), fix));
+        checks.push(failed_unless_accepted(text, fix));
     }
+
     let unlisted = &facts.differences.unlisted;
     if !unlisted.is_empty() {
         let why = format!("you may not list {}", unlisted.join(", "));

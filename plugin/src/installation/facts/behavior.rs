@@ -3,6 +3,8 @@
 use gateway_shared::api::kinds::ObjectKind;
 use serde_json::Value;
 
+use crate::installation::objects::string_at;
+
 /// A change of behavior, and the objects that it concerns.
 #[derive(Clone, Debug)]
 pub struct BehaviorNotice {
@@ -12,102 +14,114 @@ pub struct BehaviorNotice {
     pub change: &'static str,
 }
 
-/// A kind, whether an object's `spec` uses the feature, and what changes.
-type BehaviorChange = (&'static str, fn(&Value) -> bool, &'static str);
+/// A feature whose traffic differs.
+struct BehaviorChange {
+    /// The kind that has the feature.
+    kind: &'static str,
+    /// Whether an object's `spec` uses it.
+    is_used: fn(&Value) -> bool,
+    /// What changes.
+    change: &'static str,
+}
 
 const CHANGES: &[BehaviorChange] = &[
-    (
-        "HTTPRoute",
-        |spec| values_at(spec, "rules.retry").next().is_some(),
-        "`retry` also repeats idempotent requests after a reset or a per-try timeout",
-    ),
-    (
-        "HTTPRoute",
-        |spec| {
-            values_at(spec, "rules.filters.requestRedirect")
-                .any(|it| it.get("scheme").is_some() && it.get("hostname").is_none())
-        },
-        "a redirect to another scheme no longer keeps the port of the request's Host header",
-    ),
-    (
-        "SecurityPolicy",
-        |spec| {
-            spec.get("oidc").is_some()
-                && values_at(spec, "authorization.rules.principal.clientCIDRs")
-                    .next()
-                    .is_some()
-        },
-        "a denied address gets 403 before the OIDC login, not after it",
-    ),
-    (
-        "BackendTrafficPolicy",
-        |spec| {
-            let mut rules = values_at(spec, "rateLimit.local.rules").chain(values_at(spec, "rateLimit.global.rules"));
-            rules.any(|rule| {
-                ["clientSelectors.sourceCIDR", "clientSelectors.path"]
-                    .iter()
-                    .any(|it| values_at(rule, it).count() > 1)
-            })
-        },
-        "all `sourceCIDR` and `path` selectors of a rate limit rule must match, not only the last",
-    ),
-    (
-        "BackendTrafficPolicy",
-        |spec| values_at(spec, "healthCheck.active.http").next().is_some(),
-        "HTTP health checks use HTTP/2 if the backend's protocol is HTTP/2 or gRPC",
-    ),
-    (
-        "EnvoyProxy",
-        |spec| {
-            values_at(spec, "telemetry.accessLog.settings").any(|setting| {
-                let has = |path| values_at(setting, path).next().is_some();
-                has("format.text") && !has("format.json") && !(has("format.type") && has("sinks"))
-            })
-        },
-        "an access log with `format.text` is written as that text, not as the default JSON",
-    ),
+    BehaviorChange {
+        kind: "HTTPRoute",
+        is_used: |spec| has_value_at(spec, "rules.retry"),
+        change: "`retry` also repeats idempotent requests after a reset or a per-try timeout",
+    },
+    BehaviorChange {
+        kind: "HTTPRoute",
+        is_used: redirects_to_scheme_without_hostname,
+        change: "a redirect to another scheme no longer keeps the port of the request's Host header",
+    },
+    BehaviorChange {
+        kind: "SecurityPolicy",
+        is_used: combines_oidc_with_client_cidrs,
+        change: "a denied address gets 403 before the OIDC login, not after it",
+    },
+    BehaviorChange {
+        kind: "BackendTrafficPolicy",
+        is_used: repeats_rate_limit_selector,
+        change: "all `sourceCIDR` and `path` selectors of a rate limit rule must match, not only the last",
+    },
+    BehaviorChange {
+        kind: "BackendTrafficPolicy",
+        is_used: |spec| has_value_at(spec, "healthCheck.active.http"),
+        change: "HTTP health checks use HTTP/2 if the backend's protocol is HTTP/2 or gRPC",
+    },
+    BehaviorChange {
+        kind: "EnvoyProxy",
+        is_used: has_text_log_written_as_json,
+        change: "an access log with `format.text` is written as that text, not as the default JSON",
+    },
 ];
 
+fn redirects_to_scheme_without_hostname(spec: &Value) -> bool {
+    values_at(spec, "rules.filters.requestRedirect")
+        .iter()
+        .any(|redirect| redirect.get("scheme").is_some() && redirect.get("hostname").is_none())
+}
+
+fn combines_oidc_with_client_cidrs(spec: &Value) -> bool {
+    spec.get("oidc").is_some() && has_value_at(spec, "authorization.rules.principal.clientCIDRs")
+}
+
+fn repeats_rate_limit_selector(spec: &Value) -> bool {
+    let mut rules = values_at(spec, "rateLimit.local.rules");
+    rules.extend(values_at(spec, "rateLimit.global.rules"));
+    rules.iter().any(|rule| {
+        values_at(rule, "clientSelectors.sourceCIDR").len() > 1 || values_at(rule, "clientSelectors.path").len() > 1
+    })
+}
+
+/// Whether an access log has a text format that Envoy Gateway ignores, which it does without a `type` or `sinks`.
+fn has_text_log_written_as_json(spec: &Value) -> bool {
+    values_at(spec, "telemetry.accessLog.settings").iter().any(|setting| {
+        let has_only_text = has_value_at(setting, "format.text") && !has_value_at(setting, "format.json");
+        let is_complete = has_value_at(setting, "format.type") && has_value_at(setting, "sinks");
+        has_only_text && !is_complete
+    })
+}
+
 /// The values at a dotted path, through any lists on the way.
-fn values_at<'v>(value: &'v Value, path: &str) -> std::vec::IntoIter<&'v Value> {
-    let items = |value: &'v Value| value.as_array().map_or(std::slice::from_ref(value), Vec::as_slice);
-    let step = |found: Vec<&'v Value>, field| {
-        found
-            .into_iter()
-            .filter_map(|it| it.get(field))
-            .flat_map(items)
-            .collect()
-    };
-    path.split('.').fold(vec![value], step).into_iter()
+fn values_at<'v>(value: &'v Value, path: &str) -> Vec<&'v Value> {
+    let mut values = vec![value];
+    for field in path.split('.') {
+        let mut children = Vec::new();
+        for parent in values {
+            match parent.get(field) {
+                Some(Value::Array(items)) => children.extend(items),
+                Some(child) => children.push(child),
+                None => {}
+            }
+        }
+        values = children;
+    }
+    values
+}
+
+fn has_value_at(value: &Value, path: &str) -> bool {
+    !values_at(value, path).is_empty()
 }
 
 /// The changes that concern any of `objects`.
 pub fn notices(objects: &[(ObjectKind, Value)]) -> Vec<BehaviorNotice> {
-    let notice = |(kind, uses, change): &BehaviorChange| {
-        let using = objects
-            .iter()
-            .filter(|(of, it)| of.names().kind == *kind && it.get("spec").is_some_and(uses));
-        let text = |object: &Value, pointer| {
-            object
-                .pointer(pointer)
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-                .to_owned()
-        };
-        let name = |(_, it): &(_, Value)| {
-            format!(
-                "{kind} {}/{}",
-                text(it, "/metadata/namespace"),
-                text(it, "/metadata/name")
-            )
-        };
-        Some(BehaviorNotice {
-            objects: using.map(name).collect(),
-            change,
-        })
-        .filter(|notice| !notice.objects.is_empty())
-    };
-    CHANGES.iter().filter_map(notice).collect()
+    let mut notices = Vec::new();
+    for &BehaviorChange { kind, is_used, change } in CHANGES {
+        let mut users = Vec::new();
+        for (object_kind, object) in objects {
+            if object_kind.names().kind == kind && object.get("spec").is_some_and(is_used) {
+                let namespace = string_at(object, "/metadata/namespace").unwrap_or_default();
+                let name = string_at(object, "/metadata/name").unwrap_or_default();
+                users.push(format!("{kind} {namespace}/{name}"));
+            }
+        }
+        if !users.is_empty() {
+            notices.push(BehaviorNotice { objects: users, change });
+        }
+    }
+    notices
 }
 
 #[cfg(test)]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use kube::api::{Api, ApiResource, DynamicObject, ListParams};
 use kube::core::ObjectMeta;
-use kube::discovery::{Discovery, Scope, verbs};
+use kube::discovery::{ApiGroup, Discovery, Scope, verbs};
 
 use crate::cluster::Cluster;
 use crate::exit::Failure;
@@ -19,43 +19,53 @@ type Kind = (String, String);
 /// # Errors
 /// When a kind can't be listed, which leaves the result unknown.
 pub async fn find(cluster: &Cluster, namespace: &str) -> Result<Vec<String>, Failure> {
-    let known = cluster
-        .request("list all kinds", Discovery::new(cluster.client.clone()).run())
-        .await?;
-    let all = known
-        .groups()
-        .flat_map(kube::discovery::ApiGroup::resources_by_stability);
-    let namespaced: Vec<_> = all
-        .filter(|(_, capabilities)| capabilities.scope == Scope::Namespaced)
-        .collect();
-    let kinds: BTreeSet<Kind> = namespaced
-        .iter()
-        .map(|(resource, _)| (resource.group.clone(), resource.kind.clone()))
-        .collect();
+    let request = Discovery::new(cluster.client.clone()).run();
+    let discovery = cluster.request("list all kinds", request).await?;
+
+    let mut namespaced_kinds = BTreeSet::new();
+    let mut listable = Vec::new();
+    for (resource, capabilities) in discovery.groups().flat_map(ApiGroup::resources_by_stability) {
+        if capabilities.scope != Scope::Namespaced {
+            continue;
+        }
+        namespaced_kinds.insert((resource.group.clone(), resource.kind.clone()));
+        if capabilities.supports_operation(verbs::LIST) {
+            listable.push(resource);
+        }
+    }
+
     let mut foreign = Vec::new();
-    for (resource, _) in namespaced
-        .iter()
-        .filter(|(_, capabilities)| capabilities.supports_operation(verbs::LIST))
-    {
-        let api: Api<DynamicObject> = Api::namespaced_with(cluster.client.clone(), namespace, resource);
-        let what = format!("list {} in namespace {namespace}", resource.plural);
-        let found = cluster
-            .request(&what, none_if_not_found(api.list_metadata(&ListParams::default())))
-            .await?;
-        let items = found.into_iter().flat_map(|list| list.items).map(|item| item.metadata);
-        let names = items
-            .filter(|metadata| is_foreign(resource, metadata, &kinds))
-            .filter_map(|metadata| metadata.name);
-        foreign.extend(names.map(|name| format!("{} {name}", resource.kind)));
+    for resource in &listable {
+        for metadata in list_metadata(cluster, namespace, resource).await? {
+            if is_foreign(resource, &metadata, &namespaced_kinds)
+                && let Some(name) = &metadata.name
+            {
+                foreign.push(format!("{} {name}", resource.kind));
+            }
+        }
     }
     Ok(foreign)
+}
+
+/// The metadata of the objects of `resource` in `namespace`; none if its CRD has been deleted meanwhile.
+async fn list_metadata(cluster: &Cluster, namespace: &str, resource: &ApiResource) -> Result<Vec<ObjectMeta>, Failure> {
+    let api: Api<DynamicObject> = Api::namespaced_with(cluster.client.clone(), namespace, resource);
+    let what = format!("list {} in namespace {namespace}", resource.plural);
+    let params = ListParams::default();
+    match cluster
+        .request(&what, none_if_not_found(api.list_metadata(&params)))
+        .await?
+    {
+        Some(list) => Ok(list.items.into_iter().map(|item| item.metadata).collect()),
+        None => Ok(Vec::new()),
+    }
 }
 
 /// Whether an object is foreign: not created by Kubernetes itself, not owned by another object in the namespace (whose
 /// kind is among `namespaced`), and not being deleted.
 fn is_foreign(resource: &ApiResource, metadata: &ObjectMeta, namespaced: &BTreeSet<Kind>) -> bool {
     let name = metadata.name.as_deref().unwrap_or_default();
-    let of_the_cluster = match (resource.group.as_str(), resource.kind.as_str()) {
+    let is_automatic = match (resource.group.as_str(), resource.kind.as_str()) {
         ("", "ConfigMap") => name == "kube-root-ca.crt",
         ("", "ServiceAccount") => name == "default",
         // Our leader election Lease, which the last leader may have written again.
@@ -64,12 +74,12 @@ fn is_foreign(resource: &ApiResource, metadata: &ObjectMeta, namespaced: &BTreeS
         ("", "Endpoints" | "Event") | ("events.k8s.io", "Event") => true,
         _ => false,
     };
-    let follows = metadata.owner_references.iter().flatten().any(|owner| {
+    let is_owned_in_namespace = metadata.owner_references.iter().flatten().any(|owner| {
         let group = owner.api_version.split_once('/').map_or("", |(group, _)| group);
         namespaced.contains(&(group.to_owned(), owner.kind.clone()))
     });
     // Objects without a UID, such as pod metrics, aren't stored.
-    metadata.uid.is_some() && metadata.deletion_timestamp.is_none() && !of_the_cluster && !follows
+    metadata.uid.is_some() && metadata.deletion_timestamp.is_none() && !is_automatic && !is_owned_in_namespace
 }
 
 /// A short phrase for why the contents of a namespace are unknown.

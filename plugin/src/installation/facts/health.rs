@@ -3,6 +3,7 @@
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_shared::infra::rollout::{PodState, pod_readiness};
 use gateway_shared::install::{InstallKind, NAME, SECRETS, Validity, validity};
 use gateway_shared::reading::read;
 use gateway_shared::reports::proxies::ProxyList;
@@ -14,7 +15,7 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live;
-use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE};
+use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE, string_at};
 use crate::installation::skew::ComponentVersions;
 use crate::installation::waiting::rollout::{RolloutProgress, progress};
 
@@ -60,7 +61,7 @@ impl InstallationHealth {
             certificates.push((name, certificate(cluster, namespace, name).await.map_err(why)));
         }
         Self {
-            rollout: agents(cluster, namespace).await.map_err(why),
+            rollout: agent_rollout(cluster, namespace).await.map_err(why),
             leader: leader(cluster, namespace).await.map_err(why),
             certificates,
             agent_version: Err("it wasn't queried".to_owned()),
@@ -74,54 +75,46 @@ fn why(failure: Failure) -> String {
     failure.to_string()
 }
 
-async fn agents(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProgress>, Failure> {
+async fn agent_pods(cluster: &Cluster, namespace: &str) -> Result<Vec<Pod>, Failure> {
+    let request = live::list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
+    cluster.request("list pods", request).await
+}
+
+async fn agent_rollout(cluster: &Cluster, namespace: &str) -> Result<Option<RolloutProgress>, Failure> {
     let Some(found) = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await? else {
         return Ok(None);
     };
     let deployment: Deployment = read(&found).unwrap_or_default();
-    let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
-    let pods = cluster.request("list pods", pods).await.unwrap_or_default();
+    let pods = agent_pods(cluster, namespace).await.unwrap_or_default();
     Ok(Some(progress(&deployment, &pods)))
 }
 
 async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Failure> {
-    let found = live::get(cluster, InstallKind::Lease, Some(namespace), LEASE).await?;
-    let Some(leader) = found.as_ref().map(Leader::of) else {
+    let Some(lease) = live::get(cluster, InstallKind::Lease, Some(namespace), LEASE).await? else {
         return Ok(None);
     };
-    // Listed after the Lease is read, so that a new holder is among them.
-    let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
-    let is_holder = |pod: &Pod| {
-        let phase = pod.status.as_ref().and_then(|status| status.phase.as_deref());
-        pod.metadata.name.as_deref() == Some(leader.pod()) && !matches!(phase, Some("Succeeded" | "Failed"))
-    };
-    let is_gone = cluster
-        .request("list pods", pods)
-        .await
-        .is_ok_and(|pods| !pods.iter().any(is_holder));
-    Ok(Some(Leader { is_gone, ..leader }))
+    let mut leader = Leader::from_lease(&lease);
+
+    // The pods are listed after the Lease is read, so that a new holder is among them. Without them the Lease decides
+    // alone, and shows a holder that is gone once it expires.
+    if let Ok(pods) = agent_pods(cluster, namespace).await {
+        let holder = pods
+            .iter()
+            .find(|pod| pod.metadata.name.as_deref() == Some(leader.pod()));
+        leader.is_gone = holder.is_none_or(|pod| matches!(pod_readiness(pod).state, PodState::Ended { .. }));
+    }
+    Ok(Some(leader))
 }
 
 impl Leader {
-    /// Reads a Lease.
-    pub fn of(lease: &Value) -> Self {
-        let text = |field: &str| {
-            lease
-                .pointer(&format!("/spec/{field}"))
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-        };
-        let renewed = text("renewTime")
-            .parse::<Timestamp>()
-            .map_or(0, |time| time.unix_seconds());
-        let lease_seconds = lease
-            .pointer("/spec/leaseDurationSeconds")
-            .and_then(Value::as_i64)
-            .unwrap_or_default();
+    /// Reads a Lease. One without a valid time counts as expired.
+    pub fn from_lease(lease: &Value) -> Self {
+        let renew_time = string_at(lease, "/spec/renewTime").unwrap_or_default();
+        let duration = lease.pointer("/spec/leaseDurationSeconds").and_then(Value::as_i64);
         Self {
-            holder: text("holderIdentity").to_owned(),
-            renewed,
-            lease_seconds,
+            holder: string_at(lease, "/spec/holderIdentity").unwrap_or_default().to_owned(),
+            renewed: renew_time.parse::<Timestamp>().map_or(0, |time| time.unix_seconds()),
+            lease_seconds: duration.unwrap_or(0),
             is_gone: false,
         }
     }

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_shared::install::{
-    AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions,
-    MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP, SECRETS, VERSION,
+    AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, MANAGED_BY, MANAGER,
+    REFUSED_CONFIG_MAP, SECRETS, VERSION,
 };
 use k8s_openapi::api::core::v1::Secret;
 use kube::api::Api;
@@ -15,12 +15,12 @@ use serde_json::Value;
 use super::differences::Differences;
 use super::live;
 use super::live::{MAX_CONCURRENT_REQUESTS, none_if_forbidden};
-use super::objects::{Key, key};
+use super::objects::{Key, annotation, config_text, first_image, is_condition_true, items_at, key, label, string_at};
 use super::platform::Platform;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::facts::permissions::{
-    RequiredPermission, check_denied, denied, permission, permissions_to_apply, required_permissions,
+    RequiredPermission, denied, is_allowed, permission, permissions_to_apply, required_permissions,
 };
 
 pub mod behavior;
@@ -101,7 +101,7 @@ pub struct ControlPlane {
     pub image: String,
     /// Its pod selector.
     pub selector: BTreeMap<String, String>,
-    /// The controller name in its configuration.
+    /// The controller name in its configuration; `None` if that can't be read.
     pub controller_name: Option<String>,
 }
 
@@ -133,31 +133,31 @@ impl ClusterState {
             .await?
             .git_version;
         let stale = stale(cluster, &options.namespace, objects).await?;
-        let mut rights = required_permissions(objects, take_over);
-        rights.extend(
-            stale
-                .iter()
-                .map(|(kind, namespace, _)| permission("delete", *kind, namespace.as_deref())),
-        );
-        let denied = denied(cluster, &rights).await?;
+
+        let mut required = required_permissions(objects, take_over);
+        for (kind, namespace, _) in &stale {
+            required.insert(permission("delete", *kind, namespace.as_deref()));
+        }
+        let denied = denied(cluster, &required).await?;
         let escalate = RequiredPermission {
             verb: "escalate",
             group: InstallKind::ClusterRole.group(),
             resource: "clusterroles",
             namespace: None,
         };
+
         Ok(Self {
             kubernetes_version,
             platform,
             denied,
-            may_escalate: check_denied(cluster, &escalate).await?.is_none(),
+            may_escalate: is_allowed(cluster, &escalate).await?,
             definitions: definitions(cluster).await?,
             control_planes: control_planes(cluster).await?,
             classes: classes(cluster).await?,
             existing: existing_objects(cluster, objects).await?,
             secrets: secrets(cluster, &options.namespace).await?,
             ca_published: is_ca_published(cluster, &options.namespace).await?,
-            unusable_namespaces: unusable(cluster, objects).await?,
+            unusable_namespaces: unusable_namespaces(cluster, objects).await?,
             stale,
             safe_upgrades: safe_upgrades(cluster).await?,
             differences: Differences::default(),
@@ -172,18 +172,21 @@ impl ClusterState {
     pub async fn gather_more(&mut self, cluster: &Cluster, objects: &[InstallObject]) -> Result<(), Failure> {
         self.existing.extend(existing_objects(cluster, objects).await?);
         let mut more = denied(cluster, &permissions_to_apply(objects)).await?;
-        more.retain(|right| !self.denied.contains(right));
+        more.retain(|permission| !self.denied.contains(permission));
         self.denied.extend(more);
         Ok(())
     }
-}
 
-/// The text at a path of keys.
-fn text(value: &Value, path: &[&str]) -> Option<String> {
-    path.iter()
-        .try_fold(value, |value, key| value.get(key))?
-        .as_str()
-        .map(str::to_owned)
+    /// Whether any Gateway API CRD is installed.
+    pub fn has_gateway_api(&self) -> bool {
+        let mut names = self.definitions.iter().flatten().map(|(name, _)| name);
+        names.any(|name| name.strip_suffix(GATEWAY_API).is_some_and(|rest| rest.ends_with('.')))
+    }
+
+    /// The live version of an object in `namespace` that is to be applied.
+    pub(super) fn existing_in(&self, namespace: &str, kind: InstallKind, name: &str) -> Option<&Value> {
+        self.existing.get(&(kind, Some(namespace.to_owned()), name.to_owned()))
+    }
 }
 
 /// The Gateway API's CRDs and ours, by name; `None` when they may not be listed.
@@ -191,50 +194,48 @@ fn text(value: &Value, path: &[&str]) -> Option<String> {
 /// # Errors
 /// When the API server can't be queried.
 pub async fn definitions(cluster: &Cluster) -> Result<Option<BTreeMap<String, InstalledCrd>>, Failure> {
-    let Some(all) = none_if_forbidden(live::list(cluster, InstallKind::CustomResourceDefinition, "").await)? else {
+    let Some(crds) = none_if_forbidden(live::list(cluster, InstallKind::CustomResourceDefinition, "").await)? else {
         return Ok(None);
     };
-    let ours = |group: &str| group == GATEWAY_API || group == ENVOY_GATEWAY;
-    let of_interest = all
-        .iter()
-        .filter(|value| text(value, &["spec", "group"]).is_some_and(|group| ours(&group)));
-    let named = of_interest.filter_map(|value| Some((text(value, &["metadata", "name"])?, InstalledCrd::of(value))));
-    Ok(Some(named.collect()))
+
+    let mut by_name = BTreeMap::new();
+    for crd in &crds {
+        if let Some(GATEWAY_API | ENVOY_GATEWAY) = string_at(crd, "/spec/group")
+            && let Some(name) = string_at(crd, "/metadata/name")
+        {
+            by_name.insert(name.to_owned(), InstalledCrd::from_manifest(crd));
+        }
+    }
+    Ok(Some(by_name))
 }
 
 impl InstalledCrd {
-    /// Reads a CRD manifest.
-    pub fn of(value: &Value) -> Self {
-        let stored = value.pointer("/status/storedVersions").and_then(Value::as_array);
+    /// Reads a CRD.
+    pub fn from_manifest(crd: &Value) -> Self {
+        let stored_versions = items_at(crd, "/status/storedVersions").iter().filter_map(Value::as_str);
         Self {
-            bundle_version: text(
-                value,
-                &["metadata", "annotations", "gateway.networking.k8s.io/bundle-version"],
-            ),
-            channel: text(value, &["metadata", "annotations", "gateway.networking.k8s.io/channel"]),
-            managed_by: text(value, &["metadata", "labels", MANAGED_BY]),
-            version: text(value, &["metadata", "labels", VERSION]),
-            stored_versions: stored
-                .into_iter()
-                .flatten()
-                .filter_map(Value::as_str)
-                .map(str::to_owned)
-                .collect(),
+            bundle_version: annotation(crd, "gateway.networking.k8s.io/bundle-version").map(str::to_owned),
+            channel: annotation(crd, "gateway.networking.k8s.io/channel").map(str::to_owned),
+            managed_by: label(crd, MANAGED_BY).map(str::to_owned),
+            version: label(crd, VERSION).map(str::to_owned),
+            stored_versions: stored_versions.map(str::to_owned).collect(),
         }
     }
 }
 
 async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, Failure> {
-    let Some(found) = none_if_forbidden(ownership::control_planes(cluster).await)? else {
+    let Some(deployments) = none_if_forbidden(ownership::control_planes(cluster).await)? else {
         return Ok(None);
     };
+
     let mut planes = Vec::new();
-    for value in &found {
-        let mut plane = ControlPlane::of(value);
-        let config = live::get(cluster, InstallKind::ConfigMap, Some(&plane.namespace), CONFIG_MAP).await;
-        plane.controller_name = none_if_forbidden(config)?
-            .flatten()
-            .and_then(|config| controller_name(&config));
+    for deployment in &deployments {
+        let mut plane = ControlPlane::from_deployment(deployment);
+        let answer = live::get(cluster, InstallKind::ConfigMap, Some(&plane.namespace), CONFIG_MAP).await;
+        // Otherwise the controller name stays unknown, which the preflight checks treat as a conflict.
+        if let Some(Some(config_map)) = none_if_forbidden(answer)? {
+            plane.controller_name = controller_name(&config_map);
+        }
         planes.push(plane);
     }
     Ok(Some(planes))
@@ -242,23 +243,23 @@ async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, 
 
 impl ControlPlane {
     /// The control plane whose Deployment this is.
-    pub fn of(deployment: &Value) -> Self {
-        let selector = deployment
-            .pointer("/spec/selector/matchLabels")
-            .and_then(Value::as_object);
-        let image = deployment
-            .pointer("/spec/template/spec/containers/0/image")
-            .and_then(Value::as_str);
+    pub fn from_deployment(deployment: &Value) -> Self {
+        let mut selector = BTreeMap::new();
+        if let Some(Value::Object(labels)) = deployment.pointer("/spec/selector/matchLabels") {
+            for (name, value) in labels {
+                if let Some(value) = value.as_str() {
+                    selector.insert(name.clone(), value.to_owned());
+                }
+            }
+        }
         Self {
-            namespace: text(deployment, &["metadata", "namespace"]).unwrap_or_default(),
-            managed_by: text(deployment, &["metadata", "labels", MANAGED_BY]),
-            version: text(deployment, &["metadata", "labels", VERSION]),
-            image: image.unwrap_or_default().to_owned(),
-            selector: selector
-                .into_iter()
-                .flatten()
-                .filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())))
-                .collect(),
+            namespace: string_at(deployment, "/metadata/namespace")
+                .unwrap_or_default()
+                .to_owned(),
+            managed_by: label(deployment, MANAGED_BY).map(str::to_owned),
+            version: label(deployment, VERSION).map(str::to_owned),
+            image: first_image(deployment).unwrap_or_default().to_owned(),
+            selector,
             controller_name: None,
         }
     }
@@ -269,92 +270,97 @@ impl ControlPlane {
     }
 }
 
-/// The controller name in a control plane's ConfigMap.
+/// The controller name in a control plane's ConfigMap; `None` if that has no valid YAML.
 fn controller_name(config_map: &Value) -> Option<String> {
-    let file: serde_yaml::Value = gateway_shared::yaml::embedded(&text(config_map, &["data", CONFIG_KEY])?).ok()?;
-    let configured = file.get("gateway").and_then(|gateway| gateway.get("controllerName"));
-    Some(
-        configured
-            .and_then(serde_yaml::Value::as_str)
-            .unwrap_or(CONTROLLER_NAME)
-            .to_owned(),
-    )
+    let file: serde_yaml::Value = gateway_shared::yaml::embedded(config_text(config_map)?).ok()?;
+    let configured = file
+        .get("gateway")
+        .and_then(|gateway| gateway.get("controllerName")?.as_str());
+    Some(configured.unwrap_or(CONTROLLER_NAME).to_owned())
 }
 
 async fn classes(cluster: &Cluster) -> Result<Vec<InstalledClass>, Failure> {
     let found = none_if_forbidden(live::list(cluster, InstallKind::GatewayClass, "").await)?.unwrap_or_default();
-    Ok(found.iter().map(InstalledClass::of).collect())
+    Ok(found.iter().map(InstalledClass::from_manifest).collect())
 }
 
 impl InstalledClass {
-    /// The class in a document.
-    pub fn of(value: &Value) -> Self {
-        let conditions = value.pointer("/status/conditions").and_then(Value::as_array);
-        let accepted = conditions.into_iter().flatten().any(|condition| {
-            text(condition, &["type"]).as_deref() == Some("Accepted")
-                && text(condition, &["status"]).as_deref() == Some("True")
-        });
+    /// Reads a GatewayClass.
+    pub fn from_manifest(class: &Value) -> Self {
         Self {
-            name: text(value, &["metadata", "name"]).unwrap_or_default(),
-            controller_name: text(value, &["spec", "controllerName"]).unwrap_or_default(),
-            accepted,
+            name: string_at(class, "/metadata/name").unwrap_or_default().to_owned(),
+            controller_name: string_at(class, "/spec/controllerName").unwrap_or_default().to_owned(),
+            accepted: is_condition_true(class, "Accepted"),
         }
     }
 }
 
-/// The live versions of those `objects` that exist.
+/// The live versions of those `objects` that exist. One that the user may not get is left out, and
+/// [`ClusterState::denied`] has that permission.
 pub async fn existing_objects(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<Key, Value>, Failure> {
-    let mut found = BTreeMap::new();
-    for some in objects.chunks(MAX_CONCURRENT_REQUESTS) {
-        let requests = some.iter().map(|object| async {
-            let got = live::get(cluster, object.kind, object.namespace.as_deref(), &object.name).await;
-            (key(object), got)
-        });
-        for (key, got) in futures::future::join_all(requests).await {
-            if let Some(Some(value)) = none_if_forbidden(got)? {
-                found.insert(key, value);
+    let mut existing = BTreeMap::new();
+    for batch in objects.chunks(MAX_CONCURRENT_REQUESTS) {
+        let requests = batch
+            .iter()
+            .map(|object| live::get(cluster, object.kind, object.namespace.as_deref(), &object.name));
+        let answers = futures::future::join_all(requests).await;
+        for (object, answer) in batch.iter().zip(answers) {
+            if let Some(Some(manifest)) = none_if_forbidden(answer)? {
+                existing.insert(key(object), manifest);
             }
         }
     }
-    Ok(found)
+    Ok(existing)
 }
 
+/// The control plane's Secrets that exist. If the user may not get them, the permissions check fails.
 async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>, Failure> {
     let api: Api<Secret> = Api::namespaced(cluster.client.clone(), namespace);
     let mut found = BTreeSet::new();
     for name in SECRETS {
-        let got = cluster
+        let answer = cluster
             .request(&format!("get Secret {name}"), api.get_metadata_opt(name))
             .await;
-        if let Some(Some(_)) = none_if_forbidden(got)? {
+        if let Some(Some(_)) = none_if_forbidden(answer)? {
             found.insert(name.to_owned());
         }
     }
     Ok(found)
 }
 
+/// Whether the CA is known to be published. If the user may not get ConfigMaps, the permissions check fails.
 async fn is_ca_published(cluster: &Cluster, namespace: &str) -> Result<bool, Failure> {
-    let found = live::get(cluster, InstallKind::ConfigMap, Some(namespace), AUTHORITY_CONFIG_MAP).await;
-    let text = none_if_forbidden(found)?
-        .flatten()
-        .and_then(|map| text(&map, &["data", AUTHORITY_KEY]));
-    Ok(text.is_some_and(|text| !text.is_empty()))
+    let answer = live::get(cluster, InstallKind::ConfigMap, Some(namespace), AUTHORITY_CONFIG_MAP).await;
+    let Some(Some(config_map)) = none_if_forbidden(answer)? else {
+        return Ok(false);
+    };
+    let certificate = config_map
+        .get("data")
+        .and_then(|data| data.get(AUTHORITY_KEY)?.as_str());
+    Ok(certificate.is_some_and(|certificate| !certificate.is_empty()))
 }
 
-/// The namespaces of `objects` that are missing or terminating.
-async fn unusable(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<String, NamespaceProblem>, Failure> {
+/// The namespaces of `objects` that are known to be missing or terminating.
+async fn unusable_namespaces(
+    cluster: &Cluster,
+    objects: &[InstallObject],
+) -> Result<BTreeMap<String, NamespaceProblem>, Failure> {
     let names: BTreeSet<&String> = objects.iter().filter_map(|object| object.namespace.as_ref()).collect();
-    let mut found = BTreeMap::new();
+    let mut unusable = BTreeMap::new();
     for name in names {
-        match none_if_forbidden(live::get(cluster, InstallKind::Namespace, None, name).await)? {
-            Some(None) => found.insert(name.clone(), NamespaceProblem::Absent),
-            Some(Some(there)) if text(&there, &["status", "phase"]).as_deref() == Some("Terminating") => {
-                found.insert(name.clone(), NamespaceProblem::Terminating)
+        let problem = match live::get(cluster, InstallKind::Namespace, None, name).await {
+            Ok(None) => NamespaceProblem::Absent,
+            Ok(Some(namespace)) if string_at(&namespace, "/status/phase") == Some("Terminating") => {
+                NamespaceProblem::Terminating
             }
-            _ => None,
+            Ok(Some(_)) => continue,
+            // If it is unusable, the API server says so when the first object is created in it.
+            Err(failure) if failure.is_forbidden() => continue,
+            Err(failure) => return Err(failure),
         };
+        unusable.insert(name.clone(), problem);
     }
-    Ok(found)
+    Ok(unusable)
 }
 
 /// The objects that carry our label, belong to the control plane in `namespace`, and aren't among `objects`.
@@ -374,32 +380,20 @@ fn unneeded(marked: &[(InstallKind, Value)], namespace: &str, objects: &[Install
         Some(namespace.to_owned()),
         REFUSED_CONFIG_MAP.to_owned(),
     ));
-    ownership::belonging_to(marked, namespace)
-        .into_iter()
-        .filter(|key| !wanted.contains(key))
-        .collect()
+
+    let mut installed = ownership::belonging_to(marked, namespace);
+    installed.retain(|key| !wanted.contains(key));
+    installed
 }
 
 /// The policy that comes with the Gateway API since 1.5.
 pub const SAFE_UPGRADES: &str = "safe-upgrades.gateway.networking.k8s.io";
 
+/// Whether that policy is known to be in force. If it is hidden from the user, its own rejection names it.
 async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
-    let found = live::get(
-        cluster,
-        InstallKind::ValidatingAdmissionPolicyBinding,
-        None,
-        SAFE_UPGRADES,
-    )
-    .await;
-    Ok(none_if_forbidden(found)?.flatten().is_some())
-}
-
-impl ClusterState {
-    /// Whether any Gateway API CRD is installed.
-    pub fn has_gateway_api(&self) -> bool {
-        let mut names = self.definitions.iter().flatten().map(|(name, _)| name);
-        names.any(|name| name.strip_suffix(GATEWAY_API).is_some_and(|rest| rest.ends_with('.')))
-    }
+    let kind = InstallKind::ValidatingAdmissionPolicyBinding;
+    let answer = live::get(cluster, kind, None, SAFE_UPGRADES).await;
+    Ok(matches!(none_if_forbidden(answer)?, Some(Some(_))))
 }
 
 #[cfg(test)]

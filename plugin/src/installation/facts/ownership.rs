@@ -12,7 +12,9 @@ use serde_json::Value;
 use crate::cluster::Cluster;
 use crate::exit::Failure;
 use crate::installation::live;
-use crate::installation::objects::{CONTROL_PLANE_SELECTOR, KINDS, Key, is_from_helm_chart, key_of};
+use crate::installation::objects::{
+    CONTROL_PLANE_SELECTOR, KINDS, Key, config_text, is_from_helm_chart, key_of, label, string_at,
+};
 use crate::installation::settings::PreviousInstall;
 
 /// Everything that carries our label, of the kinds an installation has.
@@ -36,14 +38,16 @@ pub async fn helm_hooks(cluster: &Cluster) -> Result<Vec<(InstallKind, Value)>, 
 }
 
 async fn managed_by(cluster: &Cluster, tool: &str) -> Result<Vec<(InstallKind, Value)>, Failure> {
+    let selector = format!("{MANAGED_BY}={tool}");
     let mut found = Vec::new();
-    for kind in KINDS {
-        let mut all = live::list(cluster, *kind, &format!("{MANAGED_BY}={tool}")).await;
+    for &kind in KINDS {
         // Few installations have these kinds, so the user needs no permission to list them.
-        if [InstallKind::PodMonitor, InstallKind::HorizontalPodAutoscaler].contains(kind) {
-            all = live::none_if_forbidden(all).map(Option::unwrap_or_default);
+        let is_optional = matches!(kind, InstallKind::PodMonitor | InstallKind::HorizontalPodAutoscaler);
+        match live::list(cluster, kind, &selector).await {
+            Ok(objects) => found.extend(objects.into_iter().map(|object| (kind, object))),
+            Err(failure) if is_optional && failure.is_forbidden() => {}
+            Err(failure) => return Err(failure),
         }
-        found.extend(all?.into_iter().map(|value| (*kind, value)));
     }
     Ok(found)
 }
@@ -54,24 +58,25 @@ async fn managed_by(cluster: &Cluster, tool: &str) -> Result<Vec<(InstallKind, V
 /// When the API server doesn't answer or refuses.
 pub async fn control_planes(cluster: &Cluster) -> Result<Vec<Value>, Failure> {
     let mut found = live::list(cluster, InstallKind::Deployment, CONTROL_PLANE_SELECTOR).await?;
-    found.retain(|deployment| key_of(InstallKind::Deployment, deployment).2 == NAME);
+    found.retain(|deployment| string_at(deployment, "/metadata/name") == Some(NAME));
     Ok(found)
 }
 
 /// The instance labels of the installation in `namespace`: from its existing objects, or derived from the namespace if
 /// it has none.
 pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<String> {
-    let its = marked
-        .iter()
-        .filter(|(kind, value)| control_plane_namespace(*kind, value) == Some(namespace));
-    let found: BTreeSet<String> = its
-        .filter_map(|(_, value)| instance(value).map(str::to_owned))
-        .collect();
-    if found.is_empty() {
-        BTreeSet::from([PreviousInstall::default().instance_in(namespace)])
-    } else {
-        found
+    let mut instances = BTreeSet::new();
+    for (kind, object) in marked {
+        if control_plane_namespace(*kind, object) == Some(namespace)
+            && let Some(instance) = instance(object)
+        {
+            instances.insert(instance.to_owned());
+        }
     }
+    if instances.is_empty() {
+        instances.insert(PreviousInstall::default().instance_in(namespace));
+    }
+    instances
 }
 
 /// The objects among `marked`, which all carry our label, that belong to the control plane in `namespace`.
@@ -80,53 +85,66 @@ pub fn instances(marked: &[(InstallKind, Value)], namespace: &str) -> BTreeSet<S
 /// incomplete installation, which its instance label identifies.
 pub fn belonging_to(marked: &[(InstallKind, Value)], namespace: &str) -> Vec<Key> {
     let instances = instances(marked, namespace);
-    let is_its = |(kind, value): &&(InstallKind, Value)| match kind {
-        InstallKind::Role | InstallKind::ClusterRole => {
-            let mut holders = marked
-                .iter()
-                .filter(|(_, binding)| binds_role(binding, *kind, value))
-                .peekable();
-            if holders.peek().is_none() {
-                return instance(value).is_some_and(|instance| instances.contains(instance));
+    let mut keys = Vec::new();
+    for (kind, object) in marked {
+        let belongs = match kind {
+            InstallKind::Role | InstallKind::ClusterRole => {
+                let users = namespaces_bound_to_role(marked, *kind, object);
+                if users.is_empty() {
+                    instance(object).is_some_and(|instance| instances.contains(instance))
+                } else {
+                    users.iter().all(|user| *user == Some(namespace))
+                }
             }
-            holders.all(|(kind, binding)| control_plane_namespace(*kind, binding) == Some(namespace))
+            _ => control_plane_namespace(*kind, object) == Some(namespace),
+        };
+        if belongs {
+            keys.push(key_of(*kind, object));
         }
-        _ => control_plane_namespace(*kind, value) == Some(namespace),
-    };
+    }
+    keys
+}
+
+/// For each binding among `marked` that refers to `role`, the namespace of the control plane that it is for.
+fn namespaces_bound_to_role<'m>(
+    marked: &'m [(InstallKind, Value)],
+    role_kind: InstallKind,
+    role: &Value,
+) -> Vec<Option<&'m str>> {
     marked
         .iter()
-        .filter(is_its)
-        .map(|(kind, value)| key_of(*kind, value))
+        .filter(|(_, binding)| binds_role(binding, role_kind, role))
+        .map(|(kind, binding)| control_plane_namespace(*kind, binding))
         .collect()
 }
 
 /// The namespace of the control plane that an object is for, if the object itself shows it.
-fn control_plane_namespace(kind: InstallKind, value: &Value) -> Option<&str> {
-    let text = |pointer: &str| value.pointer(pointer).and_then(Value::as_str);
+fn control_plane_namespace(kind: InstallKind, object: &Value) -> Option<&str> {
+    let object_namespace = string_at(object, "/metadata/namespace");
     match kind {
-        InstallKind::MutatingWebhookConfiguration => text("/webhooks/0/clientConfig/service/namespace"),
+        InstallKind::MutatingWebhookConfiguration => string_at(object, "/webhooks/0/clientConfig/service/namespace"),
         InstallKind::RoleBinding | InstallKind::ClusterRoleBinding => {
-            text("/subjects/0/namespace").or_else(|| text("/metadata/namespace"))
+            string_at(object, "/subjects/0/namespace").or(object_namespace)
         }
         InstallKind::Role | InstallKind::ClusterRole => None,
-        _ => text("/metadata/namespace"),
+        _ => object_namespace,
     }
 }
 
-/// Whether `binding` refers to the role `value`.
-fn binds_role(binding: &Value, kind: InstallKind, value: &Value) -> bool {
-    let same = |mine: &str, its: &str| {
-        let name = binding.pointer(mine);
-        name.is_some() && name == value.pointer(its)
+/// Whether `binding` refers to `role`.
+fn binds_role(binding: &Value, role_kind: InstallKind, role: &Value) -> bool {
+    let is_same = |binding_field: &str, role_field: &str| {
+        let value = binding.pointer(binding_field);
+        value.is_some() && value == role.pointer(role_field)
     };
-    binding.pointer("/roleRef/kind").and_then(Value::as_str) == Some(kind.kind())
-        && same("/roleRef/name", "/metadata/name")
-        && (kind == InstallKind::ClusterRole || same("/metadata/namespace", "/metadata/namespace"))
+    string_at(binding, "/roleRef/kind") == Some(role_kind.kind())
+        && is_same("/roleRef/name", "/metadata/name")
+        && (role_kind == InstallKind::ClusterRole || is_same("/metadata/namespace", "/metadata/namespace"))
 }
 
 /// The instance an object is labelled with.
-pub fn instance(value: &Value) -> Option<&str> {
-    value.pointer("/metadata/labels")?.get(INSTANCE)?.as_str()
+pub fn instance(object: &Value) -> Option<&str> {
+    label(object, INSTANCE)
 }
 
 /// A control plane in another namespace.
@@ -134,18 +152,21 @@ pub fn instance(value: &Value) -> Option<&str> {
 pub struct OtherControlPlane {
     /// Its namespace.
     pub namespace: String,
-    /// Its configuration, if there is one.
+    /// Its configuration; `None` if that is missing or invalid.
     pub config: Option<Arc<EnvoyGateway>>,
 }
 
 impl OtherControlPlane {
     /// Whether proxies in the namespace `place` may belong to it.
     fn may_own_proxies_in(&self, place: &str) -> bool {
-        let beside_gateways = |config: &Arc<EnvoyGateway>| {
-            let watched = config.watched_namespaces();
-            config.gateway_namespace_mode() && (watched.is_empty() || watched.iter().any(|name| name == place))
+        let Some(config) = &self.config else {
+            return true;
         };
-        self.namespace == place || self.config.as_ref().is_none_or(beside_gateways)
+        if self.namespace == place {
+            return true;
+        }
+        let watched = config.watched_namespaces();
+        config.gateway_namespace_mode() && (watched.is_empty() || watched.iter().any(|name| name == place))
     }
 
     /// Whether GatewayClasses with this controller name may belong to it.
@@ -164,12 +185,21 @@ pub fn owns_proxies_in(
     neighbours: &[OtherControlPlane],
     place: &str,
 ) -> bool {
-    let beside_gateways = config.filter(|config| config.gateway_namespace_mode());
-    let watched = beside_gateways.map(EnvoyGateway::watched_namespaces);
-    let anywhere = config.is_none() || neighbours.is_empty() || watched.is_some_and(<[String]>::is_empty);
-    place == namespace
-        || watched.is_some_and(|watched| watched.iter().any(|name| name == place))
-        || anywhere && !neighbours.iter().any(|neighbour| neighbour.may_own_proxies_in(place))
+    if place == namespace {
+        return true;
+    }
+
+    // The namespaces in which it puts proxies beside their Gateways. An empty list means all.
+    let watched = match config {
+        Some(config) if config.gateway_namespace_mode() => Some(config.watched_namespaces()),
+        Some(_) | None => None,
+    };
+    if watched.is_some_and(|watched| watched.iter().any(|name| name == place)) {
+        return true;
+    }
+
+    let may_own_any = config.is_none() || neighbours.is_empty() || watched.is_some_and(<[String]>::is_empty);
+    may_own_any && !neighbours.iter().any(|neighbour| neighbour.may_own_proxies_in(place))
 }
 
 /// The control planes in other namespaces.
@@ -179,23 +209,25 @@ pub fn owns_proxies_in(
 pub async fn neighbours(cluster: &Cluster, namespace: &str) -> Result<Vec<OtherControlPlane>, Failure> {
     let mut neighbours = Vec::new();
     for deployment in control_planes(cluster).await? {
-        let (_, place, _) = key_of(InstallKind::Deployment, &deployment);
-        let Some(place) = place.filter(|place| place != namespace) else {
+        let Some(other_namespace) = string_at(&deployment, "/metadata/namespace") else {
             continue;
         };
-        let config = live::get(cluster, InstallKind::ConfigMap, Some(&place), CONFIG_MAP).await?;
+        if other_namespace == namespace {
+            continue;
+        }
+        let config_map = live::get(cluster, InstallKind::ConfigMap, Some(other_namespace), CONFIG_MAP).await?;
         neighbours.push(OtherControlPlane {
-            namespace: place,
-            config: config.as_ref().and_then(configuration),
+            namespace: other_namespace.to_owned(),
+            config: config_map.as_ref().and_then(configuration),
         });
     }
     Ok(neighbours)
 }
 
-/// The configuration in a ConfigMap, if it is valid.
+/// The configuration in a ConfigMap; `None` if it is missing or invalid, which leaves it unknown.
 pub fn configuration(config_map: &Value) -> Option<Arc<EnvoyGateway>> {
-    let text = PreviousInstall::of(None, Some(config_map)).config?;
-    ConfigFile::read("", &text).ok().map(|config| config.file)
+    let config = ConfigFile::read("", config_text(config_map)?).ok()?;
+    Some(config.file)
 }
 
 #[cfg(test)]

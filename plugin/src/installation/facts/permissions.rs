@@ -25,41 +25,39 @@ pub struct RequiredPermission {
 
 /// The permissions needed to apply `objects`, to watch the agent's rollout and, for a take-over, to write the backup.
 pub fn required_permissions(objects: &[InstallObject], take_over: bool) -> BTreeSet<RequiredPermission> {
-    let mut rights = permissions_to_apply(objects);
-    let namespace = objects.iter().find(|object| object.kind == InstallKind::Deployment);
-    let namespace = namespace.and_then(|deployment| deployment.namespace.clone());
-    let group = InstallKind::CustomResourceDefinition.group();
-    rights.insert(RequiredPermission {
-        verb: "list",
-        group,
-        resource: "customresourcedefinitions",
-        namespace: None,
-    });
-    let keep: &[_] = if take_over { &["create", "update"] } else { &[] };
-    rights.extend(
-        ["get"]
-            .iter()
-            .chain(keep)
-            .map(|verb| permission(verb, InstallKind::Secret, namespace.as_deref())),
-    );
-    rights.insert(RequiredPermission {
+    let deployment = objects.iter().find(|object| object.kind == InstallKind::Deployment);
+    let namespace = deployment.and_then(|deployment| deployment.namespace.as_deref());
+
+    let mut required = permissions_to_apply(objects);
+    required.insert(permission("list", InstallKind::CustomResourceDefinition, None));
+    required.insert(permission("get", InstallKind::Secret, namespace));
+    required.insert(RequiredPermission {
         verb: "list",
         group: "",
         resource: "pods",
-        namespace,
+        namespace: namespace.map(str::to_owned),
     });
-    rights
+    if take_over {
+        required.insert(permission("create", InstallKind::Secret, namespace));
+        required.insert(permission("update", InstallKind::Secret, namespace));
+    }
+    required
 }
 
-/// The permissions needed to apply `objects`. Jobs are immutable, so they are deleted and recreated.
+/// The permissions needed to apply `objects`.
 pub(super) fn permissions_to_apply(objects: &[InstallObject]) -> BTreeSet<RequiredPermission> {
-    let mut rights = BTreeSet::new();
-    for InstallObject { kind, namespace, .. } in objects {
-        let made_anew = (*kind == InstallKind::Job).then_some("delete");
-        let verbs = ["get", "create", "patch"].into_iter().chain(made_anew);
-        rights.extend(verbs.map(|verb| permission(verb, *kind, namespace.as_deref())));
+    let mut required = BTreeSet::new();
+    for object in objects {
+        let namespace = object.namespace.as_deref();
+        for verb in ["get", "create", "patch"] {
+            required.insert(permission(verb, object.kind, namespace));
+        }
+        // Jobs are immutable, so they are deleted and recreated.
+        if object.kind == InstallKind::Job {
+            required.insert(permission("delete", object.kind, namespace));
+        }
     }
-    rights
+    required
 }
 
 pub(super) fn permission(verb: &'static str, kind: InstallKind, namespace: Option<&str>) -> RequiredPermission {
@@ -71,32 +69,32 @@ pub(super) fn permission(verb: &'static str, kind: InstallKind, namespace: Optio
     }
 }
 
-/// Those of `rights` that are denied.
+/// Those of `permissions` that are denied.
 pub(super) async fn denied(
     cluster: &Cluster,
-    rights: &BTreeSet<RequiredPermission>,
+    permissions: &BTreeSet<RequiredPermission>,
 ) -> Result<Vec<RequiredPermission>, Failure> {
     let mut denied = Vec::new();
-    for some in Vec::from_iter(rights).chunks(MAX_CONCURRENT_REQUESTS) {
-        let reviews = some.iter().map(|right| check_denied(cluster, right));
-        for answer in futures::future::join_all(reviews).await {
-            denied.extend(answer?);
+    for batch in Vec::from_iter(permissions).chunks(MAX_CONCURRENT_REQUESTS) {
+        let reviews = batch.iter().map(|permission| is_allowed(cluster, permission));
+        let answers = futures::future::join_all(reviews).await;
+        for (&permission, allowed) in batch.iter().zip(answers) {
+            if !allowed? {
+                denied.push(permission.clone());
+            }
         }
     }
     Ok(denied)
 }
 
-/// The right, if it is denied.
-pub(super) async fn check_denied(
-    cluster: &Cluster,
-    right: &RequiredPermission,
-) -> Result<Option<RequiredPermission>, Failure> {
+/// Asks the API server whether the user has `permission`.
+pub(super) async fn is_allowed(cluster: &Cluster, permission: &RequiredPermission) -> Result<bool, Failure> {
     let RequiredPermission {
         verb,
         group,
         resource,
         namespace,
-    } = right;
+    } = permission;
     let review = SelfSubjectAccessReview {
         spec: SelfSubjectAccessReviewSpec {
             resource_attributes: Some(ResourceAttributes {
@@ -110,12 +108,13 @@ pub(super) async fn check_denied(
         },
         ..SelfSubjectAccessReview::default()
     };
+
     let api: Api<SelfSubjectAccessReview> = Api::all(cluster.client.clone());
     let params = PostParams::default();
     let answer = cluster
         .request("check your RBAC permissions", api.create(&params, &review))
         .await?;
-    Ok((!answer.status.is_some_and(|status| status.allowed)).then(|| right.clone()))
+    Ok(answer.status.is_some_and(|status| status.allowed))
 }
 
 #[cfg(test)]

@@ -8,16 +8,15 @@ use gateway_shared::install::values::{DEFAULT_IMAGE, RELEASED_IMAGE};
 use gateway_shared::install::{InstallKind, InstallObject, NAME};
 use gateway_shared::reports::shell::ShellCommand;
 use k8s_openapi::api::apps::v1::Deployment;
-use k8s_openapi::api::batch::v1::Job;
+use k8s_openapi::api::batch::v1::{Job, JobCondition};
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::{Api, LogParams};
-use serde_json::Value;
 use tokio::time::Instant;
 
 use super::live;
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
-use crate::installation::objects::CONTROL_PLANE_SELECTOR;
+use crate::installation::objects::{CONTROL_PLANE_SELECTOR, is_condition_true};
 use crate::installation::waiting::progress::StepProgress;
 use crate::installation::waiting::rollout::RolloutProgress;
 use crate::render::printer::Printer;
@@ -28,28 +27,27 @@ pub mod rollout;
 /// The polling interval.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The result of one poll.
+/// The result of one poll, with a progress message.
 enum PollState {
     Done(String),
     NotYet(String),
 }
 
-/// Polls until done or until `deadline`. On timeout, the last progress message is the reason.
-async fn until<F, L>(
+/// Polls until done or until `deadline`, and returns the result of the last poll.
+async fn poll_until<F, P>(
     deadline: Instant,
     step: &mut StepProgress,
     printer: &mut Printer<'_>,
-    mut look: L,
-) -> Result<Result<String, String>, Failure>
+    mut poll: P,
+) -> Result<PollState, Failure>
 where
-    L: FnMut() -> F,
+    P: FnMut() -> F,
     F: Future<Output = Result<PollState, Failure>>,
 {
     loop {
-        match look().await? {
-            PollState::Done(message) => return Ok(Ok(message)),
-            PollState::NotYet(message) if Instant::now() >= deadline => return Ok(Err(message)),
-            PollState::NotYet(message) => step.update(&message, printer),
+        match poll().await? {
+            PollState::NotYet(message) if Instant::now() < deadline => step.update(&message, printer),
+            last => return Ok(last),
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
@@ -67,29 +65,24 @@ pub async fn established(
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     for name in names {
-        let kind = InstallKind::CustomResourceDefinition;
-        let outcome = until(deadline, step, printer, || async {
-            let found = live::get(cluster, kind, None, name).await?;
-            let conditions = found
-                .as_ref()
-                .and_then(|value| value.pointer("/status/conditions")?.as_array());
-            let is =
-                |condition: &Value, key: &str, text: &str| condition.get(key).and_then(Value::as_str) == Some(text);
-            let established = conditions
-                .into_iter()
-                .flatten()
-                .any(|condition| is(condition, "type", "Established") && is(condition, "status", "True"));
-            Ok(if established {
-                PollState::Done(String::new())
-            } else {
-                PollState::NotYet(format!("{name} isn't established yet"))
-            })
-        });
-        outcome
-            .await?
-            .map_err(|why| Failure::new(Exit::TimedOut, format!("timed out waiting for the CRDs: {why}")))?;
+        let last_poll = poll_until(deadline, step, printer, || poll_crd(cluster, name)).await?;
+        if let PollState::NotYet(why) = last_poll {
+            return Err(Failure::new(
+                Exit::TimedOut,
+                format!("timed out waiting for the CRDs: {why}"),
+            ));
+        }
     }
     Ok(())
+}
+
+async fn poll_crd(cluster: &Cluster, name: &str) -> Result<PollState, Failure> {
+    let crd = live::get(cluster, InstallKind::CustomResourceDefinition, None, name).await?;
+    if crd.is_some_and(|crd| is_condition_true(&crd, "Established")) {
+        Ok(PollState::Done(String::new()))
+    } else {
+        Ok(PollState::NotYet(format!("{name} isn't established yet")))
+    }
 }
 
 /// Waits until the Job has made the certificates.
@@ -104,47 +97,45 @@ pub async fn certificates(
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
     let namespace = job.namespace.as_deref().unwrap_or_default();
-    let selector = format!("job-name={}", job.name);
-    let outcome = until(deadline, step, printer, || async {
-        let found = live::none_if_not_found(live::get_typed::<Job>(&cluster.client, namespace, &job.name));
-        let Some(found) = cluster.request("get the certificates Job", found).await? else {
-            return Ok(PollState::Done("the Job was deleted".to_owned()));
-        };
-        let status = found.status.unwrap_or_default();
-        if status.succeeded.unwrap_or_default() > 0 {
-            return Ok(PollState::Done("created".to_owned()));
-        }
-        let failed = status
-            .conditions
-            .iter()
-            .flatten()
-            .find(|condition| condition.type_ == "Failed" && condition.status == "True");
-        let pods = pods(cluster, namespace, &selector).await?;
-        if let Some(condition) = failed {
-            let line = last_log_line(cluster, namespace, &pods).await;
-            let why = line.or_else(|| condition.message.clone()).unwrap_or_default();
-            return Err(
-                Failure::new(Exit::Problem, format!("the certificate Job {} failed: {why}", job.name)).hint(format!(
-                    "check its log: {}",
-                    ShellCommand::new("kubectl logs")
-                        .object("Job", &job.name)
-                        .namespace(namespace)
-                )),
-            );
-        }
-        Ok(PollState::NotYet(
-            rollout::unready_reason(&pods).unwrap_or_else(|| "the Job has started".to_owned()),
-        ))
-    });
-    let Err(why) = outcome.await? else { return Ok(()) };
-    let pods = pods(cluster, namespace, &selector).await.unwrap_or_default();
+    let name = job.name.as_str();
+    let last_poll = poll_until(deadline, step, printer, || poll_job(cluster, namespace, name)).await?;
+    let PollState::NotYet(why) = last_poll else {
+        return Ok(());
+    };
+
+    // The pods only add hints to the timeout, which is the failure to report.
+    let pods = job_pods(cluster, namespace, name).await.unwrap_or_default();
+    let describe = ShellCommand::new("kubectl describe")
+        .object("Job", name)
+        .namespace(namespace);
     let failure = timed_out(format!("timed out waiting for the certificates: {why}"), &pods);
-    Err(failure.hint(format!(
-        "for details: {}",
-        ShellCommand::new("kubectl describe")
-            .object("Job", &job.name)
-            .namespace(namespace)
-    )))
+    Err(failure.hint(format!("for details: {describe}")))
+}
+
+async fn poll_job(cluster: &Cluster, namespace: &str, name: &str) -> Result<PollState, Failure> {
+    let request = live::none_if_not_found(live::get_typed::<Job>(&cluster.client, namespace, name));
+    let Some(job) = cluster.request("get the certificates Job", request).await? else {
+        return Ok(PollState::Done("the Job was deleted".to_owned()));
+    };
+    let status = job.status.unwrap_or_default();
+    if status.succeeded.unwrap_or(0) > 0 {
+        return Ok(PollState::Done("created".to_owned()));
+    }
+
+    let pods = job_pods(cluster, namespace, name).await?;
+    let is_failure = |condition: &&JobCondition| condition.type_ == "Failed" && condition.status == "True";
+    if let Some(condition) = status.conditions.iter().flatten().find(is_failure) {
+        let log_line = last_log_line(cluster, namespace, &pods).await;
+        let why = log_line.or_else(|| condition.message.clone()).unwrap_or_default();
+        let logs = ShellCommand::new("kubectl logs")
+            .object("Job", name)
+            .namespace(namespace);
+        let failure = Failure::new(Exit::Problem, format!("the certificate Job {name} failed: {why}"));
+        return Err(failure.hint(format!("check its log: {logs}")));
+    }
+
+    let progress = rollout::unready_reason(&pods).unwrap_or_else(|| "the Job has started".to_owned());
+    Ok(PollState::NotYet(progress))
 }
 
 /// Waits until every agent pod is updated and ready.
@@ -159,30 +150,38 @@ pub async fn agent(
     printer: &mut Printer<'_>,
 ) -> Result<String, Failure> {
     let was_ready = Cell::new(false);
-    let outcome = until(deadline, step, printer, || async {
-        let deployment = live::get_typed::<Deployment>(&cluster.client, namespace, NAME);
-        let deployment = cluster.request("get the agent's Deployment", deployment).await?;
-        let pods = newest(pods(cluster, namespace, CONTROL_PLANE_SELECTOR).await?);
-        let progress = rollout::progress(&deployment, &pods);
+    let poll = || async {
+        let progress = agent_progress(cluster, namespace).await?;
         Ok(confirmed(progress, &was_ready, Instant::now() >= deadline))
-    });
-    let why = match outcome.await? {
-        Ok(message) => return Ok(message),
-        Err(why) => why,
     };
-    let pods = newest(pods(cluster, namespace, CONTROL_PLANE_SELECTOR).await?);
-    let mut failure = timed_out(format!("timed out waiting for the agent: {why}"), &pods);
-    if let Some(line) = last_log_line(cluster, namespace, &pods).await {
+    match poll_until(deadline, step, printer, poll).await? {
+        PollState::Done(message) => Ok(message),
+        PollState::NotYet(why) => {
+            let pods = agent_pods(cluster, namespace).await?;
+            Err(agent_timed_out(cluster, namespace, &pods, &why).await)
+        }
+    }
+}
+
+async fn agent_progress(cluster: &Cluster, namespace: &str) -> Result<RolloutProgress, Failure> {
+    let request = live::get_typed::<Deployment>(&cluster.client, namespace, NAME);
+    let deployment = cluster.request("get the agent's Deployment", request).await?;
+    let pods = agent_pods(cluster, namespace).await?;
+    Ok(rollout::progress(&deployment, &pods))
+}
+
+/// The failure for an agent that isn't ready in time, with the last log line of one of its `pods`.
+async fn agent_timed_out(cluster: &Cluster, namespace: &str, pods: &[Pod], why: &str) -> Failure {
+    let mut failure = timed_out(format!("timed out waiting for the agent: {why}"), pods);
+    if let Some(line) = last_log_line(cluster, namespace, pods).await {
         failure = failure.hint(format!("last log line: {line}"));
     }
-    Err(failure
-        .hint(format!(
-            "for details: {}",
-            ShellCommand::new("kubectl describe pods")
-                .namespace(namespace)
-                .words("-l control-plane=envoy-gateway")
-        ))
-        .hint("fix the cause, then run the same command again to resume"))
+    let describe = ShellCommand::new("kubectl describe pods")
+        .namespace(namespace)
+        .words("-l control-plane=envoy-gateway");
+    failure
+        .hint(format!("for details: {describe}"))
+        .hint("fix the cause, then run the same command again to resume")
 }
 
 /// A rollout is done when two polls in a row find it ready: a new pod can be reported ready, and then for a moment as
@@ -214,11 +213,16 @@ async fn pods(cluster: &Cluster, namespace: &str, labels: &str) -> Result<Vec<Po
         .await
 }
 
-/// The pods that aren't terminating, newest first, so that the latest revision leads.
-fn newest(mut pods: Vec<Pod>) -> Vec<Pod> {
+async fn job_pods(cluster: &Cluster, namespace: &str, job_name: &str) -> Result<Vec<Pod>, Failure> {
+    pods(cluster, namespace, &format!("job-name={job_name}")).await
+}
+
+/// The agent's pods that aren't terminating, newest first, so that the latest revision leads.
+async fn agent_pods(cluster: &Cluster, namespace: &str) -> Result<Vec<Pod>, Failure> {
+    let mut pods = pods(cluster, namespace, CONTROL_PLANE_SELECTOR).await?;
     pods.retain(|pod| pod.metadata.deletion_timestamp.is_none());
     pods.sort_by_key(|pod| std::cmp::Reverse(pod.metadata.creation_timestamp.as_ref().map(|time| time.0)));
-    pods
+    Ok(pods)
 }
 
 /// The last line of the log of a container that ended or isn't ready.
@@ -235,8 +239,13 @@ async fn last_log_line(cluster: &Cluster, namespace: &str, pods: &[Pod]) -> Opti
         tail_lines: Some(1),
         ..LogParams::default()
     };
-    let text = cluster.request("read a log", api.logs(&pod, &params)).await.ok()?;
-    Some(text.trim().to_owned()).filter(|text| !text.is_empty())
+
+    // The line only adds to a failure, whose hint names a command that shows more.
+    let log = cluster.request("read a log", api.logs(&pod, &params)).await.ok()?;
+    match log.trim() {
+        "" => None,
+        line => Some(line.to_owned()),
+    }
 }
 
 #[cfg(test)]

@@ -22,18 +22,9 @@ pub struct StepProgress {
 impl StepProgress {
     /// Begins a step.
     pub fn start(name: &str) -> Self {
-        let spinner = stderr().is_terminal().then(|| {
-            let spinner = ProgressBar::new_spinner();
-            if let Ok(style) = ProgressStyle::with_template("  {spinner} {prefix:28} {msg}") {
-                spinner.set_style(style);
-            }
-            spinner.set_prefix(escape::line(name));
-            spinner.enable_steady_tick(Duration::from_millis(100));
-            spinner
-        });
         Self {
             name: name.to_owned(),
-            spinner,
+            spinner: stderr().is_terminal().then(|| start_spinner(name)),
             last_message: String::new(),
         }
     }
@@ -46,18 +37,17 @@ impl StepProgress {
         message.clone_into(&mut self.last_message);
         match &self.spinner {
             Some(spinner) => spinner.set_message(escape::line(message)),
-            None => printer.note(&line(
-                &printer.style.painted_sign(Mark::NotReached),
-                &self.name,
-                message,
-            )),
+            None => {
+                let sign = printer.style.painted_sign(Mark::NotReached);
+                printer.note(&line(&sign, &self.name, message));
+            }
         }
     }
 
     /// Shows a fast-changing counter, only on a terminal, where it is overwritten in place.
-    pub fn count(&self, done: usize, of: usize) {
+    pub fn count(&self, done: usize, total: usize) {
         if let Some(spinner) = &self.spinner {
-            spinner.set_message(format!("{done} of {of}"));
+            spinner.set_message(format!("{done} of {total}"));
         }
     }
 
@@ -68,6 +58,17 @@ impl StepProgress {
         }
         printer.note(&line(&printer.style.painted_sign(mark), &self.name, message));
     }
+}
+
+fn start_spinner(name: &str) -> ProgressBar {
+    let spinner = ProgressBar::new_spinner();
+    // The template is a valid constant. The default style would work too.
+    if let Ok(style) = ProgressStyle::with_template("  {spinner} {prefix:28} {msg}") {
+        spinner.set_style(style);
+    }
+    spinner.set_prefix(escape::line(name));
+    spinner.enable_steady_tick(Duration::from_millis(100));
+    spinner
 }
 
 /// The line of a step: its symbol, name and status.
