@@ -233,6 +233,10 @@ pub(super) fn webhooks(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Inst
             format!("the webhook {} has no CA bundle yet, so {effect}", wanted.name),
             "the leader agent sets it",
         ),
+        None if is_get_denied(facts, kind) => InstallCheck::unknown(
+            "whether the topology injector webhook exists",
+            format!("you may not get {}", kind.plural()),
+        ),
         None => InstallCheck::warning(
             format!("the webhook {} doesn't exist, so {effect}", wanted.name),
             "kubectl gateway upgrade",

@@ -957,3 +957,40 @@ fn check_output_matches_snapshots() {
     crate::render::snapshots::check("check", |style| lines(&checks, style));
     crate::render::snapshots::documents("check", &document(&checks, &Differences::default()));
 }
+
+/// A running agent without a leader, roles or webhook, as seen by a user who may not get `kind`.
+fn running_agent_with_hidden(kind: InstallKind) -> ClusterState {
+    let running = InstallationHealth {
+        rollout: Ok(Some(RolloutProgress::Ready("1 of 1 replicas ready".to_owned()))),
+        leader: Ok(None),
+        certificates: Vec::new(),
+        agent_version: Ok(ComponentVersions::default()),
+        proxies: Err("not queried".to_owned()),
+        now: 0,
+    };
+    let get = RequiredPermission {
+        verb: "get",
+        group: kind.group(),
+        resource: kind.plural(),
+        namespace: None,
+    };
+    ClusterState {
+        denied: vec![get],
+        running: Some(running),
+        ..empty_cluster()
+    }
+}
+
+#[test]
+fn webhook_that_may_not_be_read_is_unknown_and_not_absent() {
+    assert_has_line(
+        &running_agent_with_hidden(InstallKind::MutatingWebhookConfiguration),
+        PlanFlags::default(),
+        "unknown: unknown whether the topology injector webhook exists: you may not get mutatingwebhookconfigurations",
+    );
+    assert_has_line(
+        &running_agent_with_hidden(InstallKind::Job),
+        PlanFlags::default(),
+        "doubtful: the webhook ",
+    );
+}
