@@ -1,6 +1,6 @@
 //! The health checks of a running installation. Each failure may be the cause of those that follow.
 
-use gateway_shared::install::{InstallKind, InstallObject, Validity};
+use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME, Validity};
 use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState};
 use gateway_shared::reports::report::LayerName;
 use gateway_shared::reports::shell::ShellCommand;
@@ -55,6 +55,10 @@ pub(super) fn roles(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
         return vec![InstallCheck::unknown("whether the agent has its RBAC permissions", why)];
     }
 
+    if let Some(why) = why_settings_are_unread(facts, plan) {
+        return vec![InstallCheck::unknown("which RBAC permissions the agent needs", why)];
+    }
+
     let mut missing = roles.iter().filter(|role| !facts.existing.contains_key(&key(role)));
     let Some(first) = missing.next() else {
         return vec![InstallCheck::passed("the agent has its RBAC permissions")];
@@ -73,6 +77,18 @@ fn is_get_denied(facts: &ClusterState, kind: InstallKind) -> bool {
         .denied
         .iter()
         .any(|permission| permission.verb == "get" && permission.resource == kind.plural())
+}
+
+/// Why the installation's settings are unknown, if they are. `plan` then has the defaults, and so may name other objects
+/// than the installation has.
+fn why_settings_are_unread(facts: &ClusterState, plan: &InstallPlan<'_>) -> Option<String> {
+    let namespace = &plan.options.namespace;
+    for (kind, name) in [(InstallKind::Deployment, NAME), (InstallKind::ConfigMap, CONFIG_MAP)] {
+        if facts.existing_in(namespace, kind, name).is_none() && is_get_denied(facts, kind) {
+            return Some(format!("you may not get {} {namespace}/{name}", kind.kind()));
+        }
+    }
+    None
 }
 
 /// Whether agents run, and answer.
@@ -123,7 +139,10 @@ pub(super) fn leader(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
 
     let check = match &running.leader {
         Ok(Some(leader)) if !leader.holder.is_empty() => check_lease_holder(leader, running.now),
-        Ok(_) => no_leader("no agent is the leader"),
+        Ok(_) => match why_settings_are_unread(facts, plan) {
+            Some(why) => InstallCheck::unknown("whether leader election is disabled or has no leader", why),
+            None => no_leader("no agent is the leader"),
+        },
         Err(why) => InstallCheck::unknown("which agent is the leader", why),
     };
     vec![check]
@@ -237,10 +256,13 @@ pub(super) fn webhooks(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Inst
             "whether the topology injector webhook exists",
             format!("you may not get {}", kind.plural()),
         ),
-        None => InstallCheck::warning(
-            format!("the webhook {} doesn't exist, so {effect}", wanted.name),
-            "kubectl gateway upgrade",
-        ),
+        None => match why_settings_are_unread(facts, plan) {
+            Some(why) => InstallCheck::unknown("whether the topology injector webhook is needed", why),
+            None => InstallCheck::warning(
+                format!("the webhook {} doesn't exist, so {effect}", wanted.name),
+                "kubectl gateway upgrade",
+            ),
+        },
     };
     vec![check]
 }

@@ -994,3 +994,18 @@ fn webhook_that_may_not_be_read_is_unknown_and_not_absent() {
         "doubtful: the webhook ",
     );
 }
+
+#[test]
+fn health_checks_that_depend_on_unreadable_settings_are_unknown() {
+    for kind in [InstallKind::ConfigMap, InstallKind::Deployment] {
+        let facts = running_agent_with_hidden(kind);
+        for question in [
+            "which RBAC permissions the agent needs",
+            "whether leader election is disabled or has no leader",
+            "whether the topology injector webhook is needed",
+        ] {
+            let line = format!("unknown: unknown {question}: you may not get {}", kind.kind());
+            assert_has_line(&facts, PlanFlags::default(), &line);
+        }
+    }
+}
