@@ -1,7 +1,7 @@
 //! Checks for other control planes in our namespace, or with our controller name.
 
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
-use gateway_shared::install::{InstallKind, NAME};
+use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::{ClusterState, ControlPlane};
@@ -63,8 +63,15 @@ fn nothing_to_take_over(namespace: &str, elsewhere: &[&ControlPlane]) -> Install
 
 fn controller_name_conflict(rival: &ControlPlane, name: &str) -> InstallCheck {
     let ControlPlane { image, namespace, .. } = rival;
+    let text = match rival.controller_name {
+        Some(_) => format!("{image} in namespace {namespace} also uses the controller name {name}"),
+        None => format!(
+            "{image} in namespace {namespace} may also use the controller name {name} (its ConfigMap {CONFIG_MAP} \
+             can't be read)"
+        ),
+    };
     InstallCheck::failed(
-        format!("{image} in namespace {namespace} also uses the controller name {name}"),
+        text,
         format!(
             "replace it (-n {namespace} --take-over), remove it, or set another gateway.controllerName in --config"
         ),

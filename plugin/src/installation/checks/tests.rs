@@ -1009,3 +1009,20 @@ fn health_checks_that_depend_on_unreadable_settings_are_unknown() {
         }
     }
 }
+
+#[test]
+fn control_plane_with_unreadable_configuration_fails_preflight_as_a_possible_conflict() {
+    let unread = ControlPlane {
+        controller_name: None,
+        ..plane("other", "Helm", None)
+    };
+    let facts = ClusterState {
+        control_planes: Some(vec![unread]),
+        ..empty_cluster()
+    };
+    assert_has_line(
+        &facts,
+        PlanFlags::default(),
+        "bad: docker.io/envoyproxy/gateway:v1.9.0 in namespace other may also use the controller name",
+    );
+}
