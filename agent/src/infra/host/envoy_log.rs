@@ -32,7 +32,9 @@ impl EnvoyLog {
 
     fn level_of(&mut self, is_stderr: bool, line: &str) -> Level {
         if let Some(level) = level_in_line(line) {
-            self.level = if is_stderr { Some(level) } else { self.level };
+            if is_stderr {
+                self.level = Some(level);
+            }
             return level;
         }
         if is_header(line) {

@@ -25,70 +25,121 @@ pub(super) async fn run(
     mut desired: watch::Receiver<Option<Launch>>,
     status: watch::Sender<FleetStatus>,
 ) {
-    let mut running: BTreeMap<String, (CancellationToken, watch::Receiver<InstanceStatus>)> = BTreeMap::new();
-    let mut tasks: JoinSet<String> = JoinSet::new();
     let (changes, mut changed) = watch::channel(());
-    let mut open = true;
-    let mut first = Some(first);
+    let mut instances = Instances {
+        state_dir,
+        guard_program,
+        running: BTreeMap::new(),
+        tasks: JoinSet::new(),
+        changes,
+    };
+    instances.start(first);
+
+    let mut has_sender = true;
     loop {
-        let wanted = if open {
+        let wanted = if has_sender {
             desired.borrow_and_update().clone()
         } else {
             None
         };
         let wanted_digest = wanted.as_ref().map(Launch::digest);
-        for launch in first.take().into_iter().chain(wanted) {
-            let digest = launch.digest();
-            // Wait for a draining instance with the same digest to exit: two can't share a directory.
-            if running.contains_key(&digest) {
-                continue;
-            }
-            let stop = CancellationToken::new();
-            let (sender, receiver) = watch::channel(InstanceStatus::default());
-            running.insert(digest.clone(), (stop.clone(), receiver.clone()));
-            let dir = InstanceDir::of(&state_dir, &launch.ir_key, &digest);
-            let program = guard_program.clone();
-            tasks.spawn(async move {
-                instance::run(program, dir, launch, sender, stop).await;
-                digest
-            });
-            spawn(notify(receiver, changes.clone()));
+        if let Some(launch) = wanted {
+            instances.start(launch);
         }
-        // The desired instance takes over once it is ready; until then the older ones keep running.
-        let successor_ready = match &wanted_digest {
-            Some(digest) => running.get(digest).is_some_and(|(_, status)| status.borrow().ready),
-            None => true,
-        };
-        if successor_ready {
-            for (digest, (stop, _)) in &running {
-                if Some(digest) != wanted_digest.as_ref() && !stop.is_cancelled() {
-                    info!(instance = %digest, "draining an outdated Envoy process");
-                    stop.cancel();
-                }
-            }
-        }
-        let now: FleetStatus = running
-            .iter()
-            .map(|(digest, (_, status))| (digest.clone(), status.borrow().clone()))
-            .collect();
-        send_if_changed(&status, now);
-        if wanted_digest.is_none() && running.is_empty() {
+        instances.drain_outdated(wanted_digest.as_ref());
+
+        send_if_changed(&status, instances.status());
+        if wanted_digest.is_none() && instances.running.is_empty() {
             return;
         }
+
         tokio::select! {
-            result = desired.changed(), if open => open = result.is_ok(),
+            result = desired.changed(), if has_sender => has_sender = result.is_ok(),
             _ = changed.changed() => {}
-            Some(ended) = tasks.join_next() => {
+            Some(ended) = instances.tasks.join_next() => {
                 if let Ok(digest) = ended {
-                    running.remove(&digest);
+                    instances.running.remove(&digest);
                 }
             }
         }
     }
 }
 
-/// Forwards status change notifications until the instance is gone.
-async fn notify(mut status: watch::Receiver<InstanceStatus>, changes: watch::Sender<()>) {
+/// The Envoy instances of one fleet.
+struct Instances {
+    state_dir: PathBuf,
+    guard_program: PathBuf,
+    /// The instances that haven't exited, by digest.
+    running: BTreeMap<String, RunningInstance>,
+    /// Their tasks. Each returns the digest of its instance.
+    tasks: JoinSet<String>,
+    /// Notified when the status of an instance changes.
+    changes: watch::Sender<()>,
+}
+
+/// The channels to and from one instance's task.
+struct RunningInstance {
+    stop: CancellationToken,
+    status: watch::Receiver<InstanceStatus>,
+}
+
+impl Instances {
+    /// Starts the instance for `launch`, unless it exists. One that is draining has to exit first, because two
+    /// instances can't share a directory.
+    fn start(&mut self, launch: Launch) {
+        let digest = launch.digest();
+        if self.running.contains_key(&digest) {
+            return;
+        }
+
+        let stop = CancellationToken::new();
+        let (status_sender, status) = watch::channel(InstanceStatus::default());
+        let running = RunningInstance {
+            stop: stop.clone(),
+            status: status.clone(),
+        };
+        self.running.insert(digest.clone(), running);
+
+        let dir = InstanceDir::new(&self.state_dir, &launch.ir_key, &digest);
+        let guard_program = self.guard_program.clone();
+        self.tasks.spawn(async move {
+            instance::run(guard_program, dir, launch, status_sender, stop).await;
+            digest
+        });
+        spawn(forward_changes(status, self.changes.clone()));
+    }
+
+    /// Drains all instances but the wanted one. They keep running until that one is ready.
+    fn drain_outdated(&self, wanted_digest: Option<&String>) {
+        if let Some(digest) = wanted_digest
+            && !self.is_ready(digest)
+        {
+            return;
+        }
+        for (digest, instance) in &self.running {
+            if Some(digest) != wanted_digest && !instance.stop.is_cancelled() {
+                info!(instance = %digest, "draining an outdated Envoy process");
+                instance.stop.cancel();
+            }
+        }
+    }
+
+    fn is_ready(&self, digest: &str) -> bool {
+        self.running
+            .get(digest)
+            .is_some_and(|instance| instance.status.borrow().ready)
+    }
+
+    fn status(&self) -> FleetStatus {
+        self.running
+            .iter()
+            .map(|(digest, instance)| (digest.clone(), instance.status.borrow().clone()))
+            .collect()
+    }
+}
+
+/// Notifies `changes` of each change of `status`, until the sender of `status` is dropped.
+pub(super) async fn forward_changes<T>(mut status: watch::Receiver<T>, changes: watch::Sender<()>) {
     while status.changed().await.is_ok() {
         changes.send_replace(());
     }

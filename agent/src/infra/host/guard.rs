@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::net::{UnixListener, UnixStream};
-use tokio::process::{Child, ChildStderr, ChildStdout};
+use tokio::process::Child;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{broadcast, mpsc, watch};
 
@@ -24,7 +24,7 @@ use super::launch::{InstanceDir, Launch};
 use super::log_file::LogFile;
 use crate::infra::admin_client::{AdminAddress, AdminClient};
 use crate::program::tasks::spawn;
-use crate::program::waiting::Backoff;
+use crate::program::waiting::{Backoff, sleep_until};
 
 /// How many Envoy log lines are buffered for a slow agent; older ones are only in the log file.
 const LINES_KEPT: usize = 1024;
@@ -46,6 +46,23 @@ pub fn run(directory: &Path) -> anyhow::Result<()> {
     std::env::set_current_dir(directory)
         .with_context(|| format!("can't change to the directory {}", directory.display()))?;
     let dir = InstanceDir::at(std::path::PathBuf::from("."));
+    let lock = lock_instance(&dir, directory)?;
+
+    let text = std::fs::read(dir.launch()).with_context(|| format!("can't read {}", dir.launch().display()))?;
+    let launch: Launch = serde_json::from_slice(&text).context("invalid launch file")?;
+    std::fs::write(dir.bootstrap(), &launch.bootstrap).context("can't write the bootstrap file")?;
+
+    // Use only the main thread: the kernel kills Envoy when the thread that spawned it exits.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let outcome = runtime.block_on(Guard::new(dir.clone(), launch)?.run());
+    // If this fails, the next guard removes the socket.
+    drop(std::fs::remove_file(dir.socket()));
+    drop(lock);
+    outcome
+}
+
+/// Takes the instance's lock, and writes our process id into the lock file. `directory` names it in the error.
+fn lock_instance(dir: &InstanceDir, directory: &Path) -> anyhow::Result<File> {
     let mut lock = File::options()
         .create(true)
         .truncate(false)
@@ -55,17 +72,14 @@ pub fn run(directory: &Path) -> anyhow::Result<()> {
         .map_err(|error| anyhow::anyhow!("another guard process already uses {}: {error}", directory.display()))?;
     lock.set_len(0)?;
     writeln!(lock, "{}", std::process::id())?;
+    Ok(lock)
+}
 
-    let text = std::fs::read(dir.launch()).with_context(|| format!("can't read {}", dir.launch().display()))?;
-    let launch: Launch = serde_json::from_slice(&text).context("invalid launch file")?;
-    std::fs::write(dir.bootstrap(), &launch.bootstrap).context("can't write the bootstrap file")?;
-
-    // Use only the main thread: the kernel kills Envoy when the thread that spawned it exits.
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let outcome = runtime.block_on(Guard::new(dir.clone(), launch)?.run());
-    drop(std::fs::remove_file(dir.socket()));
-    drop(lock);
-    outcome
+/// A line of Envoy's output.
+#[derive(Clone, Debug)]
+struct OutputLine {
+    is_stderr: bool,
+    text: String,
 }
 
 /// Why Envoy has to stop.
@@ -80,7 +94,8 @@ struct Guard {
     dir: InstanceDir,
     launch: Arc<Launch>,
     state: watch::Sender<EnvoyState>,
-    lines: broadcast::Sender<(bool, String)>,
+    /// Envoy's output, for the connected agents. Sending fails while there is none; the log file has every line.
+    lines: broadcast::Sender<OutputLine>,
     log: Arc<LogFile>,
 }
 
@@ -101,7 +116,7 @@ impl Guard {
         drop(std::fs::remove_file(self.dir.socket()));
         let listener = UnixListener::bind(self.dir.socket()).context("can't listen on the guard's socket")?;
         let (leases, lease_count) = watch::channel(0_usize);
-        let (commands, mut stop_commands) = mpsc::channel(1);
+        let (commands, stop_commands) = mpsc::channel(1);
         let serving = spawn(serve(
             listener,
             Arc::new(leases),
@@ -109,42 +124,16 @@ impl Guard {
             self.state.subscribe(),
             self.lines.clone(),
         ));
-        let mut stop = StopReasons {
+        let mut stop_reasons = StopReasons {
+            commands: stop_commands,
             terminate: signal(SignalKind::terminate())?,
             lease_count,
             grace: Duration::from_millis(self.launch.grace_ms),
             alone_since: None,
         };
 
-        let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
-        let reason = 'envoy: loop {
-            let started = Instant::now();
-            match self.start() {
-                Ok(mut child) => {
-                    let reading = spawn(admin_address(self.dir.clone(), self.state.clone()));
-                    let ended = tokio::select! {
-                        status = child.wait() => describe_exit(status),
-                        reason = stop.next(&mut stop_commands) => {
-                            reading.abort();
-                            self.stop(&mut child, reason).await;
-                            break 'envoy reason;
-                        }
-                    };
-                    reading.abort();
-                    self.record_exit(format!("Envoy exited unexpectedly: {ended}"));
-                }
-                Err(error) => self.record_exit(format!("can't start Envoy: {error:#}")),
-            }
-            if started.elapsed() > Duration::from_secs(60) {
-                backoff.reset();
-            }
-            tokio::select! {
-                () = tokio::time::sleep(backoff.next_delay()) => {}
-                reason = stop.next(&mut stop_commands) => break reason,
-            }
-            self.state
-                .send_modify(|state| state.restarts = state.restarts.saturating_add(1));
-        };
+        let reason = self.supervise(&mut stop_reasons).await;
+
         self.log.line(&format!("guard: stopped ({reason:?})"));
         self.state.send_modify(|state| {
             state.phase = Phase::Stopped;
@@ -157,10 +146,59 @@ impl Guard {
         Ok(())
     }
 
+    /// Keeps Envoy running until there is a reason to stop, and returns that reason.
+    async fn supervise(&self, stop_reasons: &mut StopReasons) -> StopReason {
+        let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
+        loop {
+            let started = Instant::now();
+            if let Some(reason) = self.run_envoy(stop_reasons).await {
+                return reason;
+            }
+
+            if started.elapsed() > Duration::from_secs(60) {
+                backoff.reset();
+            }
+            tokio::select! {
+                () = tokio::time::sleep(backoff.next_delay()) => {}
+                reason = stop_reasons.next() => return reason,
+            }
+            self.state
+                .send_modify(|state| state.restarts = state.restarts.saturating_add(1));
+        }
+    }
+
+    /// Runs Envoy once. Returns why it was stopped, or `None` if it failed to start or exited on its own.
+    async fn run_envoy(&self, stop_reasons: &mut StopReasons) -> Option<StopReason> {
+        let mut child = match self.start() {
+            Ok(child) => child,
+            Err(error) => {
+                self.record_exit(format!("can't start Envoy: {error:#}"));
+                return None;
+            }
+        };
+
+        let address_reader = spawn(publish_admin_address(self.dir.clone(), self.state.clone()));
+        tokio::select! {
+            status = child.wait() => {
+                address_reader.abort();
+                self.record_exit(format!("Envoy exited unexpectedly: {}", describe_exit(status)));
+                None
+            }
+            reason = stop_reasons.next() => {
+                address_reader.abort();
+                self.stop(&mut child, reason).await;
+                Some(reason)
+            }
+        }
+    }
+
     /// Records that Envoy exited or failed to start.
     fn record_exit(&self, why: String) {
         self.log.line(&format!("guard: {why}"));
-        drop(self.lines.send((true, why.clone())));
+        drop(self.lines.send(OutputLine {
+            is_stderr: true,
+            text: why.clone(),
+        }));
         self.state.send_modify(|state| {
             *state = EnvoyState {
                 phase: Phase::BackingOff,
@@ -172,8 +210,34 @@ impl Guard {
         });
     }
 
+    /// Starts Envoy, and the tasks that copy its output.
     fn start(&self) -> anyhow::Result<Child> {
+        // The file exists only if an Envoy has run here before.
         drop(std::fs::remove_file(self.dir.admin_address()));
+        let mut child = tokio::process::Command::from(self.envoy_command()?)
+            .kill_on_drop(true)
+            .spawn()?;
+        let pid = child.id();
+        self.log
+            .line(&format!("guard: Envoy started, process {}", pid.unwrap_or_default()));
+
+        if let Some(stdout) = child.stdout.take() {
+            spawn(relay(stdout, false, Arc::clone(&self.log), self.lines.clone()));
+        }
+        if let Some(stderr) = child.stderr.take() {
+            spawn(relay(stderr, true, Arc::clone(&self.log), self.lines.clone()));
+        }
+
+        self.state.send_modify(|state| {
+            state.phase = Phase::Starting;
+            state.pid = pid;
+            state.admin = None;
+        });
+        Ok(child)
+    }
+
+    /// The command that runs Envoy through [`exec_envoy`].
+    fn envoy_command(&self) -> std::io::Result<std::process::Command> {
         let mut command = std::process::Command::new(std::env::current_exe()?);
         command
             .arg(super::EXEC_MODE)
@@ -188,34 +252,7 @@ impl Guard {
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
             .stderr(Stdio::piped());
-        let mut child = tokio::process::Command::from(command).kill_on_drop(true).spawn()?;
-        self.log.line(&format!(
-            "guard: Envoy started, process {}",
-            child.id().unwrap_or_default()
-        ));
-        if let Some(out) = child.stdout.take() {
-            spawn(relay::<ChildStdout>(
-                out,
-                false,
-                Arc::clone(&self.log),
-                self.lines.clone(),
-            ));
-        }
-        if let Some(err) = child.stderr.take() {
-            spawn(relay::<ChildStderr>(
-                err,
-                true,
-                Arc::clone(&self.log),
-                self.lines.clone(),
-            ));
-        }
-        let pid = child.id();
-        self.state.send_modify(|state| {
-            state.phase = Phase::Starting;
-            state.pid = pid;
-            state.admin = None;
-        });
-        Ok(child)
+        Ok(command)
     }
 
     /// Stops Envoy: drains its connections, then sends SIGTERM, then SIGKILL.
@@ -230,48 +267,52 @@ impl Guard {
                 () = drain(AdminClient::new(address, Duration::from_secs(2)), limit) => {}
             }
         }
-        if let Some(pid) = child
-            .id()
-            .and_then(|pid| rustix::process::Pid::from_raw(i32::try_from(pid).ok()?))
-        {
-            let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
-        }
+        send_sigterm(child);
         if tokio::time::timeout(TERM_TIMEOUT, child.wait()).await.is_err() {
             self.log.line("guard: Envoy did not exit after SIGTERM; killing it");
+            // If this fails, the kernel kills Envoy when the guard exits.
             drop(child.kill().await);
         }
     }
 }
 
+/// Sends SIGTERM to `child`, unless it has exited.
+fn send_sigterm(child: &Child) {
+    if let Some(id) = child.id()
+        && let Some(pid) = rustix::process::Pid::from_raw(id.cast_signed())
+    {
+        // If this fails, SIGKILL follows.
+        let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM);
+    }
+}
+
 /// The events that make the guard stop Envoy.
 struct StopReasons {
+    commands: mpsc::Receiver<GuardCommand>,
     terminate: Signal,
     lease_count: watch::Receiver<usize>,
     grace: Duration,
     /// Since when no agent has held a lease.
-    alone_since: Option<tokio::time::Instant>,
+    alone_since: Option<Instant>,
 }
 
 impl StopReasons {
     /// Waits for the first reason to stop.
-    async fn next(&mut self, stop_commands: &mut mpsc::Receiver<GuardCommand>) -> StopReason {
+    async fn next(&mut self) -> StopReason {
         loop {
-            self.alone_since = match *self.lease_count.borrow_and_update() {
-                0 => self.alone_since.or_else(|| Some(tokio::time::Instant::now())),
-                _ => None,
-            };
-            let deadline = self.alone_since.map(|since| since + self.grace);
-            let abandoned = async {
-                match deadline {
-                    Some(deadline) => tokio::time::sleep_until(deadline).await,
-                    None => std::future::pending().await,
-                }
-            };
+            let leases = *self.lease_count.borrow_and_update();
+            if leases > 0 {
+                self.alone_since = None;
+            } else if self.alone_since.is_none() {
+                self.alone_since = Some(Instant::now());
+            }
+            let abandoned_at = self.alone_since.map(|since| since + self.grace);
+
             tokio::select! {
-                Some(GuardCommand::Stop) = stop_commands.recv() => return StopReason::Asked,
+                Some(GuardCommand::Stop) = self.commands.recv() => return StopReason::Asked,
                 _ = self.terminate.recv() => return StopReason::Terminated,
                 Ok(()) = self.lease_count.changed() => {}
-                () = abandoned => return StopReason::Abandoned,
+                () = sleep_until(abandoned_at) => return StopReason::Abandoned,
             }
         }
     }
@@ -281,6 +322,7 @@ impl StopReasons {
 async fn drain(admin: AdminClient, limit: Duration) {
     let started = Instant::now();
     for path in ["/healthcheck/fail", "/drain_listeners?graceful&skip_exit"] {
+        // An Envoy that doesn't respond can't be drained.
         if admin.post(path).await.is_err() {
             return;
         }
@@ -293,16 +335,10 @@ async fn drain(admin: AdminClient, limit: Duration) {
     }
 }
 
-/// Waits for Envoy to write its admin address file.
-async fn admin_address(dir: InstanceDir, state: watch::Sender<EnvoyState>) {
+/// Waits for Envoy to write its admin address file, and adds the address to `state`.
+async fn publish_admin_address(dir: InstanceDir, state: watch::Sender<EnvoyState>) {
     loop {
-        let text = std::fs::read_to_string(dir.admin_address()).unwrap_or_default();
-        let address = match text.trim().parse() {
-            Ok(address) => Some(AdminAddress::Port(address)),
-            // A socket path is relative to our working directory.
-            Err(_) => std::path::absolute(text.trim()).ok().map(AdminAddress::Socket),
-        };
-        if let Some(address) = address {
+        if let Some(address) = read_admin_address(&dir) {
             state.send_modify(|state| {
                 state.phase = Phase::Running;
                 state.admin = Some(address);
@@ -313,19 +349,31 @@ async fn admin_address(dir: InstanceDir, state: watch::Sender<EnvoyState>) {
     }
 }
 
-/// Copies Envoy's output to its log file and to connected agents.
+/// The address in Envoy's admin address file; `None` while the file is missing or empty.
+fn read_admin_address(dir: &InstanceDir) -> Option<AdminAddress> {
+    let content = std::fs::read_to_string(dir.admin_address()).ok()?;
+    let content = content.trim();
+    match content.parse() {
+        Ok(address) => Some(AdminAddress::Port(address)),
+        // A socket path is relative to our working directory. An empty path has no absolute form.
+        Err(_) => std::path::absolute(content).ok().map(AdminAddress::Socket),
+    }
+}
+
+/// Copies Envoy's output to its log file and to connected agents, until the pipe closes.
 async fn relay<R: AsyncRead + Unpin>(
     from: R,
-    error: bool,
+    is_stderr: bool,
     log: Arc<LogFile>,
-    lines: broadcast::Sender<(bool, String)>,
+    lines: broadcast::Sender<OutputLine>,
 ) {
     let mut reader = BufReader::new(from);
     let mut bytes = Vec::new();
     while matches!(reader.read_until(b'\n', &mut bytes).await, Ok(1..)) {
-        let line = String::from_utf8_lossy(&bytes).trim_end().to_owned();
-        log.line(&line);
-        drop(lines.send((error, line)));
+        let text = String::from_utf8_lossy(&bytes).trim_end().to_owned();
+        log.line(&text);
+        // This fails only while no agent is connected.
+        drop(lines.send(OutputLine { is_stderr, text }));
         bytes.clear();
     }
 }
@@ -336,10 +384,11 @@ async fn serve(
     leases: Arc<watch::Sender<usize>>,
     commands: mpsc::Sender<GuardCommand>,
     state: watch::Receiver<EnvoyState>,
-    lines: broadcast::Sender<(bool, String)>,
+    lines: broadcast::Sender<OutputLine>,
 ) {
     loop {
         let Ok((stream, _)) = listener.accept().await else {
+            // The cause is temporary, such as a lack of file descriptors.
             tokio::time::sleep(Duration::from_millis(50)).await;
             continue;
         };
@@ -355,11 +404,12 @@ async fn serve(
     }
 }
 
+/// Sends one agent the state and Envoy's output, and passes its commands on, until it disconnects.
 async fn serve_agent(
     stream: UnixStream,
     commands: mpsc::Sender<GuardCommand>,
     mut state: watch::Receiver<EnvoyState>,
-    mut lines: broadcast::Receiver<(bool, String)>,
+    mut lines: broadcast::Receiver<OutputLine>,
 ) {
     let (read, mut write) = stream.into_split();
     let mut incoming = BufReader::new(read).lines();
@@ -368,6 +418,7 @@ async fn serve_agent(
         let event = tokio::select! {
             command = receive::<GuardCommand>(&mut incoming) => match command {
                 Some(command) => {
+                    // This fails only if Envoy has been stopped already.
                     let _ = commands.send(command).await;
                     continue;
                 }
@@ -378,20 +429,23 @@ async fn serve_agent(
                 Err(_) => return,
             },
             line = lines.recv() => match line {
-                Ok((error, line)) => GuardEvent::Log { error, line, skipped: false },
-                Err(broadcast::error::RecvError::Lagged(missed)) => GuardEvent::Log {
-                    error: true,
-                    line: format!(
-                        "{missed} Envoy log lines skipped because they arrived too fast; see Envoy's log file"
-                    ),
-                    skipped: true,
-                },
+                Ok(OutputLine { is_stderr, text }) => GuardEvent::Log { error: is_stderr, line: text, skipped: false },
+                Err(broadcast::error::RecvError::Lagged(missed)) => skip_notice(missed),
                 Err(broadcast::error::RecvError::Closed) => return,
             },
         };
         if send(&mut write, &event).await.is_err() {
             return;
         }
+    }
+}
+
+/// The event that tells an agent that it has `missed` lines.
+fn skip_notice(missed: u64) -> GuardEvent {
+    GuardEvent::Log {
+        error: true,
+        line: format!("{missed} Envoy log lines skipped because they arrived too fast; see Envoy's log file"),
+        skipped: true,
     }
 }
 

@@ -108,6 +108,7 @@ impl GuardConnection {
 pub(super) async fn receive<T: serde::de::DeserializeOwned>(
     lines: &mut Lines<BufReader<impl AsyncRead + Unpin>>,
 ) -> Option<T> {
+    // A read error ends the connection, like its end of file.
     while let Ok(Some(line)) = lines.next_line().await {
         // Skip unknown messages from other versions of this program instead of dropping the lease.
         if let Ok(value) = serde_json::from_str(&line) {

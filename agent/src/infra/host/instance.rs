@@ -2,12 +2,14 @@
 
 use std::fs::File;
 use std::os::unix::process::CommandExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Stdio;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use tokio::process::Child;
 use tokio::sync::watch;
+use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
@@ -16,7 +18,7 @@ use super::guard_protocol::{EnvoyState, GuardCommand, GuardConnection, GuardEven
 use super::launch::{InstanceDir, Launch};
 use crate::infra::admin_client::AdminClient;
 use crate::program::tasks::spawn;
-use crate::program::waiting::Backoff;
+use crate::program::waiting::{Backoff, sleep_until};
 
 /// How long a guard has to answer on its socket after its start.
 const GUARD_START_TIMEOUT: Duration = Duration::from_secs(5);
@@ -47,14 +49,7 @@ pub(super) async fn run(
     status.send_modify(|status| status.log = dir.envoy_log());
     let mut backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30));
     while !stop.is_cancelled() {
-        let lease = match GuardConnection::connect(&dir.socket()).await {
-            Ok(lease) => {
-                info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "adopting a running Envoy process");
-                Ok(lease)
-            }
-            Err(_) => start(&guard_program, &dir, &launch).await,
-        };
-        match lease {
+        match adopt_or_start(&guard_program, &dir, &launch).await {
             Ok(lease) => {
                 backoff.reset();
                 hold(lease, &dir, &launch, &status, &stop).await;
@@ -73,16 +68,37 @@ pub(super) async fn run(
             () = tokio::time::sleep(backoff.next_delay()) => {}
         }
     }
+    // If this fails, the next agent removes the directory.
     drop(std::fs::remove_dir_all(dir.path()));
 }
 
-/// Starts a guard and takes its lease.
-async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) -> anyhow::Result<GuardConnection> {
+/// Takes the lease of the instance's guard, and starts the guard first if none listens.
+async fn adopt_or_start(guard_program: &Path, dir: &InstanceDir, launch: &Launch) -> anyhow::Result<GuardConnection> {
+    if let Ok(lease) = GuardConnection::connect(&dir.socket()).await {
+        info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "adopting a running Envoy process");
+        return Ok(lease);
+    }
+
+    write_launch_file(dir, launch)?;
+    let mut guard = spawn_guard(guard_program, dir)?;
+    let lease = connect_to_new_guard(&mut guard, dir).await?;
+    info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "Envoy process started");
+    // The lease detects the guard's exit; this wait only reaps the process, to avoid a zombie.
+    spawn(async move { guard.wait().await });
+    Ok(lease)
+}
+
+/// Creates the instance's directory, and writes the launch file atomically.
+fn write_launch_file(dir: &InstanceDir, launch: &Launch) -> anyhow::Result<()> {
     std::fs::create_dir_all(dir.path()).with_context(|| format!("can't create {}", dir.path().display()))?;
     let unfinished = dir.launch().with_extension("new");
     std::fs::write(&unfinished, serde_json::to_vec_pretty(launch)?)
         .and_then(|()| std::fs::rename(&unfinished, dir.launch()))
-        .with_context(|| format!("can't write {}", dir.launch().display()))?;
+        .with_context(|| format!("can't write {}", dir.launch().display()))
+}
+
+/// Starts a guard process, with its output in the guard's log file.
+fn spawn_guard(program: &Path, dir: &InstanceDir) -> anyhow::Result<Child> {
     let log = File::options().create(true).append(true).open(dir.guard_log())?;
     let mut command = std::process::Command::new(program);
     command
@@ -93,24 +109,27 @@ async fn start(program: &std::path::Path, dir: &InstanceDir, launch: &Launch) ->
         .stderr(Stdio::from(log))
         // Use a separate process group: Ctrl-C on a terminal is for the agent, which then drains its Envoys.
         .process_group(0);
-    let mut child = tokio::process::Command::from(command)
+    tokio::process::Command::from(command)
         .spawn()
-        .with_context(|| format!("can't start the guard process {}", program.display()))?;
-    let deadline = tokio::time::Instant::now() + GUARD_START_TIMEOUT;
+        .with_context(|| format!("can't start the guard process {}", program.display()))
+}
+
+/// Waits until `guard` listens on its socket, and takes its lease.
+async fn connect_to_new_guard(guard: &mut Child, dir: &InstanceDir) -> anyhow::Result<GuardConnection> {
+    let deadline = Instant::now() + GUARD_START_TIMEOUT;
     loop {
         if let Ok(lease) = GuardConnection::connect(&dir.socket()).await {
-            info!(ir_key = %launch.ir_key, dir = %dir.path().display(), "Envoy process started");
-            // The lease detects the guard's exit; this wait only reaps the process, to avoid a zombie.
-            spawn(async move { child.wait().await });
             return Ok(lease);
         }
-        if let Some(status) = child.try_wait()? {
+        if let Some(status) = guard.try_wait()? {
+            // The exit is reported even if the log can't be read.
             let output = std::fs::read_to_string(dir.guard_log()).unwrap_or_default();
             let last = output.lines().last().unwrap_or("no output");
             anyhow::bail!("the guard process exited immediately ({status}): {last}");
         }
-        if tokio::time::Instant::now() > deadline {
-            drop(child.kill().await);
+        if Instant::now() > deadline {
+            // A guard that survives this exits after its grace period.
+            drop(guard.kill().await);
             anyhow::bail!(
                 "the guard process did not respond within {} s",
                 GUARD_START_TIMEOUT.as_secs()
@@ -128,53 +147,37 @@ async fn hold(
     status: &watch::Sender<InstanceStatus>,
     stop: &CancellationToken,
 ) {
-    let mut stop_sent_at = None;
+    let ir_key = launch.ir_key.as_str();
     let mut log = EnvoyLog::default();
+    let mut readiness_checks = ticks_every(Duration::from_millis(100));
     // The guard's own timeouts are shorter; this one covers a guard that hangs.
     let stop_timeout = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
-    let mut polling = tokio::time::interval(Duration::from_millis(100));
-    polling.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+    // Set when the stop command is sent.
+    let mut kill_at = None;
     loop {
         tokio::select! {
             event = lease.next() => match event {
-                Some(GuardEvent::Log { skipped: true, line, .. }) => log.relay_skip_notice(&launch.ir_key, &line),
-                Some(GuardEvent::Log { error, line, .. }) => log.relay(&launch.ir_key, error, &line),
-                Some(GuardEvent::State(state)) => {
-                    if state.phase == Phase::BackingOff {
-                        log = EnvoyLog::default();
-                    }
-                    record_state(&launch.ir_key, state, status);
-                }
-                None => {
-                    status.send_modify(|status| {
-                        status.state = EnvoyState { phase: Phase::Stopped, ..EnvoyState::default() };
-                        status.ready = false;
-                    });
-                    return;
-                }
+                Some(event) => handle_event(ir_key, event, &mut log, status),
+                None => return record_guard_exit(status),
             },
-            () = stop.cancelled(), if stop_sent_at.is_none() => {
-                stop_sent_at = Some(tokio::time::Instant::now());
+            () = stop.cancelled(), if kill_at.is_none() => {
+                kill_at = Some(Instant::now() + stop_timeout);
                 if lease.send(GuardCommand::Stop).await.is_err() {
+                    // The guard has exited.
                     return;
                 }
             }
-            () = tokio::time::sleep_until(stop_sent_at.unwrap_or_else(tokio::time::Instant::now) + stop_timeout), if stop_sent_at.is_some() => {
+            () = sleep_until(kill_at) => {
                 warn!(ir_key = %launch.ir_key, "the guard process did not stop Envoy in time; killing it");
-                kill(dir);
+                // A guard that survives this stops its Envoy when the lease ends.
+                drop(kill_guard(dir));
                 return;
             }
-            _ = polling.tick(), if stop_sent_at.is_none() => {
-                let admin = status.borrow().state.admin.clone();
-                let ready = match admin {
-                    Some(address) =>
-                        AdminClient::new(address, Duration::from_secs(1)).ready().await.unwrap_or(false),
-                    None => false,
-                };
+            _ = readiness_checks.tick(), if kill_at.is_none() => {
+                let ready = is_envoy_ready(status).await;
                 if ready && !status.borrow().ready {
                     info!(ir_key = %launch.ir_key, "Envoy is ready");
-                    polling = tokio::time::interval(Duration::from_secs(2));
-                    polling.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+                    readiness_checks = ticks_every(Duration::from_secs(2));
                 }
                 status.send_if_modified(|status| std::mem::replace(&mut status.ready, ready) != ready);
             }
@@ -182,14 +185,59 @@ async fn hold(
     }
 }
 
-/// Kills the guard of this instance, and with it its Envoy.
-fn kill(dir: &InstanceDir) {
-    let pid = std::fs::read_to_string(dir.lock())
-        .ok()
-        .and_then(|text| text.trim().parse().ok());
-    if let Some(pid) = pid.and_then(rustix::process::Pid::from_raw) {
-        let _ = rustix::process::kill_process(pid, rustix::process::Signal::KILL);
+/// An interval that doesn't catch up on missed ticks.
+fn ticks_every(period: Duration) -> Interval {
+    let mut interval = tokio::time::interval(period);
+    interval.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    interval
+}
+
+/// Logs a line of Envoy's output, or records a new state.
+fn handle_event(ir_key: &str, event: GuardEvent, log: &mut EnvoyLog, status: &watch::Sender<InstanceStatus>) {
+    match event {
+        GuardEvent::Log { error, line, skipped } => {
+            if skipped {
+                log.relay_skip_notice(ir_key, &line);
+            } else {
+                log.relay(ir_key, error, &line);
+            }
+        }
+        GuardEvent::State(state) => {
+            if state.phase == Phase::BackingOff {
+                // The next lines come from a new process.
+                *log = EnvoyLog::default();
+            }
+            record_state(ir_key, state, status);
+        }
     }
+}
+
+/// Whether Envoy reports that it is ready. One that doesn't respond is not.
+async fn is_envoy_ready(status: &watch::Sender<InstanceStatus>) -> bool {
+    let admin = status.borrow().state.admin.clone();
+    let Some(address) = admin else {
+        return false;
+    };
+    let client = AdminClient::new(address, Duration::from_secs(1));
+    client.ready().await.unwrap_or(false)
+}
+
+/// Kills the guard of this instance, and with it its Envoy.
+fn kill_guard(dir: &InstanceDir) -> anyhow::Result<()> {
+    let id = std::fs::read_to_string(dir.lock())?.trim().parse()?;
+    let pid = rustix::process::Pid::from_raw(id).context("its lock file has no process id")?;
+    rustix::process::kill_process(pid, rustix::process::Signal::KILL)?;
+    Ok(())
+}
+
+fn record_guard_exit(status: &watch::Sender<InstanceStatus>) {
+    status.send_modify(|status| {
+        status.state = EnvoyState {
+            phase: Phase::Stopped,
+            ..EnvoyState::default()
+        };
+        status.ready = false;
+    });
 }
 
 fn record_state(ir_key: &str, state: EnvoyState, status: &watch::Sender<InstanceStatus>) {

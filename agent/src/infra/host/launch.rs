@@ -48,17 +48,9 @@ pub struct InstanceDir(PathBuf);
 
 impl InstanceDir {
     /// The directory of the instance `digest` of the fleet `ir_key`.
-    pub fn of(state: &Path, ir_key: &str, digest: &str) -> Self {
-        let fleet: String = ir_key
-            .chars()
-            .map(|c| {
-                if c.is_ascii_alphanumeric() || c == '-' || c == '.' {
-                    c
-                } else {
-                    '_'
-                }
-            })
-            .collect();
+    pub fn new(state: &Path, ir_key: &str, digest: &str) -> Self {
+        let is_unsafe = |c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '.';
+        let fleet = ir_key.replace(is_unsafe, "_");
         Self(state.join("fleets").join(fleet).join(digest))
     }
 
@@ -68,12 +60,16 @@ impl InstanceDir {
     }
 
     /// Every instance directory under `state` that has a launch file.
-    pub fn all(state: &Path) -> Vec<Self> {
-        let mut found: Vec<Self> = directories(&state.join("fleets"))
-            .flat_map(|fleet| directories(&fleet).collect::<Vec<_>>())
-            .map(Self)
-            .filter(|dir| dir.launch().exists())
-            .collect();
+    pub fn list(state: &Path) -> Vec<Self> {
+        let mut found = Vec::new();
+        for fleet in subdirectories(&state.join("fleets")) {
+            for instance in subdirectories(&fleet) {
+                let dir = Self(instance);
+                if dir.launch().exists() {
+                    found.push(dir);
+                }
+            }
+        }
         found.sort();
         found
     }
@@ -86,6 +82,12 @@ impl InstanceDir {
     /// The launch file, written by the agent.
     pub fn launch(&self) -> PathBuf {
         self.0.join("launch.json")
+    }
+
+    /// The content of the launch file.
+    pub(super) fn read_launch(&self) -> anyhow::Result<Launch> {
+        let content = std::fs::read(self.launch())?;
+        Ok(serde_json::from_slice(&content)?)
     }
 
     /// The bootstrap file, written by the guard.
@@ -119,13 +121,13 @@ impl InstanceDir {
     }
 }
 
-fn directories(of: &Path) -> impl Iterator<Item = PathBuf> {
-    std::fs::read_dir(of)
-        .into_iter()
-        .flatten()
-        .flatten()
-        .map(|entry| entry.path())
-        .filter(|path| path.is_dir())
+/// The directories in `parent`.
+fn subdirectories(parent: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = std::fs::read_dir(parent) else {
+        return Vec::new();
+    };
+    let paths = entries.flatten().map(|entry| entry.path());
+    paths.filter(|path| path.is_dir()).collect()
 }
 
 #[cfg(test)]

@@ -12,7 +12,14 @@ const LIMIT: u64 = 10 * 1024 * 1024;
 #[derive(Debug)]
 pub(super) struct LogFile {
     path: PathBuf,
-    open: Mutex<(File, u64)>,
+    open: Mutex<OpenFile>,
+}
+
+#[derive(Debug)]
+struct OpenFile {
+    file: File,
+    /// Its approximate size, in bytes.
+    size: u64,
 }
 
 impl LogFile {
@@ -22,20 +29,21 @@ impl LogFile {
         let size = file.metadata()?.len();
         Ok(Self {
             path,
-            open: Mutex::new((file, size)),
+            open: Mutex::new(OpenFile { file, size }),
         })
     }
 
     /// Appends a line.
     pub(super) fn line(&self, line: &str) {
         let Ok(mut open) = self.open.lock() else { return };
-        if open.1 > LIMIT {
+        // This is the guard's log, so there is nowhere to report that it can't be rotated or written.
+        if open.size > LIMIT {
             drop(std::fs::rename(&self.path, self.path.with_extension("log.1")));
             if let Ok(file) = File::options().create(true).append(true).open(&self.path) {
-                *open = (file, 0);
+                *open = OpenFile { file, size: 0 };
             }
         }
-        open.1 = open.1.saturating_add(u64::try_from(line.len()).unwrap_or(u64::MAX));
-        drop(writeln!(open.0, "{line}"));
+        open.size = open.size.saturating_add(u64::try_from(line.len()).unwrap_or(u64::MAX));
+        drop(writeln!(open.file, "{line}"));
     }
 }

@@ -17,7 +17,7 @@ pub mod proxy;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -65,6 +65,18 @@ pub struct DesiredFleets {
     pub complete: bool,
 }
 
+impl DesiredFleets {
+    /// Whether the fleet `ir_key` is desired, or may be.
+    fn may_include(&self, ir_key: &str) -> bool {
+        let Self {
+            proxies,
+            unknown,
+            complete,
+        } = self;
+        !complete || unknown.contains(ir_key) || proxies.iter().any(|proxy| proxy.ir_key == ir_key)
+    }
+}
+
 /// The running fleets, by IR key.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct HostStatus {
@@ -94,18 +106,8 @@ impl Host {
             .with_context(|| format!("can't create the state directory {}", path.display()))?;
         // An EnvoyProxy's bootstrap may hold credentials, and Envoy's admin interface exposes everything.
         private_folder(&path.join("fleets"))?;
-        let lock = File::options()
-            .create(true)
-            .truncate(false)
-            .write(true)
-            .open(path.join("agent.lock"))?;
-        lock.try_lock().map_err(|error| {
-            anyhow::anyhow!(
-                "another gateway-agent uses the state directory {} ({error}): stop it, or pass another directory \
-                 with --state-dir",
-                path.display()
-            )
-        })?;
+        let lock = lock_state_dir(path)?;
+
         let (desired, desired_seen) = watch::channel(None);
         let (status_sender, status) = watch::channel(HostStatus::default());
         let (stop, stopped) = mpsc::channel(1);
@@ -150,6 +152,7 @@ impl Host {
             task,
         } = self;
         drop((desired, stop));
+        // An error is a panic of the task, which the panic hook has printed.
         drop(task.await);
     }
 
@@ -161,8 +164,26 @@ impl Host {
     }
 }
 
+/// Locks the state directory against other agents, until the returned file is dropped.
+fn lock_state_dir(path: &Path) -> anyhow::Result<File> {
+    let lock = File::options()
+        .create(true)
+        .truncate(false)
+        .write(true)
+        .open(path.join("agent.lock"))?;
+    lock.try_lock().map_err(|error| {
+        anyhow::anyhow!(
+            "another gateway-agent uses the state directory {} ({error}): stop it, or pass another directory \
+             with --state-dir",
+            path.display()
+        )
+    })?;
+    Ok(lock)
+}
+
 /// Whether an instance's guard is alive, detected by the lock it holds while it runs.
 fn has_guard(dir: &InstanceDir) -> bool {
+    // The file is missing if no guard has started.
     File::open(dir.lock()).is_ok_and(|lock| matches!(lock.try_lock(), Err(TryLockError::WouldBlock)))
 }
 
@@ -176,11 +197,13 @@ struct HostReconciler {
     config: HostConfig,
     status: watch::Sender<HostStatus>,
     fleets: BTreeMap<String, FleetHandle>,
+    /// The tasks of the fleets. Each returns the IR key of its fleet.
     tasks: JoinSet<String>,
     /// Whether instances left by an earlier agent still have to be cleaned up.
-    strays: bool,
+    has_strays: bool,
     /// Whether the first reconcile is still to come.
     is_first_reconcile: bool,
+    /// Notified when the status of a fleet changes.
     changes: watch::Sender<()>,
 }
 
@@ -191,7 +214,7 @@ impl HostReconciler {
             status,
             fleets: BTreeMap::new(),
             tasks: JoinSet::new(),
-            strays: true,
+            has_strays: true,
             is_first_reconcile: true,
             changes: watch::channel(()).0,
         }
@@ -202,7 +225,7 @@ impl HostReconciler {
         loop {
             tokio::select! {
                 request = stopped.recv() => match request {
-                    Some(()) => break,
+                    Some(()) => return self.shut_down().await,
                     None => return self.detach(),
                 },
                 result = desired.changed() => {
@@ -228,6 +251,10 @@ impl HostReconciler {
             }
             self.publish();
         }
+    }
+
+    /// Stops every Envoy, and returns when all have exited.
+    async fn shut_down(mut self) {
         for fleet in self.fleets.values() {
             fleet.desired.send_replace(None);
         }
@@ -236,7 +263,7 @@ impl HostReconciler {
                 info!(ir_key = %key, "Envoy stopped");
             }
         }
-        if self.strays {
+        if self.has_strays {
             stop_strays(&self.config.state_dir, &BTreeSet::new()).await;
         }
     }
@@ -253,49 +280,53 @@ impl HostReconciler {
             unknown,
             complete,
         } = desired;
-        self.adopt_running(desired);
+        if self.is_first_reconcile {
+            self.is_first_reconcile = false;
+            self.adopt_running(desired);
+        }
+
         let mut wanted = BTreeSet::new();
         for proxy in proxies {
             wanted.insert(proxy.ir_key.as_str());
             let launch = proxy.launch(&self.config.envoy, self.config.grace);
             self.set_desired(&proxy.ir_key, launch);
         }
-        if *complete {
-            for (key, fleet) in &self.fleets {
-                if !wanted.contains(key.as_str()) && !unknown.contains(key) {
-                    fleet.desired.send_if_modified(|launch| launch.take().is_some());
-                }
+        if !complete {
+            return;
+        }
+
+        // Stop the fleets that are certainly not wanted.
+        for (key, fleet) in &self.fleets {
+            if !wanted.contains(key.as_str()) && !unknown.contains(key) {
+                send_if_changed(&fleet.desired, None);
             }
-            if std::mem::take(&mut self.strays) {
-                let state_dir = self.config.state_dir.clone();
-                let keep = self.fleets.keys().chain(unknown).cloned().collect();
-                spawn(async move { stop_strays(&state_dir, &keep).await });
-            }
+        }
+        if self.has_strays {
+            self.has_strays = false;
+            let state_dir = self.config.state_dir.clone();
+            let keep = self.fleets.keys().chain(unknown).cloned().collect();
+            spawn(async move { stop_strays(&state_dir, &keep).await });
         }
     }
 
     /// Adopts the Envoys of an earlier agent unchanged, unless they are certainly no longer desired: without a lease
     /// their guards would stop them.
     fn adopt_running(&mut self, desired: &DesiredFleets) {
-        if !std::mem::take(&mut self.is_first_reconcile) {
-            return;
-        }
-        let DesiredFleets {
-            proxies,
-            unknown,
-            complete,
-        } = desired;
-        let stays = |key: &String| !complete || unknown.contains(key) || proxies.iter().any(|it| it.ir_key == *key);
-        for dir in InstanceDir::all(&self.config.state_dir).into_iter().filter(has_guard) {
-            let launch = std::fs::read(dir.launch())
-                .ok()
-                .and_then(|text| serde_json::from_slice::<Launch>(&text).ok());
-            if let Some(launch) = launch.filter(|launch| stays(&launch.ir_key)) {
-                self.set_desired(&launch.ir_key.clone(), launch);
+        for dir in InstanceDir::list(&self.config.state_dir) {
+            if !has_guard(&dir) {
+                continue;
+            }
+            let Ok(launch) = dir.read_launch() else {
+                continue;
+            };
+            if desired.may_include(&launch.ir_key) {
+                let ir_key = launch.ir_key.clone();
+                self.set_desired(&ir_key, launch);
             }
         }
     }
 
+    /// Passes `launch` to the fleet's task, and starts that task if it doesn't run.
     fn set_desired(&mut self, ir_key: &str, launch: Launch) {
         if let Some(fleet) = self.fleets.get(ir_key)
             && !fleet.desired.is_closed()
@@ -312,51 +343,44 @@ impl HostReconciler {
             fleet::run(state_dir, program, launch, desired_seen, sender).await;
             key
         });
-        let changes = self.changes.clone();
-        let mut watched = status.clone();
-        spawn(async move {
-            while watched.changed().await.is_ok() {
-                changes.send_replace(());
-            }
-        });
+        spawn(fleet::forward_changes(status.clone(), self.changes.clone()));
         self.fleets.insert(ir_key.to_owned(), FleetHandle { desired, status });
     }
 
     fn publish(&self) {
-        let now = HostStatus {
-            fleets: self
-                .fleets
-                .iter()
-                .map(|(key, fleet)| (key.clone(), fleet.status.borrow().clone()))
-                .collect(),
-        };
-        send_if_changed(&self.status, now);
+        let fleets = self
+            .fleets
+            .iter()
+            .map(|(key, fleet)| (key.clone(), fleet.status.borrow().clone()))
+            .collect();
+        send_if_changed(&self.status, HostStatus { fleets });
     }
 }
 
 /// Stops Envoys that an earlier agent left behind and that belong to no fleet of `keep`.
 ///
 /// Envoys of a fleet in `keep` with an outdated launch are stopped too, by their guards, since no agent leases them.
-async fn stop_strays(state_dir: &std::path::Path, keep: &BTreeSet<String>) {
-    for dir in InstanceDir::all(state_dir) {
-        let key = std::fs::read(dir.launch())
-            .ok()
-            .and_then(|text| serde_json::from_slice::<Launch>(&text).ok())
-            .map(|launch| launch.ir_key);
+async fn stop_strays(state_dir: &Path, keep: &BTreeSet<String>) {
+    for dir in InstanceDir::list(state_dir) {
+        // An Envoy with an unreadable launch file was not adopted, so it is a stray.
+        let key = dir.read_launch().ok().map(|launch| launch.ir_key);
         if key.as_ref().is_some_and(|key| keep.contains(key)) {
             continue;
         }
+
         match GuardConnection::connect(&dir.socket()).await {
             Ok(mut lease) => {
                 info!(
                     ir_key = key,
                     "stopping an Envoy process left by a previous agent: no Gateway needs it"
                 );
+                // Sending fails only if the guard has exited, which also ends its events.
                 drop(lease.send(GuardCommand::Stop).await);
                 while lease.next().await.is_some() {}
             }
             Err(_) => info!(dir = %dir.path().display(), "cleaning up after an Envoy process that has exited"),
         }
+        // If this fails, the next agent tries again.
         drop(std::fs::remove_dir_all(dir.path()));
     }
 }

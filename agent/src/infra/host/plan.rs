@@ -19,25 +19,28 @@ pub fn plan(
     xds: Option<SocketAddr>,
     drain_timeout: Duration,
 ) -> (HostProxy, Vec<String>) {
-    let nothing = EnvoyProxySpec::default();
-    let spec = fleet.config.as_ref().map_or(&nothing, |config| &config.spec);
-    let options = BootstrapOptions::for_standalone_agent(xds);
+    let default_spec = EnvoyProxySpec::default();
+    let spec = fleet.config.as_ref().map_or(&default_spec, |config| &config.spec);
+
     let options = BootstrapOptions {
         claim_headers_guard: conventions.claim_headers_guard,
-        ..options
+        ..BootstrapOptions::for_standalone_agent(xds)
     };
     let options = telemetry::with_standalone_settings(options, fleet, spec);
-    let customized = spec
-        .bootstrap
-        .as_ref()
-        .map(|change| customize::customized(bootstrap(&options), Some(change)));
-    let (bootstrap_override, left_out) = match customized.transpose() {
-        Ok(document) => (document, Vec::new()),
-        Err(faults) => {
-            let message = |fault| format!("spec.{fault}; Envoy runs with the default bootstrap");
-            (None, faults.iter().map(message).collect())
+
+    let mut bootstrap_override = None;
+    let mut left_out = Vec::new();
+    if let Some(change) = &spec.bootstrap {
+        match customize::customized(bootstrap(&options), Some(change)) {
+            Ok(document) => bootstrap_override = Some(document),
+            Err(faults) => {
+                for fault in &faults {
+                    left_out.push(format!("spec.{fault}; Envoy runs with the default bootstrap"));
+                }
+            }
         }
-    };
+    }
+
     let LogLevels { default, components } = log_levels(spec);
     let proxy = HostProxy {
         ir_key: fleet.name.clone(),
@@ -48,13 +51,16 @@ pub fn plan(
         component_log_level: Some(components),
         concurrency: spec.concurrency,
         extra_arguments: spec.extra_args.clone(),
-        drain_timeout: spec
-            .shutdown
-            .as_ref()
-            .and_then(|shutdown| u64::try_from(shutdown.drain_timeout?.as_nanos()).ok())
-            .map_or(drain_timeout, Duration::from_nanos),
+        drain_timeout: configured_drain_timeout(spec).unwrap_or(drain_timeout),
     };
     (proxy, left_out)
+}
+
+/// The EnvoyProxy's drain timeout, unless it is unset or negative.
+fn configured_drain_timeout(spec: &EnvoyProxySpec) -> Option<Duration> {
+    let timeout = spec.shutdown.as_ref()?.drain_timeout?;
+    let nanos = u64::try_from(timeout.as_nanos()).ok()?;
+    Some(Duration::from_nanos(nanos))
 }
 
 #[cfg(test)]

@@ -48,6 +48,8 @@ impl PortOwners {
             .map(|(key, snapshot)| (Arc::clone(key), ports(&snapshot.table)))
             .collect();
         let before = self.owners.clone();
+
+        // Release the ports that their owners have stopped using.
         self.owners.retain(|port, owner| match requested.get(owner) {
             Some(ports) => ports.iter().any(|(_, requested)| requested == port),
             None => keeps(owner),
@@ -55,21 +57,23 @@ impl PortOwners {
         for (key, listeners) in &requested {
             for (name, port) in listeners {
                 let owner = self.owners.entry(port.clone()).or_insert_with(|| Arc::clone(key));
-                if let Some(snapshot) = snapshots.get_mut(key).filter(|_| owner != key) {
+                if owner != key
+                    && let Some(snapshot) = snapshots.get_mut(key)
+                {
                     withhold(snapshot, name, port, owner);
                 }
             }
         }
-        if self.owners != before {
-            self.write();
+        if self.owners != before
+            && let Err(error) = self.save()
+        {
+            warn!(%error, "can't save the port assignments; they may change when the agent restarts");
         }
     }
 
-    fn write(&self) {
-        let written = serde_json::to_vec(&self.owners).map_err(Into::into);
-        if let Err(error) = written.and_then(|text| replace(&self.state_dir, FILE, &text)) {
-            warn!(%error, "can't save the port assignments; they may change when the agent restarts");
-        }
+    fn save(&self) -> anyhow::Result<()> {
+        let content = serde_json::to_vec(&self.owners)?;
+        replace(&self.state_dir, FILE, &content)
     }
 }
 
@@ -100,7 +104,9 @@ fn ports(table: &XdsResources) -> Vec<(Arc<str>, Port)> {
 
 /// The port of a listener; `None` if the OS chooses it.
 fn port(resource: &Resource) -> Option<Port> {
-    let Address::SocketAddress(socket) = Listener::decode(resource.body.as_ref()).ok()?.address?.address? else {
+    // The translation has encoded it from a Listener, so it decodes.
+    let listener = Listener::decode(resource.body.as_ref()).ok()?;
+    let Address::SocketAddress(socket) = listener.address?.address? else {
         return None;
     };
     let protocol = if socket.protocol() == Protocol::Udp {
@@ -140,9 +146,9 @@ mod tests {
         };
         let snapshot = |ports: &[u32]| {
             let mut table = XdsResources::default();
-            ports
-                .iter()
-                .for_each(|port| table.of_mut(ResourceType::Listener).insert(listener(*port)));
+            for port in ports {
+                table.of_mut(ResourceType::Listener).insert(listener(*port));
+            }
             let problems = Arc::from([]);
             let patched = Arc::from([]);
             let questions = Arc::default();
@@ -171,7 +177,7 @@ mod tests {
                 .table
                 .of(ResourceType::Listener)
                 .iter()
-                .map(|it| &*it.name)
+                .map(|listener| &*listener.name)
                 .collect();
             format!("{key} {} -{}", names.join(" "), snapshot.problems.len())
         });

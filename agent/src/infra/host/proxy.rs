@@ -44,33 +44,31 @@ impl HostProxy {
             extra_arguments,
             drain_timeout,
         } = self;
-        let mut document = bootstrap_override
-            .clone()
-            .unwrap_or_else(|| to_yaml(&bootstrap(options)));
+        let mut document = match bootstrap_override {
+            Some(document) => document.clone(),
+            None => to_yaml(&bootstrap(options)),
+        };
         // Envoy keeps its socket on `[::]` when only `ipv4_compat` changes. Another bootstrap starts a new Envoy.
         if *dual_stack {
             document.push_str("\n# ipFamily: DualStack\n");
         }
-        let mut arguments: Vec<String> = [
-            "--service-cluster",
-            ir_key,
-            "--service-node",
-            &node_id(ir_key),
-            "--log-level",
-            log_level,
-            "--drain-strategy",
-            "immediate",
-            "--drain-time-s",
-            &drain_timeout.as_secs().to_string(),
-        ]
-        .into_iter()
-        .map(str::to_owned)
-        .collect();
+        let mut flags = vec![
+            ("--service-cluster", ir_key.clone()),
+            ("--service-node", node_id(ir_key)),
+            ("--log-level", log_level.clone()),
+            ("--drain-strategy", "immediate".to_owned()),
+            ("--drain-time-s", drain_timeout.as_secs().to_string()),
+        ];
         if let Some(concurrency) = concurrency {
-            arguments.extend(["--concurrency".to_owned(), concurrency.to_string()]);
+            flags.push(("--concurrency", concurrency.to_string()));
         }
         if let Some(levels) = component_log_level {
-            arguments.extend(["--component-log-level".to_owned(), levels.clone()]);
+            flags.push(("--component-log-level", levels.clone()));
+        }
+        let mut arguments = Vec::new();
+        for (flag, value) in flags {
+            arguments.push(flag.to_owned());
+            arguments.push(value);
         }
         arguments.extend(extra_arguments.iter().cloned());
         Launch {
