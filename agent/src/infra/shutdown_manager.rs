@@ -103,16 +103,17 @@ pub fn manage(args: &ManagerArgs) -> anyhow::Result<()> {
 /// When the marker file for the manager can't be written.
 pub fn shut_down(args: &ShutdownArgs) -> anyhow::Result<()> {
     runtime()?.block_on(async {
-        let open = TcpStream::connect(&ADMIN[..])
-            .await
-            .and_then(|stream| stream.peer_addr());
-        drain(
-            args,
-            AdminClient::new(AdminAddress::Port(open.unwrap_or(ADMIN[0])), ADMIN_TIMEOUT),
-        )
-        .await;
+        let envoy = AdminClient::new(AdminAddress::Port(admin_address().await), ADMIN_TIMEOUT);
+        drain(args, envoy).await;
         mark_ready()
     })
+}
+
+/// The address on which Envoy's admin interface accepts connections.
+async fn admin_address() -> SocketAddr {
+    let connected = TcpStream::connect(&ADMIN[..]).await;
+    // If neither does, the drain's requests log the error.
+    connected.and_then(|stream| stream.peer_addr()).unwrap_or(ADMIN[0])
 }
 
 /// Both programs do next to nothing: one thread is plenty.
@@ -209,14 +210,14 @@ async fn drain(args: &ShutdownArgs, envoy: AdminClient) {
     let mut drain = Drain { args, failing: false };
     let mut last_message = String::new();
     loop {
-        let (open, words) = match connections(&envoy).await {
+        let (open, message) = match connections(&envoy).await {
             Ok(Some(open)) => (Some(open), format!("{open} connections are open")),
             Ok(None) => (None, "Envoy has no listener yet".to_owned()),
-            Err(words) => (None, words),
+            Err(error) => (None, error),
         };
-        if words != last_message {
-            log_line(&words);
-            last_message = words;
+        if message != last_message {
+            log_line(&message);
+            last_message = message;
         }
         match drain.next(started.elapsed(), open) {
             DrainStep::FailHealthChecks => post(&envoy, "/healthcheck/fail").await,
@@ -256,16 +257,14 @@ fn client_connections(stats: &Value) -> Option<u64> {
 }
 
 /// Logs a message. A hook's output is discarded, so a hook writes to the manager's stdout instead.
-fn log_line(words: &str) {
-    let of_a_hook = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && std::process::id() != 1;
-    let manager = of_a_hook
-        .then(|| std::fs::File::options().append(true).open("/proc/1/fd/1").ok())
-        .flatten();
+fn log_line(message: &str) {
+    let is_hook = std::env::var_os("KUBERNETES_SERVICE_HOST").is_some() && std::process::id() != 1;
     // There is nowhere to report a failed write.
-    let _ = match manager {
-        Some(mut file) => writeln!(file, "{words}"),
-        None => writeln!(std::io::stdout(), "{words}"),
-    };
+    if is_hook && let Ok(mut manager_stdout) = std::fs::File::options().append(true).open("/proc/1/fd/1") {
+        let _ = writeln!(manager_stdout, "{message}");
+    } else {
+        let _ = writeln!(std::io::stdout(), "{message}");
+    }
 }
 
 #[cfg(test)]

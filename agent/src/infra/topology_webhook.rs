@@ -76,27 +76,19 @@ impl TopologyWebhook {
             .await
             .with_context(|| format!("can't listen on port {PORT}"))?;
         // The API server presents no client certificate, and neither requests nor responses hold secrets.
-        let (current, refresh) = load_and_watch(
-            certificates,
-            watch::channel(ClientCertPolicy::NotRequested).1,
-            stop.clone(),
-        )?;
+        let (_, client_policy) = watch::channel(ClientCertPolicy::NotRequested);
+        let (tls_config, refresh) = load_and_watch(certificates, client_policy, stop.clone())?;
         tasks.spawn(refresh);
+
         let router = Router::new().route(PATH, post(inject)).with_state(self);
-        let encrypted = TlsListener::new(listener, current, &stop)?;
+        let encrypted = TlsListener::new(listener, tls_config, &stop)?;
         http::serve(HttpListener::Tls(encrypted), router, stop.cancelled_owned()).await?;
         Ok(())
     }
 
     /// The zone of the Binding's target node, if the pod is a proxy; otherwise the reason to skip it.
     async fn zone(&self, request: &AdmissionRequest<DynamicObject>) -> Result<String, SkipReason> {
-        let binding = request.object.as_ref().ok_or(SkipReason::NoAction)?;
-        let node = binding
-            .data
-            .pointer("/target/name")
-            .and_then(Value::as_str)
-            .filter(|node| !node.is_empty());
-        let (Some(node), Some(namespace)) = (node, &request.namespace) else {
+        let (Some(node), Some(namespace)) = (target_node(request), &request.namespace) else {
             return Err(SkipReason::NoAction);
         };
         let failed = |what: &str, error: &kube::Error| {
@@ -124,6 +116,13 @@ impl TopologyWebhook {
     }
 }
 
+/// The name of the node that the request's Binding assigns.
+fn target_node(request: &AdmissionRequest<DynamicObject>) -> Option<&str> {
+    let binding = request.object.as_ref()?;
+    let node = binding.data.pointer("/target/name")?.as_str()?;
+    (!node.is_empty()).then_some(node)
+}
+
 /// Why nothing is injected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SkipReason {
@@ -140,15 +139,7 @@ async fn inject(State(webhook): State<TopologyWebhook>, body: Bytes) -> Result<i
     let mut response = AdmissionResponse::from(&request);
     let status = match webhook.zone(&request).await {
         Ok(zone) => {
-            let annotated = request
-                .object
-                .as_ref()
-                .is_some_and(|binding| binding.metadata.annotations.is_some());
-            let patch =
-                serde_json::from_value(patch(annotated, &zone)).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
-            response = response
-                .with_patch(patch)
-                .map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+            response = with_zone(response, &request, &zone)?;
             "success"
         }
         Err(SkipReason::NoAction) => "no_action",
@@ -157,6 +148,20 @@ async fn inject(State(webhook): State<TopologyWebhook>, body: Bytes) -> Result<i
     webhook.events.get_or_create(&ResultLabels { status }).inc();
     let answer = serde_json::to_vec(&response.into_review()).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
     Ok(([(header::CONTENT_TYPE, "application/json")], answer))
+}
+
+/// Adds the patch that annotates the request's Binding with `zone`.
+fn with_zone(
+    response: AdmissionResponse,
+    request: &AdmissionRequest<DynamicObject>,
+    zone: &str,
+) -> Result<AdmissionResponse, StatusCode> {
+    let binding = request.object.as_ref();
+    let annotated = binding.is_some_and(|binding| binding.metadata.annotations.is_some());
+    let patch = serde_json::from_value(patch(annotated, zone)).map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    response
+        .with_patch(patch)
+        .map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)
 }
 
 /// Whether a pod is a proxy of some fleet.
@@ -207,7 +212,7 @@ mod tests {
         assert!(is_proxy(pod("gateway.envoyproxy.io/owning-gatewayclass")));
         assert!(!is_proxy(pod("app")));
         assert!(!is_proxy(
-            |name| pod("gateway.envoyproxy.io/owning-gateway-name")(name).filter(|it| *it != "envoy")
+            |name| pod("gateway.envoyproxy.io/owning-gateway-name")(name).filter(|value| *value != "envoy")
         ));
     }
 }

@@ -54,14 +54,17 @@ pub(super) struct RenderContext {
 pub(super) fn desired_state(
     fleet: &Fleet,
     class: Option<&ClassDecision>,
-    surroundings: &RenderContext,
+    render_context: &RenderContext,
 ) -> DesiredState {
     if fleet.keeps_current_config() {
         return DesiredState::Keep(None);
     }
-    let Some(proxy) = fleet.infra.proxy.as_ref().filter(|proxy| !proxy.listeners.is_empty()) else {
+    let Some(proxy) = &fleet.infra.proxy else {
         return DesiredState::Keep(None);
     };
+    if proxy.listeners.is_empty() {
+        return DesiredState::Keep(None);
+    }
     let faults = fleet.infra.validate();
     if !faults.is_empty() {
         return DesiredState::Keep(Some(unrenderable(&faults)));
@@ -71,41 +74,34 @@ pub(super) fn desired_state(
             "the owner of the proxies' objects has no UID yet: it does not exist in the cluster".to_owned(),
         ));
     };
-    if surroundings.gateway_namespace_mode && surroundings.settings.ca_certificate.is_none() {
+    if render_context.gateway_namespace_mode && render_context.settings.ca_certificate.is_none() {
         return DesiredState::Keep(Some(format!(
             "the Secret {}/envoy, which holds the CA that proxies trust, is missing or has no `ca.crt`: create it \
              with `gateway-agent certgen`",
-            surroundings.settings.controller_namespace
+            render_context.settings.controller_namespace
         )));
     }
-    match render(&fleet.infra, &surroundings.settings) {
-        Err(faults) => DesiredState::Keep(Some(unrenderable(&faults))),
-        // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
-        Ok(objects) => finish(
-            objects,
-            &owner,
-            fleet,
-            names_account(proxy) && !surroundings.gateway_namespace_mode,
-        ),
-    }
+    let objects = match render(&fleet.infra, &render_context.settings) {
+        Ok(objects) => objects,
+        Err(faults) => return DesiredState::Keep(Some(unrenderable(&faults))),
+    };
+    // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
+    let account_may_exist = service_account_name(proxy).is_some() && !render_context.gateway_namespace_mode;
+    finish(objects, &owner, fleet, account_may_exist)
 }
 
-/// Whether the fleet's EnvoyProxy names its ServiceAccount.
-fn names_account(proxy: &ProxyInfra) -> bool {
-    let provider = proxy
-        .config
-        .as_ref()
-        .and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
-    provider
-        .and_then(|provider| provider.envoy_service_account.as_ref()?.name.as_ref())
-        .is_some()
+/// The name that the fleet's EnvoyProxy sets for its ServiceAccount.
+fn service_account_name(proxy: &ProxyInfra) -> Option<&str> {
+    let provider = proxy.config.as_ref()?.spec.provider.as_ref()?;
+    let account = provider.kubernetes.as_ref()?.envoy_service_account.as_ref()?;
+    account.name.as_deref()
 }
 
 /// Adds the owner reference and the replicas annotation to rendered objects, and hashes them.
 fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_exist: bool) -> DesiredState {
     let mut rendered = Vec::new();
     for mut object in objects {
-        let id = InfraObjectId::of(&object);
+        let id = InfraObjectId::from_rendered(&object);
         if fleet_of_content(&object.content).is_none_or(|named| named != fleet.ir_key) {
             return DesiredState::Keep(Some(format!(
                 "the labels of {id} would assign it to another Gateway: remove gateway.envoyproxy.io/owning-… labels \
@@ -134,51 +130,73 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
 /// The `rendered` workload with the bootstrap of the `live` one, if the live pod template lacks only the xDS reconnect
 /// backoff. That setting is not worth replacing the pods: they get it with the next change of their template.
 pub(super) fn with_running_bootstrap(rendered: &Arc<Value>, live: &Value) -> Option<Arc<Value>> {
-    const ARGUMENTS: &str = "/spec/template/spec/containers/0/args";
-    const XDS_SERVER: &str = "/dynamic_resources/ads_config/grpc_services/0/envoy_grpc";
-    let flag = rendered
-        .pointer(ARGUMENTS)?
-        .as_array()?
-        .iter()
-        .position(|argument| argument == "--config-yaml")?;
-    let path = format!("{ARGUMENTS}/{}", flag.saturating_add(1));
+    let path = bootstrap_pointer(rendered)?;
     let running = live.pointer(&path)?;
-    let mut wanted: Value = yaml::embedded(rendered.pointer(&path)?.as_str()?).ok()?;
-    let backoff = wanted
-        .pointer_mut(XDS_SERVER)?
-        .as_object_mut()?
-        .remove("retry_policy")?;
-    // A backoff from the EnvoyProxy is applied at once.
-    let default = bootstrap(&BootstrapOptions::in_container("", ""));
-    if default.pointer(XDS_SERVER)?.get("retry_policy") != Some(&backoff)
-        || yaml::embedded::<Value>(running.as_str()?).ok()? != wanted
-    {
+    if !lacks_only_default_backoff(running.as_str()?, rendered.pointer(&path)?.as_str()?) {
         return None;
     }
+
     let mut kept = Value::clone(rendered);
     *kept.pointer_mut(&path)? = running.clone();
     let mismatches = drift::mismatches(&kept, live);
-    mismatches
-        .keys()
-        .all(|field| !field.starts_with("spec.template"))
-        .then(|| Arc::new(kept))
+    if mismatches.keys().any(|field| field.starts_with("spec.template")) {
+        // The pods are replaced anyway.
+        return None;
+    }
+    Some(Arc::new(kept))
+}
+
+/// The JSON pointer of the Envoy argument that holds the bootstrap of a workload.
+fn bootstrap_pointer(workload: &Value) -> Option<String> {
+    const ARGUMENTS: &str = "/spec/template/spec/containers/0/args";
+    let arguments = workload.pointer(ARGUMENTS)?.as_array()?;
+    let flag = arguments.iter().position(|argument| argument == "--config-yaml")?;
+    Some(format!("{ARGUMENTS}/{}", flag.saturating_add(1)))
+}
+
+/// Whether the `running` bootstrap is the `rendered` one without the default xDS reconnect backoff. A backoff from the
+/// EnvoyProxy is applied at once. A bootstrap that doesn't parse counts as different.
+fn lacks_only_default_backoff(running: &str, rendered: &str) -> bool {
+    let Ok(mut rendered) = yaml::embedded::<Value>(rendered) else {
+        return false;
+    };
+    let Some(backoff) = take_backoff(&mut rendered) else {
+        return false;
+    };
+    let mut default = bootstrap(&BootstrapOptions::in_container("", ""));
+    if take_backoff(&mut default) != Some(backoff) {
+        return false;
+    }
+    yaml::embedded::<Value>(running).is_ok_and(|running| running == rendered)
+}
+
+/// Removes the xDS reconnect backoff from a bootstrap, and returns it.
+fn take_backoff(bootstrap: &mut Value) -> Option<Value> {
+    const XDS_SERVER: &str = "/dynamic_resources/ads_config/grpc_services/0/envoy_grpc";
+    bootstrap
+        .pointer_mut(XDS_SERVER)?
+        .as_object_mut()?
+        .remove("retry_policy")
 }
 
 /// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its
 /// GatewayClass.
 fn owner(proxy: &ProxyInfra, fleet: &Fleet, class: Option<&ClassDecision>) -> Option<Value> {
     let reference = proxy.metadata.as_ref()?.owner_reference.as_ref()?;
-    let uid = if reference.kind == "Gateway" {
+    let metadata = if reference.kind == "Gateway" {
         let mut gateways = fleet.gateways.iter().map(|context| &context.gateway.metadata);
         gateways
             .find(|metadata| metadata.name == reference.name && metadata.namespace.as_ref() == Some(&proxy.namespace))?
     } else {
         &class?.class.metadata
     };
-    let uid = uid.uid.as_ref()?;
-    Some(
-        json!({"apiVersion": "gateway.networking.k8s.io/v1", "kind": reference.kind, "name": reference.name, "uid": uid}),
-    )
+    let uid = metadata.uid.as_ref()?;
+    Some(json!({
+        "apiVersion": "gateway.networking.k8s.io/v1",
+        "kind": reference.kind,
+        "name": reference.name,
+        "uid": uid,
+    }))
 }
 
 fn unrenderable(faults: &[gateway_shared::diagnostic::Diagnostic]) -> String {

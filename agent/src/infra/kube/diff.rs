@@ -116,6 +116,20 @@ pub(super) struct FleetActions {
     pub(super) requeue_at: Option<Instant>,
 }
 
+impl FleetActions {
+    /// Records a problem, unless there is one already.
+    fn set_problem(&mut self, problem: String) {
+        self.problem.get_or_insert(problem);
+    }
+
+    /// Requeues the fleet at `at`, unless it is requeued earlier.
+    pub(super) fn requeue_by(&mut self, at: Instant) {
+        if self.requeue_at.is_none_or(|planned| at < planned) {
+            self.requeue_at = Some(at);
+        }
+    }
+}
+
 /// Decides about one fleet.
 pub(super) fn decide(input: &DiffInput<'_>) -> FleetActions {
     let mut decision = FleetActions::default();
@@ -123,7 +137,7 @@ pub(super) fn decide(input: &DiffInput<'_>) -> FleetActions {
         DesiredState::Keep(problem) => decision.problem.clone_from(problem),
         DesiredState::Objects(rendered) => {
             for object in rendered.iter() {
-                apply(input, object, &mut decision);
+                decide_object(input, object, &mut decision);
             }
             // Delete old objects only once their replacements can be applied.
             if decision.problem.is_none() && input.complete {
@@ -148,64 +162,87 @@ pub(super) fn tear_down(fleet: &str, store: &LiveObjects) -> Vec<Action> {
         .collect()
 }
 
-fn apply(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetActions) {
+/// Adds what one desired object needs to `decision`: an apply, a problem, a requeue, or nothing.
+fn decide_object(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut FleetActions) {
+    let id = &object.id;
+    let existing = input.store.get(id);
+    let claimant = input.claims.get(id).map(|fleet| &**fleet);
+    let owner = match existing {
+        Some(existing) => existing.fleet.as_deref(),
+        None => claimant,
+    };
+    if object.may_exist && owner != Some(input.fleet) {
+        // The object is shared, and used as it is.
+        return;
+    }
+    if let Some(other) = claimant
+        && other != input.fleet
+    {
+        decision.set_problem(format!(
+            "{id} already belongs to the proxies of {other}: rename one of the two"
+        ));
+        return;
+    }
+
+    let Some(existing) = existing else {
+        decision.actions.push(Action::Apply(creation(object)));
+        return;
+    };
+    if owner != Some(input.fleet) {
+        decision.set_problem(name_conflict_message(id, owner));
+        return;
+    }
+    // The watch reports when the deletion is complete.
+    if existing.deleting {
+        return;
+    }
+    if let Some(why) = apply_reason(input, object, existing, decision) {
+        decision.actions.push(Action::Apply(update(object, existing, why)));
+    }
+}
+
+/// The apply for an object that the watch doesn't show.
+fn creation(object: &RenderedObject) -> Apply {
     let RenderedObject {
         id,
         content,
         hash,
         may_exist,
     } = object;
-    let owner = match input.store.get(id) {
-        Some(existing) => existing.fleet.as_ref(),
-        None => input.claims.get(id),
+    let why = if *may_exist {
+        ApplyReason::MissingOrForeign
+    } else {
+        ApplyReason::Missing
     };
-    if *may_exist && owner.is_none_or(|owner| **owner != *input.fleet) {
-        return;
-    }
-    if let Some(other) = input.claims.get(id).filter(|claimed| ***claimed != *input.fleet) {
-        return set_problem(
-            decision,
-            format!("{id} already belongs to the proxies of {other}: rename one of the two"),
-        );
-    }
-    let Some(existing) = input.store.get(id) else {
-        let content = Arc::clone(content);
-        let hash = *hash;
-        let leaves_replicas_open = leaves_replicas_open(object);
-        return decision.actions.push(Action::Apply(Apply {
-            id: id.clone(),
-            content,
-            hash,
-            why: if *may_exist {
-                ApplyReason::MissingOrForeign
-            } else {
-                ApplyReason::Missing
-            },
-            delete_first: None,
-            leaves_replicas_open,
-        }));
-    };
-    if existing.fleet.as_deref() != Some(input.fleet) {
-        return set_problem(decision, name_conflict_message(id, existing.fleet.as_deref()));
-    }
-    // The watch reports when the deletion is complete.
-    if existing.deleting {
-        return;
-    }
-    let Some(why) = apply_reason(input, object, existing, decision) else {
-        return;
-    };
-    let live = existing.document();
-    let content = desired::with_running_bootstrap(content, &live).unwrap_or_else(|| Arc::clone(content));
-    let (content, delete_first) = with_selector(id, &content, existing, &live);
-    decision.actions.push(Action::Apply(Apply {
+    Apply {
         id: id.clone(),
-        leaves_replicas_open: leaves_replicas_open(object),
-        content,
+        content: Arc::clone(content),
         hash: *hash,
         why,
-        delete_first,
-    }));
+        delete_first: None,
+        leaves_replicas_open: leaves_replicas_open(object),
+    }
+}
+
+/// The apply that updates `existing` to `object`.
+fn update(object: &RenderedObject, existing: &LiveObject, why: ApplyReason) -> Apply {
+    let live = existing.document();
+    let content = match desired::with_running_bootstrap(&object.content, &live) {
+        Some(content) => content,
+        None => Arc::clone(&object.content),
+    };
+    let mut apply = Apply {
+        id: object.id.clone(),
+        content,
+        hash: object.hash,
+        why,
+        delete_first: None,
+        leaves_replicas_open: leaves_replicas_open(object),
+    };
+    if is_workload(object.id.kind) {
+        handle_selector_change(&mut apply, existing, &live);
+    }
+    apply
 }
 
 fn leaves_replicas_open(object: &RenderedObject) -> bool {
@@ -219,46 +256,58 @@ fn apply_reason(
     existing: &LiveObject,
     decision: &mut FleetActions,
 ) -> Option<ApplyReason> {
-    let Some(applied) = input
-        .applied
-        .get(&object.id)
-        .filter(|applied| applied.uid == existing.uid)
-    else {
+    let Some(applied) = input.applied.get(&object.id) else {
         return Some(ApplyReason::Changed);
     };
-    if applied.hash != object.hash {
+    if applied.uid != existing.uid || applied.hash != object.hash {
         return Some(ApplyReason::Changed);
     }
-    let mut drift = drift::mismatches(&object.content, &existing.document());
-    let scaled = |path: &str| object.id.kind == InfraKind::Deployment && path == replicas::FIELD;
-    drift.retain(|path, live| applied.rewritten.get(path) != Some(live) && !scaled(path));
+
+    let drift = drifted_fields(object, existing, applied);
     if drift.is_empty() {
         return None;
     }
     if applied.repairs >= CONFLICT_THRESHOLD {
-        let fields: Vec<&str> = drift.keys().map(String::as_str).collect();
-        set_problem(
-            decision,
-            format!(
-                "another client keeps changing {} of {}, and the agent reverts it each time: find the field manager \
-                 (kubectl get -o yaml --show-managed-fields), or make the change in the EnvoyProxy",
-                fields.join(", "),
-                object.id
-            ),
-        );
+        decision.set_problem(write_conflict_message(&object.id, &drift));
     }
-    let pause = match applied.repairs {
-        0 => Duration::ZERO,
-        repairs => INITIAL_DRIFT_BACKOFF
-            .saturating_mul(1_u32.checked_shl(repairs).unwrap_or(u32::MAX))
-            .min(MAX_DRIFT_BACKOFF),
-    };
-    let due = applied.at.checked_add(pause).unwrap_or(input.now);
+
+    let delay = repair_delay(applied.repairs);
+    let due = applied.at.checked_add(delay).unwrap_or(input.now);
     if due > input.now {
-        requeue_at(decision, due);
+        decision.requeue_by(due);
         return None;
     }
     Some(ApplyReason::Drifted(drift))
+}
+
+/// The fields that another client has changed. Values that the API server normalized and a Deployment's replica count
+/// are left out.
+fn drifted_fields(object: &RenderedObject, existing: &LiveObject, applied: &LastApplied) -> Mismatches {
+    let mut drift = drift::mismatches(&object.content, &existing.document());
+    drift.retain(|path, live| applied.rewritten.get(path) != Some(live));
+    if object.id.kind == InfraKind::Deployment {
+        drift.remove(replicas::FIELD);
+    }
+    drift
+}
+
+/// How long after its last apply an object is repaired, after this many consecutive `repairs`.
+fn repair_delay(repairs: u32) -> Duration {
+    if repairs == 0 {
+        return Duration::ZERO;
+    }
+    let factor = 2_u32.saturating_pow(repairs);
+    INITIAL_DRIFT_BACKOFF.saturating_mul(factor).min(MAX_DRIFT_BACKOFF)
+}
+
+/// The message for fields that drift again after each repair.
+fn write_conflict_message(id: &InfraObjectId, drift: &Mismatches) -> String {
+    let fields: Vec<&str> = drift.keys().map(String::as_str).collect();
+    format!(
+        "another client keeps changing {} of {id}, and the agent reverts it each time: find the field manager \
+         (kubectl get -o yaml --show-managed-fields), or make the change in the EnvoyProxy",
+        fields.join(", ")
+    )
 }
 
 /// The number of consecutive drift repairs, counting an apply at `now`.
@@ -275,48 +324,47 @@ pub(super) fn repairs(before: Option<&LastApplied>, why: &ApplyReason, now: Inst
 
 /// A workload's selector is immutable: keeps the live selector if it also matches the new pods, else has the workload
 /// recreated.
-fn with_selector(
-    id: &InfraObjectId,
-    content: &Arc<Value>,
-    existing: &LiveObject,
-    live: &Value,
-) -> (Arc<Value>, Option<Box<str>>) {
-    let same = || (Arc::clone(content), None);
-    if !is_workload(id.kind) {
-        return same();
-    }
-    let (Some(wanted), Some(live_selector)) = (content.pointer("/spec/selector"), live.pointer("/spec/selector"))
-    else {
-        return same();
+fn handle_selector_change(apply: &mut Apply, existing: &LiveObject, live: &Value) {
+    let wanted_selector = apply.content.pointer("/spec/selector");
+    let Some(live_selector) = live.pointer("/spec/selector") else {
+        return;
     };
-    if wanted == live_selector {
-        return same();
+    if wanted_selector.is_none_or(|wanted| wanted == live_selector) {
+        return;
     }
-    let labels = content
-        .pointer("/spec/template/metadata/labels")
-        .unwrap_or(&Value::Null);
-    if !drift::selector_matches(live_selector, labels) {
-        return (Arc::clone(content), Some(existing.uid.clone()));
+
+    let pod_labels = apply.content.pointer("/spec/template/metadata/labels");
+    if !drift::selector_matches(live_selector, pod_labels.unwrap_or(&Value::Null)) {
+        apply.delete_first = Some(existing.uid.clone());
+        return;
     }
-    let mut content = Value::clone(content);
-    if let Some(selector) = content.pointer_mut("/spec/selector") {
-        *selector = live_selector.clone();
+    if let Some(selector) = Arc::make_mut(&mut apply.content).pointer_mut("/spec/selector") {
+        selector.clone_from(live_selector);
     }
-    (Arc::new(content), None)
 }
 
 /// Deletes objects that are no longer rendered. A replaced workload stays until its replacement is available, as do the
 /// ServiceAccounts, ConfigMaps and Services its pods need.
 fn delete_obsolete(input: &DiffInput<'_>, rendered: &[RenderedObject], decision: &mut FleetActions) {
-    let retired = || {
-        let of_fleet = input.store.of_fleet(input.fleet);
-        of_fleet.filter(|(id, existing)| !existing.deleting && rendered.iter().all(|object| object.id != **id))
+    let is_rendered = |id: &InfraObjectId| rendered.iter().any(|object| object.id == *id);
+    let obsolete: Vec<(&InfraObjectId, &LiveObject)> = input
+        .store
+        .of_fleet(input.fleet)
+        .filter(|(id, existing)| !existing.deleting && !is_rendered(id))
+        .collect();
+
+    let replaces_workload = obsolete.iter().any(|(id, _)| is_workload(id.kind));
+    let stays_until = if replaces_workload {
+        replaced_until(input, rendered)
+    } else {
+        None
     };
-    let replaced = retired().any(|(id, _)| is_workload(id.kind));
-    let stays_until = replaced.then(|| replaced_until(input, rendered)).flatten();
-    for (id, existing) in retired() {
-        if let Some(until) = stays_until.filter(|_| is_workload(id.kind) || pods_need(id.kind)) {
-            requeue_at(decision, until);
+
+    for (id, existing) in obsolete {
+        if let Some(until) = stays_until
+            && (is_workload(id.kind) || pods_need(id.kind))
+        {
+            decision.requeue_by(until);
             continue;
         }
         decision.actions.push(Action::Delete {
@@ -359,20 +407,12 @@ const fn is_workload(kind: InfraKind) -> bool {
 
 /// The message for an existing object that has the desired name but doesn't belong to the fleet.
 pub(super) fn name_conflict_message(id: &InfraObjectId, fleet: Option<&str>) -> String {
-    let whose = fleet.map_or_else(
-        || "was not created by this controller".to_owned(),
-        |fleet| format!("belongs to {fleet}"),
-    );
+    let whose = match fleet {
+        Some(fleet) => format!("belongs to {fleet}"),
+        None => "was not created by this controller".to_owned(),
+    };
     format!(
         "{id} exists and {whose}, so the agent does not modify it: rename or delete it, or set another name in an \
          EnvoyProxy (spec.provider.kubernetes)"
     )
-}
-
-fn set_problem(decision: &mut FleetActions, words: String) {
-    decision.problem.get_or_insert(words);
-}
-
-fn requeue_at(decision: &mut FleetActions, at: Instant) {
-    decision.requeue_at = Some(decision.requeue_at.map_or(at, |earlier| earlier.min(at)));
 }

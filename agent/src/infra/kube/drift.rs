@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 /// The field paths at which a live object differs from the rendered one, with their live values.
 pub(super) type Mismatches = BTreeMap<String, String>;
@@ -19,28 +19,31 @@ pub(super) fn mismatches(rendered: &Value, live: &Value) -> Mismatches {
             match name.as_str() {
                 // Not compared: the API server omits these from lists, or they identify the object.
                 "apiVersion" | "kind" | "status" => {}
-                "metadata" => metadata(value, live.get(name).unwrap_or(&Value::Null), &mut found),
+                "metadata" => compare_metadata(value, live.get(name).unwrap_or(&Value::Null), &mut found),
                 _ => compare(name, value, live.get(name), &mut found),
             }
         }
     }
-    service_selector(rendered, live, &mut found);
+    find_extra_selector_labels(rendered, live, &mut found);
     found
 }
 
 /// An extra label in a Service's selector takes pods out of the Service. The selector is atomic in server-side apply, so
 /// an apply removes such a label, whichever field manager set it.
-fn service_selector(rendered: &Value, live: &Value, found: &mut Mismatches) {
+fn find_extra_selector_labels(rendered: &Value, live: &Value, found: &mut Mismatches) {
     if rendered.get("kind").and_then(Value::as_str) == Some("Service")
         && let Some(Value::Object(rendered)) = rendered.pointer("/spec/selector")
         && let Some(Value::Object(live)) = live.pointer("/spec/selector")
     {
-        let extra = live.iter().filter(|(name, _)| !rendered.contains_key(*name));
-        found.extend(extra.map(|(name, value)| (format!("spec.selector.{name}"), value.to_string())));
+        for (name, value) in live {
+            if !rendered.contains_key(name) {
+                found.insert(format!("spec.selector.{name}"), value.to_string());
+            }
+        }
     }
 }
 
-fn metadata(rendered: &Value, live: &Value, found: &mut Mismatches) {
+fn compare_metadata(rendered: &Value, live: &Value, found: &mut Mismatches) {
     for part in ["labels", "annotations", "ownerReferences"] {
         if let Some(value) = rendered.get(part) {
             compare(&format!("metadata.{part}"), value, live.get(part), found);
@@ -48,6 +51,7 @@ fn metadata(rendered: &Value, live: &Value, found: &mut Mismatches) {
     }
 }
 
+/// Adds to `found` the fields at and below `path` in which `live` differs from `rendered`.
 fn compare(path: &str, rendered: &Value, live: Option<&Value>, found: &mut Mismatches) {
     match (rendered, live) {
         // The API server drops empty values.
@@ -64,28 +68,36 @@ fn compare(path: &str, rendered: &Value, live: Option<&Value>, found: &mut Misma
             }
         }
         (rendered, Some(live)) if rendered == live => {}
-        (_, live) => {
-            found.insert(
-                path.to_owned(),
-                live.map_or_else(|| "nothing".to_owned(), ToString::to_string),
-            );
+        (_, Some(live)) => {
+            found.insert(path.to_owned(), live.to_string());
+        }
+        (_, None) => {
+            found.insert(path.to_owned(), "nothing".to_owned());
         }
     }
 }
 
+/// Compares one rendered item with a live list. It may be at any position there.
 fn compare_item(path: &str, index: usize, item: &Value, live: &[Value], found: &mut Mismatches) {
-    let covers = |candidate: &&Value| {
-        let mut found = Mismatches::new();
-        compare("", item, Some(candidate), &mut found);
-        found.is_empty()
-    };
-    let counterpart = || match MERGE_KEYS.into_iter().find_map(|key| Some((key, item.get(key)?))) {
-        Some((key, value)) => live.iter().find(|candidate| candidate.get(key) == Some(value)),
-        None => live.get(index),
-    };
-    if !live.iter().any(|candidate| covers(&candidate)) {
-        compare(path, item, counterpart(), found);
+    if !live.iter().any(|candidate| has_all_fields(candidate, item)) {
+        compare(path, item, counterpart(item, index, live), found);
     }
+}
+
+fn has_all_fields(live: &Value, rendered: &Value) -> bool {
+    let mut found = Mismatches::new();
+    compare("", rendered, Some(live), &mut found);
+    found.is_empty()
+}
+
+/// The live item with the same merge key as `item`, or the one at the same `index` if `item` has no merge key.
+fn counterpart<'a>(item: &Value, index: usize, live: &'a [Value]) -> Option<&'a Value> {
+    for key in MERGE_KEYS {
+        if let Some(value) = item.get(key) {
+            return live.iter().find(|candidate| candidate.get(key) == Some(value));
+        }
+    }
+    live.get(index)
 }
 
 fn is_empty(value: &Value) -> bool {
@@ -100,13 +112,14 @@ fn is_empty(value: &Value) -> bool {
 
 /// Whether `labels` has all of the selector's `matchLabels`. A selector with `matchExpressions` never matches.
 pub(super) fn selector_matches(selector: &Value, labels: &Value) -> bool {
-    let none = Map::new();
-    let required = selector.get("matchLabels").and_then(Value::as_object).unwrap_or(&none);
+    let expressions = selector.get("matchExpressions").and_then(Value::as_array);
+    if expressions.is_some_and(|expressions| !expressions.is_empty()) {
+        return false;
+    }
+    let Some(required) = selector.get("matchLabels").and_then(Value::as_object) else {
+        return true;
+    };
     required.iter().all(|(name, value)| labels.get(name) == Some(value))
-        && selector
-            .get("matchExpressions")
-            .and_then(Value::as_array)
-            .is_none_or(Vec::is_empty)
 }
 
 #[cfg(test)]

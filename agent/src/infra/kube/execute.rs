@@ -77,51 +77,57 @@ pub(super) struct ReconcileContext {
 
 /// Executes `actions` in order, until one fails.
 pub(super) async fn execute_actions(
-    mut context: ReconcileContext,
+    context: ReconcileContext,
     fleet: Arc<str>,
     actions: Vec<Action>,
     trace: Trace,
 ) -> ReconcileResult {
     let mut span = trace.span("infrastructure.apply", Instant::now());
-    span.text("gateway.fleet", &fleet);
-    let work = context.clone();
+    span.set_string("gateway.fleet", &fleet);
     let mut done = Vec::new();
     let mut failure = None;
     for action in actions {
-        let step = async {
-            tokio::time::timeout(ACTION_TIMEOUT, execute_action(&work, &fleet, action))
-                .await
-                .unwrap_or_else(|_| Err("no response from the API server within 30 s; retrying".to_owned()))
-        };
-        let step = tokio::select! {
-            biased;
-            // Cancel the request in flight: another leader may already be at work.
-            () = leadership_lost(&mut context.is_leader) => Err("this replica lost leadership".to_owned()),
-            step = step => step,
-        };
-        match step {
-            Ok(Some(step)) => {
-                let ends = matches!(step, CompletedStep::NotOurs);
-                done.push(step);
-                if ends {
-                    break;
-                }
+        match execute_while_leader(&context, &fleet, action).await {
+            Ok(Some(CompletedStep::NotOurs)) => {
+                done.push(CompletedStep::NotOurs);
+                break;
             }
+            Ok(Some(step)) => done.push(step),
             Ok(None) => {}
-            Err(words) => {
-                failure = Some(words);
+            Err(error) => {
+                failure = Some(error);
                 break;
             }
         }
     }
+
     let written = done
         .iter()
         .filter(|step| matches!(step, CompletedStep::Applied { .. } | CompletedStep::Deleted { .. }));
-    span.count("gateway.objects", written.count());
+    span.set_count("gateway.objects", written.count());
     if let Some(failure) = &failure {
         span.fail(failure);
     }
     ReconcileResult { fleet, done, failure }
+}
+
+/// Executes one action. Fails if it times out, or if this replica loses leadership first.
+async fn execute_while_leader(
+    context: &ReconcileContext,
+    fleet: &str,
+    action: Action,
+) -> Result<Option<CompletedStep>, String> {
+    let mut is_leader = context.is_leader.clone();
+    let execution = tokio::time::timeout(ACTION_TIMEOUT, execute_action(context, fleet, action));
+    tokio::select! {
+        biased;
+        // Cancel the request in flight: another leader may already be at work.
+        () = leadership_lost(&mut is_leader) => Err("this replica lost leadership".to_owned()),
+        finished = execution => match finished {
+            Ok(result) => result,
+            Err(_) => Err("no response from the API server within 30 s; retrying".to_owned()),
+        },
+    }
 }
 
 /// Resolves when leadership is lost.
@@ -131,6 +137,7 @@ async fn leadership_lost(is_leader: &mut watch::Receiver<bool>) {
     }
 }
 
+/// Executes one action. `None` for a confirmed deletion, which leaves nothing to record.
 async fn execute_action(
     context: &ReconcileContext,
     fleet: &str,
@@ -171,54 +178,77 @@ async fn execute_action(
     }
 }
 
+/// Applies an object, unless its name is taken by an object that isn't the fleet's.
 async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<CompletedStep, String> {
-    let api = api(client, &apply.id);
-    let mut live = None;
-    if matches!(apply.why, ApplyReason::Missing | ApplyReason::MissingOrForeign)
-        || apply.id.kind == InfraKind::Deployment
-    {
-        live = api
-            .get_opt(&apply.id.name)
-            .await
-            .map_err(|error| api_errors::request_failed(&apply.id, "looked up", &error))?;
-    }
-    let found = live.is_some();
-    let replicas = live
-        .as_ref()
-        .filter(|_| apply.leaves_replicas_open)
-        .and_then(replicas::to_hand_over);
-    let content = match &live {
-        Some(live) if apply.id.kind == InfraKind::Deployment => replicas::preserve_external_scale(&apply.content, live),
-        _ => Arc::clone(&apply.content),
-    };
-    let is_adopted = |live: &DynamicObject| apply.why == ApplyReason::MissingOrForeign && is_adoptable(live);
-    if let Some(live) = live.filter(|live| !is_owned_by_fleet(live, fleet) && !is_adopted(live)) {
-        if apply.why == ApplyReason::MissingOrForeign {
-            return Ok(CompletedStep::Borrowed(apply.id));
-        }
-        let whose = LiveObject::read(apply.id.kind, live).and_then(|(_, existing)| existing.fleet);
-        return Err(diff::name_conflict_message(
-            &apply.id,
-            whose.as_deref().filter(|owner| *owner != fleet),
-        ));
-    }
-    if let Some(uid) = &apply.delete_first {
-        info!(ir_key = fleet, object = %apply.id, "recreating the object because its selector is immutable");
-        delete(&api, &apply.id, uid).await?;
-    } else if let Some(replicas) = replicas {
-        server_side_apply(&api, &apply.id, HAND_OVER_MANAGER, &replicas_patch(&apply.id, replicas)).await?;
-    }
-    let object = server_side_apply(&api, &apply.id, FIELD_MANAGER, &content).await?;
     let Apply {
+        id,
+        mut content,
+        hash,
+        why,
+        delete_first,
+        leaves_replicas_open,
+    } = apply;
+    let api = api(client, &id);
+
+    // The watch shows neither objects without our labels nor the field managers of a Deployment.
+    let is_missing = matches!(why, ApplyReason::Missing | ApplyReason::MissingOrForeign);
+    let is_deployment = id.kind == InfraKind::Deployment;
+    let live = if is_missing || is_deployment {
+        look_up(&api, &id).await?
+    } else {
+        None
+    };
+    let was_found = live.is_some();
+
+    let mut replicas_to_hand_over = None;
+    if let Some(live) = live {
+        if !is_owned_by_fleet(&live, fleet) {
+            if why != ApplyReason::MissingOrForeign {
+                return Err(name_conflict(&id, live, fleet));
+            }
+            if !is_adoptable(&live) {
+                return Ok(CompletedStep::Borrowed(id));
+            }
+        }
+        if is_deployment {
+            content = replicas::preserve_external_scale(&content, &live);
+        }
+        if leaves_replicas_open {
+            replicas_to_hand_over = replicas::to_hand_over(&live);
+        }
+    }
+
+    if let Some(uid) = &delete_first {
+        info!(ir_key = fleet, object = %id, "recreating the object because its selector is immutable");
+        delete(&api, &id, uid).await?;
+    } else if let Some(replicas) = replicas_to_hand_over {
+        server_side_apply(&api, &id, HAND_OVER_MANAGER, &replicas_patch(&id, replicas)).await?;
+    }
+    let applied = server_side_apply(&api, &id, FIELD_MANAGER, &content).await?;
+    log_apply(fleet, &id, &why, was_found);
+
+    let Some((_, existing)) = LiveObject::read(id.kind, applied) else {
+        return Err(format!("the API server returned {id} without a name"));
+    };
+    Ok(CompletedStep::Applied {
         id,
         hash,
         why,
-        content: _,
-        delete_first: _,
-        leaves_replicas_open: _,
-    } = apply;
-    match &why {
-        ApplyReason::Missing | ApplyReason::MissingOrForeign if found => {
+        existing: Box::new(existing),
+    })
+}
+
+/// The message for a `live` object that has the desired name and doesn't belong to `fleet`.
+fn name_conflict(id: &InfraObjectId, live: DynamicObject, fleet: &str) -> String {
+    let owner = LiveObject::read(id.kind, live).and_then(|(_, existing)| existing.fleet);
+    let other_fleet = owner.as_deref().filter(|owner| *owner != fleet);
+    diff::name_conflict_message(id, other_fleet)
+}
+
+/// Logs a successful apply. `was_found` is whether a look-up before it found the object.
+fn log_apply(fleet: &str, id: &InfraObjectId, why: &ApplyReason, was_found: bool) {
+    match why {
+        ApplyReason::Missing | ApplyReason::MissingOrForeign if was_found => {
             info!(ir_key = fleet, object = %id, "added the object's missing labels")
         }
         ApplyReason::Missing | ApplyReason::MissingOrForeign => info!(ir_key = fleet, object = %id, "created"),
@@ -228,14 +258,12 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
             info!(ir_key = fleet, object = %id, fields = fields.join(", "), "reverted an external change to the object");
         }
     }
-    let (_, existing) =
-        LiveObject::read(id.kind, object).ok_or_else(|| format!("the API server returned {id} without a name"))?;
-    Ok(CompletedStep::Applied {
-        id,
-        hash,
-        why,
-        existing: Box::new(existing),
-    })
+}
+
+/// Gets an object from the API server; `None` if it doesn't exist.
+pub(super) async fn look_up(api: &Api<DynamicObject>, id: &InfraObjectId) -> Result<Option<DynamicObject>, String> {
+    let found = api.get_opt(&id.name).await;
+    found.map_err(|error| api_errors::request_failed(id, "looked up", &error))
 }
 
 /// A patch with only `spec.replicas`, applied under another field manager to hand that field over.
@@ -264,10 +292,8 @@ pub(super) async fn delete(api: &Api<DynamicObject>, id: &InfraObjectId, uid: &s
         uid: Some(uid.to_owned()),
         resource_version: None,
     };
-    match api
-        .delete(&id.name, &DeleteParams::background().preconditions(preconditions))
-        .await
-    {
+    let parameters = DeleteParams::background().preconditions(preconditions);
+    match api.delete(&id.name, &parameters).await {
         Ok(_) => Ok(()),
         // Already deleted, or replaced by an object with another uid.
         Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(()),

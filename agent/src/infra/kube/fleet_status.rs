@@ -3,7 +3,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::infra::object::InfraKind;
 use gateway_shared::infra::rollout::UnfinishedWorkload;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveService};
 
@@ -20,25 +19,29 @@ pub(super) struct Nodes {
     pub(super) endpoints: BTreeMap<(String, String), ServiceNodes>,
 }
 
-/// The live status of one fleet. `names` returns whether an object is one of the fleet's desired objects.
+/// The live status of one fleet. While an object is being replaced, the one that `is_desired` takes precedence.
 pub(super) fn fleet(
     key: &str,
-    names: impl Fn(&InfraObjectId) -> bool,
+    is_desired: impl Fn(&InfraObjectId) -> bool,
     store: &LiveObjects,
     nodes: &Nodes,
 ) -> LiveFleet {
     let mut live = LiveFleet::default();
-    let mut chosen = (false, false);
-    for (id, existing) in store.of_fleet(key).filter(|(_, existing)| !existing.deleting) {
-        let wanted = names(id);
+    let mut has_desired_service = false;
+    let mut has_desired_workload = false;
+    for (id, existing) in store.of_fleet(key) {
+        if existing.deleting {
+            continue;
+        }
+        let desired = is_desired(id);
         match &existing.facts {
-            StatusFields::Service(facts) if live.service.is_none() || (wanted && !chosen.0) => {
+            StatusFields::Service(facts) if live.service.is_none() || (desired && !has_desired_service) => {
                 live.service = Some(service(id, facts, nodes));
-                chosen.0 = wanted;
+                has_desired_service = desired;
             }
-            StatusFields::Workload(workload) if live.workload.is_none() || (wanted && !chosen.1) => {
+            StatusFields::Workload(workload) if live.workload.is_none() || (desired && !has_desired_workload) => {
                 live.workload = Some(*workload);
-                chosen.1 = wanted;
+                has_desired_workload = desired;
             }
             _ => {}
         }
@@ -69,21 +72,17 @@ pub(super) fn unfinished(
 ) -> BTreeMap<Arc<str>, Unfinished> {
     let mut found = BTreeMap::new();
     for (id, object) in store.iter().filter(|(_, object)| !object.deleting) {
-        let (Some((generation, progress)), Some(fleet)) = (object.unfinished.clone(), &object.fleet) else {
+        let (Some((generation, progress)), Some(fleet)) = (&object.unfinished, &object.fleet) else {
             continue;
         };
         if !found.contains_key(fleet) || claims.get(id) == Some(fleet) {
-            let namespace = Arc::clone(&id.namespace);
-            let uid = object.uid.clone();
-            found.insert(
-                Arc::clone(fleet),
-                Unfinished {
-                    namespace,
-                    uid,
-                    generation,
-                    progress,
-                },
-            );
+            let workload = Unfinished {
+                namespace: Arc::clone(&id.namespace),
+                uid: object.uid.clone(),
+                generation: *generation,
+                progress: Arc::clone(progress),
+            };
+            found.insert(Arc::clone(fleet), workload);
         }
     }
     found
@@ -99,11 +98,10 @@ fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &Nodes) -> LiveServi
         local,
         ingress,
     } = facts;
-    let ips = |ips: &[String]| ips.iter().cloned().map(LiveAddress::Ip).collect();
     let addresses = match &**r#type {
-        "LoadBalancer" if ingress.is_empty() => ips(external_ips),
+        "LoadBalancer" if ingress.is_empty() => ip_addresses(external_ips),
         "LoadBalancer" => ingress.clone(),
-        "ClusterIP" => ips(cluster_ips),
+        "ClusterIP" => ip_addresses(cluster_ips),
         "NodePort" => node_addresses(id, families, *local, nodes),
         _ => Vec::new(),
     };
@@ -118,32 +116,42 @@ fn service(id: &InfraObjectId, facts: &ServiceFacts, nodes: &Nodes) -> LiveServi
     }
 }
 
+fn ip_addresses(ips: &[String]) -> Vec<LiveAddress> {
+    ips.iter().cloned().map(LiveAddress::Ip).collect()
+}
+
+/// The addresses of the nodes that accept a NodePort Service's traffic, IPv4 first. If it is `local`, only nodes with a
+/// ready pod do.
 fn node_addresses(id: &InfraObjectId, families: &[String], local: bool, nodes: &Nodes) -> Vec<LiveAddress> {
-    let serving: BTreeSet<&String> = nodes
-        .endpoints
-        .iter()
-        .filter(|((namespace, _), endpoints)| **namespace == *id.namespace && *endpoints.service == *id.name)
-        .flat_map(|(_, endpoints)| &endpoints.nodes)
-        .collect();
-    let taking = || {
-        nodes
-            .nodes
-            .iter()
-            .filter(|(name, _)| !local || serving.contains(name))
-            .map(|(_, node)| node)
-    };
-    let speaks = |family: &str| families.iter().any(|spoken| spoken == family);
-    let v4 = taking().flat_map(|node| &node.v4).filter(|_| speaks("IPv4"));
-    let v6 = taking().flat_map(|node| &node.v6).filter(|_| speaks("IPv6"));
-    v4.chain(v6).cloned().map(LiveAddress::Ip).collect()
+    let mut nodes_with_pod: BTreeSet<&String> = BTreeSet::new();
+    for ((namespace, _), endpoints) in &nodes.endpoints {
+        if **namespace == *id.namespace && *endpoints.service == *id.name {
+            nodes_with_pod.extend(endpoints.nodes.iter());
+        }
+    }
+
+    let has_v4 = families.iter().any(|family| family == "IPv4");
+    let has_v6 = families.iter().any(|family| family == "IPv6");
+    let mut v4 = Vec::new();
+    let mut v6 = Vec::new();
+    for (name, node) in &nodes.nodes {
+        if local && !nodes_with_pod.contains(name) {
+            continue;
+        }
+        if has_v4 {
+            v4.extend_from_slice(&node.v4);
+        }
+        if has_v6 {
+            v6.extend_from_slice(&node.v6);
+        }
+    }
+    v4.into_iter().chain(v6).map(LiveAddress::Ip).collect()
 }
 
 /// Whether any Service is a NodePort Service, which needs node addresses.
 pub(super) fn needs_nodes(store: &LiveObjects) -> bool {
-    store.ids().filter(|id| id.kind == InfraKind::Service).any(|id| {
-        store.get(id).is_some_and(|existing| match &existing.facts {
-            StatusFields::Service(facts) => &*facts.r#type == "NodePort",
-            StatusFields::Nothing | StatusFields::Workload(_) => false,
-        })
+    store.iter().any(|(_, existing)| match &existing.facts {
+        StatusFields::Service(facts) => &*facts.r#type == "NodePort",
+        StatusFields::Nothing | StatusFields::Workload(_) => false,
     })
 }

@@ -30,7 +30,7 @@ pub(super) struct InfraObjectId {
 
 impl InfraObjectId {
     /// The identifier of a rendered object.
-    pub(super) fn of(object: &InfraObject) -> Self {
+    pub(super) fn from_rendered(object: &InfraObject) -> Self {
         let InfraObject {
             kind,
             namespace,

@@ -9,6 +9,7 @@ use gateway_shared::names::{
     FLEET_COMPONENT, FLEET_MANAGED_BY, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
 use gateway_shared::status::live::{LiveAddress, LiveWorkload};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use serde_json::{Map, Value, json};
 
@@ -71,11 +72,10 @@ fn fleet_of(label: impl Fn(&str) -> Option<String>, annotation: impl Fn(&str) ->
     // A name that is too long for its label is in an annotation with the same key.
     let full_name = |key: &str| {
         let value = label(key)?;
-        Some(
-            annotation(key)
-                .filter(|name| label_value(name) == value)
-                .unwrap_or(value),
-        )
+        match annotation(key) {
+            Some(name) if label_value(&name) == value => Some(name),
+            _ => Some(value),
+        }
     };
     match (label(OWNING_GATEWAY_NAMESPACE), full_name(OWNING_GATEWAY_NAME)) {
         (Some(namespace), Some(name)) => Some(format!("{namespace}/{name}").into()),
@@ -106,34 +106,25 @@ impl LiveObject {
             name: metadata.name.filter(|name| !name.is_empty())?.into(),
         };
         let labels = metadata.labels.unwrap_or_default();
-        let facts = status_fields(kind, &data);
-        let generation = metadata.generation.unwrap_or_default();
-        let unfinished = UnfinishedWorkload::read(kind, &id.name, generation, &data);
-        let mut document = match data {
-            Value::Object(fields) => fields,
-            _ => Map::new(),
-        };
-        document.shift_remove("status");
         let mut annotations = metadata.annotations.unwrap_or_default();
         annotations.remove("kubectl.kubernetes.io/last-applied-configuration");
-        document.insert(
-            "metadata".to_owned(),
-            json!({
-                "labels": labels,
-                "annotations": annotations,
-                "ownerReferences": metadata.owner_references.unwrap_or_default(),
-            }),
-        );
+        let compared_metadata = json!({
+            "labels": labels,
+            "annotations": annotations,
+            "ownerReferences": metadata.owner_references.unwrap_or_default(),
+        });
+
+        let generation = metadata.generation.unwrap_or_default();
+        let unfinished = UnfinishedWorkload::read(kind, &id.name, generation, &data);
+        // Versions that aren't numbers all count as 0, so the last one to arrive is kept.
+        let version = metadata.resource_version.and_then(|version| version.parse().ok());
         let existing = Self {
             uid: metadata.uid.unwrap_or_default().into(),
-            version: metadata
-                .resource_version
-                .and_then(|version| version.parse().ok())
-                .unwrap_or_default(),
+            version: version.unwrap_or_default(),
             fleet: fleet_of(|name| labels.get(name).cloned(), |name| annotations.get(name).cloned()),
             deleting: metadata.deletion_timestamp.is_some(),
-            document: Value::Object(document).to_string().into(),
-            facts,
+            facts: status_fields(kind, &data),
+            document: compared_document(data, compared_metadata),
             unfinished: unfinished.map(|progress| (generation, Arc::new(progress))),
         };
         Some((id, existing))
@@ -141,27 +132,40 @@ impl LiveObject {
 
     /// The fields to diff against the rendered object.
     pub(super) fn document(&self) -> Value {
+        // The text was written from a JSON value, so it parses.
         serde_json::from_str(&self.document).unwrap_or_default()
     }
+}
+
+/// An object's `data` without its status and with this `metadata`, as JSON text.
+fn compared_document(data: Value, metadata: Value) -> Box<str> {
+    let mut document = match data {
+        Value::Object(fields) => fields,
+        _ => Map::new(),
+    };
+    document.shift_remove("status");
+    document.insert("metadata".to_owned(), metadata);
+    Value::Object(document).to_string().into()
 }
 
 /// Whether we created an object that the watch doesn't show: our labels were removed, or the watch hasn't caught up
 /// yet. False for objects of other fleets and other controllers.
 pub(super) fn is_owned_by_fleet(object: &DynamicObject, fleet: &str) -> bool {
-    let labels = object.metadata.labels.as_ref();
-    let label = |name: &str| labels.and_then(|labels| labels.get(name)).cloned();
-    let applied_by_us = || {
-        let managers = object.metadata.managed_fields.iter().flatten();
-        managers
-            .into_iter()
-            .any(|entry| entry.manager.as_deref() == Some(FIELD_MANAGER) && entry.operation.as_deref() == Some("Apply"))
+    let metadata = &object.metadata;
+    let label = |name: &str| metadata.labels.as_ref()?.get(name).cloned();
+    let annotation = |name: &str| metadata.annotations.as_ref()?.get(name).cloned();
+    let applied_by_us = metadata.managed_fields.iter().flatten().any(is_our_apply);
+
+    let Some(owner) = fleet_of(label, annotation) else {
+        return applied_by_us;
     };
-    match fleet_of(label, |name| object.metadata.annotations.as_ref()?.get(name).cloned()) {
-        Some(owner) => {
-            *owner == *fleet && (label(FLEET_MANAGED_BY.0).as_deref() == Some(FLEET_MANAGED_BY.1) || applied_by_us())
-        }
-        None => applied_by_us(),
-    }
+    let is_managed_by_us = label(FLEET_MANAGED_BY.0).as_deref() == Some(FLEET_MANAGED_BY.1);
+    *owner == *fleet && (is_managed_by_us || applied_by_us)
+}
+
+/// Whether an entry of `managedFields` records a server-side apply by our field manager.
+pub(super) fn is_our_apply(entry: &ManagedFieldsEntry) -> bool {
+    entry.manager.as_deref() == Some(FIELD_MANAGER) && entry.operation.as_deref() == Some("Apply")
 }
 
 /// Whether an object's labels say that Envoy Gateway manages it, and assign it to no fleet or other component.
@@ -201,40 +205,46 @@ fn status_fields(kind: InfraKind, data: &Value) -> StatusFields {
 }
 
 fn service_facts(data: &Value) -> ServiceFacts {
-    let text = |pointer: &str| data.pointer(pointer).and_then(Value::as_str);
-    let texts = |pointer: &str| -> Vec<String> {
-        let values = data.pointer(pointer).and_then(Value::as_array).into_iter().flatten();
-        values.filter_map(Value::as_str).map(ToOwned::to_owned).collect()
-    };
-    let balancers = || {
-        data.pointer("/status/loadBalancer/ingress")
-            .and_then(Value::as_array)
-            .into_iter()
-            .flatten()
-    };
-    let text_of = |entry: &Value, field| {
-        entry
-            .get(field)?
-            .as_str()
-            .filter(|text| !text.is_empty())
-            .map(ToOwned::to_owned)
-    };
-    let ips = balancers()
-        .filter_map(|entry| text_of(entry, "ip"))
-        .map(LiveAddress::Ip);
-    let names = balancers()
-        .filter(|entry| text_of(entry, "ip").is_none())
-        .filter_map(|entry| text_of(entry, "hostname"))
-        .map(LiveAddress::Hostname);
-    let usable = |ip: &String| !ip.is_empty() && ip != "None";
+    let string_at = |pointer: &str| data.pointer(pointer).and_then(Value::as_str);
+    let mut cluster_ips = strings_at(data, "/spec/clusterIPs");
+    cluster_ips.retain(|ip| !ip.is_empty() && ip != "None");
     ServiceFacts {
-        r#type: text("/spec/type").unwrap_or("ClusterIP").into(),
-        cluster_ips: texts("/spec/clusterIPs").into_iter().filter(usable).collect(),
-        external_ips: texts("/spec/externalIPs"),
-        families: texts("/spec/ipFamilies"),
-        local: text("/spec/externalTrafficPolicy") == Some("Local"),
-        ingress: ips.chain(names).collect(),
+        r#type: string_at("/spec/type").unwrap_or("ClusterIP").into(),
+        cluster_ips,
+        external_ips: strings_at(data, "/spec/externalIPs"),
+        families: strings_at(data, "/spec/ipFamilies"),
+        local: string_at("/spec/externalTrafficPolicy") == Some("Local"),
+        ingress: load_balancer_addresses(data),
     }
+}
+
+/// A Service's load balancer addresses, IPs before hostnames. The hostname of an entry with an IP is ignored.
+fn load_balancer_addresses(service: &Value) -> Vec<LiveAddress> {
+    let mut addresses = Vec::new();
+    let mut hostnames = Vec::new();
+    for entry in items_at(service, "/status/loadBalancer/ingress") {
+        let non_empty = |field: &str| entry.get(field)?.as_str().filter(|value| !value.is_empty());
+        if let Some(ip) = non_empty("ip") {
+            addresses.push(LiveAddress::Ip(ip.to_owned()));
+        } else if let Some(hostname) = non_empty("hostname") {
+            hostnames.push(LiveAddress::Hostname(hostname.to_owned()));
+        }
+    }
+    addresses.append(&mut hostnames);
+    addresses
+}
+
+/// The items of the list at `pointer`; none if there is no list.
+pub(super) fn items_at<'a>(data: &'a Value, pointer: &str) -> &'a [Value] {
+    match data.pointer(pointer) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
+    }
+}
+
+fn strings_at(data: &Value, pointer: &str) -> Vec<String> {
+    let strings = items_at(data, pointer).iter().filter_map(Value::as_str);
+    strings.map(ToOwned::to_owned).collect()
 }
 
 /// All objects of fleets.
@@ -248,6 +258,11 @@ impl LiveObjects {
     /// One object.
     pub(super) fn get(&self, id: &InfraObjectId) -> Option<&LiveObject> {
         self.objects.get(id)
+    }
+
+    /// The fleet that the labels of the object `id` name.
+    pub(super) fn owner(&self, id: &InfraObjectId) -> Option<&Arc<str>> {
+        self.objects.get(id)?.fleet.as_ref()
     }
 
     /// The objects labelled as belonging to `fleet`, in apply order.
@@ -276,10 +291,9 @@ impl LiveObjects {
 
     /// Stores an object, unless a newer version is already cached. Returns the affected fleets.
     pub(super) fn set(&mut self, id: InfraObjectId, existing: LiveObject) -> Vec<Arc<str>> {
-        if self
-            .objects
-            .get(&id)
-            .is_some_and(|old| old.uid == existing.uid && old.version > existing.version)
+        if let Some(cached) = self.objects.get(&id)
+            && cached.uid == existing.uid
+            && cached.version > existing.version
         {
             return Vec::new();
         }
@@ -294,19 +308,23 @@ impl LiveObjects {
 
     /// Removes an object; with `uid`, only if its uid matches. Returns the affected fleets.
     pub(super) fn remove(&mut self, id: &InfraObjectId, uid: Option<&str>) -> Vec<Arc<str>> {
-        if uid.is_some_and(|uid| self.objects.get(id).is_some_and(|existing| &*existing.uid != uid)) {
+        if let Some(uid) = uid
+            && let Some(existing) = self.objects.get(id)
+            && &*existing.uid != uid
+        {
             return Vec::new();
         }
-        let fleet = self.objects.remove(id).and_then(|existing| existing.fleet);
-        if let Some(fleet) = &fleet
-            && let Some(ids) = self.by_fleet.get_mut(fleet)
-        {
+        let Some(fleet) = self.objects.remove(id).and_then(|removed| removed.fleet) else {
+            return Vec::new();
+        };
+
+        if let Some(ids) = self.by_fleet.get_mut(&fleet) {
             ids.remove(id);
             if ids.is_empty() {
-                self.by_fleet.remove(fleet);
+                self.by_fleet.remove(&fleet);
             }
         }
-        fleet.into_iter().collect()
+        vec![fleet]
     }
 }
 
@@ -362,14 +380,14 @@ mod tests {
         store.set(id.clone(), newer);
         let (_, older) = version("8", "u");
         assert!(store.set(id.clone(), older).is_empty());
-        assert_eq!(store.get(&id).map(|it| it.version), Some(9));
+        assert_eq!(store.get(&id).map(|stored| stored.version), Some(9));
         assert!(
             store.remove(&id, Some("another")).is_empty(),
             "that one is gone already, this one isn't"
         );
         let (_, made_again) = version("8", "v");
         store.set(id.clone(), made_again);
-        assert_eq!(store.get(&id).map(|it| it.version), Some(8));
+        assert_eq!(store.get(&id).map(|stored| stored.version), Some(8));
         assert_eq!(store.of_fleet("eg").count(), 1);
         assert_eq!(store.remove(&id, None).as_slice(), [Arc::from("eg")]);
         assert_eq!(store.fleets().count(), 0);

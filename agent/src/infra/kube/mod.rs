@@ -30,16 +30,17 @@ use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::status::live::LiveFleets;
 use kube::Client;
 use tokio::sync::{mpsc, watch};
-use tokio::task::JoinSet;
+use tokio::task::{self, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use self::desired::RenderContext;
-use self::execute::{ReconcileContext, execute_actions};
+use self::execute::{ReconcileContext, ReconcileResult, execute_actions};
+use self::metrics::InfraMetrics;
 use self::owner::ManagedScope;
-use self::rollout::{RolloutMetrics, Rollouts};
+use self::rollout::{LookupResult, RolloutMetrics, Rollouts};
 use self::state::ReconcilerState;
-use self::watches::Watches;
+use self::watches::{WatchEvent, WatchId, Watches};
 use crate::metrics::Metrics;
 use crate::program::clock::Clock;
 use crate::program::tasks::Tasks;
@@ -74,8 +75,8 @@ impl Reconciler {
             // The provider owns the objects. We only watch its Services, for their addresses.
             self.is_leader = watch::channel(false).1;
         }
-        let limits = rate_limit::run(self.client.clone(), self.settings.clone(), self.is_leader.clone());
-        tasks.spawn_endless("rate limit service reconciler", limits);
+        let rate_limit = rate_limit::run(self.client.clone(), self.settings.clone(), self.is_leader.clone());
+        tasks.spawn_endless("rate limit service reconciler", rate_limit);
         let (publish, receiver) = watch::channel(None);
         let (sender, events) = mpsc::channel(256);
         let watches = Watches {
@@ -91,10 +92,11 @@ impl Reconciler {
         receiver
     }
 
+    /// Starts the watches, and then alternates between starting the work that is due and waiting for an input.
     async fn run(
-        mut self,
+        self,
         watches: Watches,
-        mut events: mpsc::Receiver<watches::WatchEvent>,
+        events: mpsc::Receiver<WatchEvent>,
         publish: watch::Sender<Option<Arc<LiveFleets>>>,
     ) {
         let gateway_namespace_mode = self.settings.file.gateway_namespace_mode();
@@ -102,94 +104,176 @@ impl Reconciler {
         if gateway_namespace_mode {
             watches.ca_secret(&self.settings.controller_namespace);
         }
-        let surroundings = RenderContext {
-            settings: self.settings.clone(),
-            gateway_namespace_mode,
-        };
-        let mut state = ReconcilerState::new(surroundings, sources);
-        let mut sees_nodes = false;
-        let mut was_leader = false;
-        let context = ReconcileContext {
-            client: self.client.clone(),
-            scope: Arc::new(ManagedScope {
-                controller: self.settings.file.controller_name().to_owned(),
-                labels: self.settings.file.watched_labels().cloned(),
-            }),
-            is_leader: self.is_leader.clone(),
-            metrics: self.metrics.with_registry(metrics::InfraMetrics::new),
-        };
-        let mut rollouts = Rollouts::default();
-        let mut lookups = JoinSet::new();
-        let mut rollout_metrics = self.metrics.with_registry(RolloutMetrics::new);
-        let mut work = JoinSet::new();
-        let mut in_progress = HashMap::new();
-        // The trace of a new translation, for the actions that start because of it.
-        let mut trace = Trace::default();
-        self.latest.mark_changed();
+
+        let mut event_loop = EventLoop::new(self, sources, events);
+        let mut watches_nodes = false;
         loop {
-            if !sees_nodes && state.needs_nodes() {
-                sees_nodes = true;
+            if !watches_nodes && event_loop.state.needs_nodes() {
+                watches_nodes = true;
                 watches.nodes();
             }
-            let is_leader = *self.is_leader.borrow_and_update();
-            if is_leader && !was_leader {
-                state.on_leadership();
-            }
-            was_leader = is_leader;
-            let cause = std::mem::take(&mut trace);
-            if is_leader {
-                let free = MAX_CONCURRENT_FLEETS.saturating_sub(work.len());
-                for (fleet, actions) in state.next(Instant::now(), free) {
-                    let task = work.spawn(execute_actions(
-                        context.clone(),
-                        Arc::clone(&fleet),
-                        actions,
-                        cause.clone(),
-                    ));
-                    in_progress.insert(task.id(), fleet);
+            event_loop.update_leadership();
+            event_loop.start_actions();
+            event_loop.start_rollout_lookups();
+            event_loop.publish_status(&publish);
+            event_loop.handle_next_input().await;
+        }
+    }
+}
+
+/// The running reconciler: its state machines, their inputs, and the tasks that do their IO.
+struct EventLoop {
+    state: ReconcilerState,
+    context: ReconcileContext,
+    events: mpsc::Receiver<WatchEvent>,
+    latest: LatestTranslation,
+    leadership: watch::Receiver<bool>,
+    /// The value of `leadership` in this round of the loop.
+    is_leader: bool,
+    /// The trace of a new translation, for the actions that start because of it.
+    trace: Trace,
+    /// The tasks that execute actions, and the fleet of each.
+    actions: JoinSet<ReconcileResult>,
+    fleet_by_task: HashMap<task::Id, Arc<str>>,
+    rollouts: Rollouts,
+    rollout_lookups: JoinSet<LookupResult>,
+    rollout_metrics: RolloutMetrics,
+}
+
+impl EventLoop {
+    /// A loop that waits for the initial lists of `sources`.
+    fn new(reconciler: Reconciler, sources: Vec<WatchId>, events: mpsc::Receiver<WatchEvent>) -> Self {
+        let Reconciler {
+            client,
+            settings,
+            is_leader,
+            mut latest,
+            metrics,
+        } = reconciler;
+        latest.mark_changed();
+
+        let context = ReconcileContext {
+            client,
+            scope: Arc::new(ManagedScope {
+                controller: settings.file.controller_name().to_owned(),
+                labels: settings.file.watched_labels().cloned(),
+            }),
+            is_leader: is_leader.clone(),
+            metrics: metrics.with_registry(InfraMetrics::new),
+        };
+        let render_context = RenderContext {
+            gateway_namespace_mode: settings.file.gateway_namespace_mode(),
+            settings,
+        };
+        Self {
+            state: ReconcilerState::new(render_context, sources),
+            context,
+            events,
+            latest,
+            leadership: is_leader,
+            is_leader: false,
+            trace: Trace::default(),
+            actions: JoinSet::new(),
+            fleet_by_task: HashMap::new(),
+            rollouts: Rollouts::default(),
+            rollout_lookups: JoinSet::new(),
+            rollout_metrics: metrics.with_registry(RolloutMetrics::new),
+        }
+    }
+
+    fn update_leadership(&mut self) {
+        let is_leader = *self.leadership.borrow_and_update();
+        if is_leader && !self.is_leader {
+            self.state.on_leadership();
+        }
+        self.is_leader = is_leader;
+    }
+
+    /// On the leader, starts a task for each fleet that needs actions, up to [`MAX_CONCURRENT_FLEETS`].
+    fn start_actions(&mut self) {
+        let trace = std::mem::take(&mut self.trace);
+        if !self.is_leader {
+            return;
+        }
+        let free = MAX_CONCURRENT_FLEETS.saturating_sub(self.actions.len());
+        for (fleet, actions) in self.state.next(Instant::now(), free) {
+            let execution = execute_actions(self.context.clone(), Arc::clone(&fleet), actions, trace.clone());
+            let task = self.actions.spawn(execution);
+            self.fleet_by_task.insert(task.id(), fleet);
+        }
+    }
+
+    /// Passes the state of the fleets to `rollouts`, and starts the lookups that are due.
+    fn start_rollout_lookups(&mut self) {
+        // Only the leader retries, so the failures of a former leader are out of date.
+        let unapplied = if self.is_leader {
+            self.state.failures()
+        } else {
+            BTreeMap::new()
+        };
+        let status = self.state.changed_status();
+        self.rollouts
+            .observe(status, self.state.unfinished(), unapplied, Instant::now());
+
+        for lookup in self.rollouts.next(Instant::now()) {
+            self.rollout_lookups.spawn(lookup.run(self.context.client.clone()));
+        }
+    }
+
+    fn publish_status(&mut self, publish: &watch::Sender<Option<Arc<LiveFleets>>>) {
+        if let Some(status) = self.rollouts.changed_status() {
+            self.rollout_metrics.record(&status);
+            publish.send_replace(Some(Arc::new(status)));
+        }
+    }
+
+    /// Waits for an input or a timer, and passes the input to its state machine.
+    async fn handle_next_input(&mut self) {
+        let wake_at = self.wake_at();
+        tokio::select! {
+            Some(event) = self.events.recv() => {
+                self.state.on_watch_event(event);
+                while let Ok(event) = self.events.try_recv() {
+                    self.state.on_watch_event(event);
                 }
             }
-            // Only the leader retries, so the failures of a former leader are out of date.
-            let unapplied = if is_leader { state.failures() } else { BTreeMap::new() };
-            rollouts.observe(state.changed_status(), state.unfinished(), unapplied, Instant::now());
-            for lookup in rollouts.next(Instant::now()) {
-                lookups.spawn(lookup.run(self.client.clone()));
+            () = changed(&mut self.latest) => self.on_translation(),
+            () = changed(&mut self.leadership) => {}
+            Some(ended) = self.actions.join_next_with_id() => self.on_actions_ended(ended),
+            Some(Ok(result)) = self.rollout_lookups.join_next() => self.rollouts.done(result, Instant::now()),
+            () = sleep_until(wake_at) => {}
+        }
+    }
+
+    /// When the next action or lookup is due. An action counts only if it could be started.
+    fn wake_at(&self) -> Option<Instant> {
+        let can_start_actions = self.is_leader && self.actions.len() < MAX_CONCURRENT_FLEETS;
+        let next_action = if can_start_actions { self.state.wake_at() } else { None };
+        match (next_action, self.rollouts.wake_at()) {
+            (Some(action), Some(lookup)) => Some(action.min(lookup)),
+            (action, lookup) => action.or(lookup),
+        }
+    }
+
+    fn on_translation(&mut self) {
+        let translated = self.latest.borrow_and_update().clone();
+        if let Some(translated) = translated {
+            self.state
+                .on_translation(&translated.outcome.translation, translated.loaded.complete);
+            self.trace = translated.trace.clone();
+        }
+    }
+
+    fn on_actions_ended(&mut self, ended: Result<(task::Id, ReconcileResult), JoinError>) {
+        match ended {
+            Ok((task, result)) => {
+                self.fleet_by_task.remove(&task);
+                self.state.done(result, Instant::now());
             }
-            if let Some(news) = rollouts.changed_status() {
-                rollout_metrics.record(&news);
-                publish.send_replace(Some(Arc::new(news)));
-            }
-            let wake_at = state
-                .wake_at()
-                .filter(|_| is_leader && work.len() < MAX_CONCURRENT_FLEETS);
-            tokio::select! {
-                Some(event) = events.recv() => {
-                    state.on_watch_event(event);
-                    while let Ok(event) = events.try_recv() {
-                        state.on_watch_event(event);
-                    }
+            Err(panic) => {
+                if let Some(fleet) = self.fleet_by_task.remove(&panic.id()) {
+                    self.state.on_task_panic(fleet, &panic.to_string(), Instant::now());
                 }
-                () = changed(&mut self.latest) => {
-                    let translated = self.latest.borrow_and_update().clone();
-                    if let Some(translated) = translated {
-                        state.on_translation(&translated.outcome.translation, translated.loaded.complete);
-                        trace = translated.trace.clone();
-                    }
-                }
-                () = changed(&mut self.is_leader) => {}
-                Some(ended) = work.join_next_with_id() => match ended {
-                    Ok((task, report)) => {
-                        in_progress.remove(&task);
-                        state.done(report, Instant::now());
-                    }
-                    Err(broken) => {
-                        if let Some(fleet) = in_progress.remove(&broken.id()) {
-                            state.on_task_panic(fleet, &broken.to_string(), Instant::now());
-                        }
-                    }
-                },
-                Some(Ok(result)) = lookups.join_next() => rollouts.done(result, Instant::now()),
-                () = sleep_until(wake_at.into_iter().chain(rollouts.wake_at()).min()) => {}
             }
         }
     }

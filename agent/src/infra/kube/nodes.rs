@@ -3,6 +3,8 @@
 use kube::core::DynamicObject;
 use serde_json::Value;
 
+use super::live_objects::items_at;
+
 /// The addresses of one node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct NodeAddresses {
@@ -20,29 +22,27 @@ impl NodeAddresses {
             metadata,
             data,
         } = object;
-        let addresses_of = |r#type: &str| {
-            let mut found = Self::default();
-            let entries = data
-                .pointer("/status/addresses")
-                .and_then(Value::as_array)
-                .into_iter()
-                .flatten();
-            for entry in entries.filter(|entry| entry.get("type").and_then(Value::as_str) == Some(r#type)) {
-                match entry.get("address").and_then(Value::as_str) {
-                    Some(address) if address.contains(':') => found.v6.push(address.to_owned()),
-                    Some(address) if !address.is_empty() => found.v4.push(address.to_owned()),
-                    _ => {}
-                }
-            }
-            found
-        };
-        let external = addresses_of("ExternalIP");
-        let addresses = if external == Self::default() {
-            addresses_of("InternalIP")
-        } else {
-            external
-        };
+        let mut addresses = Self::with_type(&data, "ExternalIP");
+        if addresses.v4.is_empty() && addresses.v6.is_empty() {
+            addresses = Self::with_type(&data, "InternalIP");
+        }
         Some((metadata.name?, addresses))
+    }
+
+    /// The addresses of `node` that have this type.
+    fn with_type(node: &Value, address_type: &str) -> Self {
+        let mut found = Self::default();
+        for entry in items_at(node, "/status/addresses") {
+            if entry.get("type").and_then(Value::as_str) != Some(address_type) {
+                continue;
+            }
+            match entry.get("address").and_then(Value::as_str) {
+                Some(address) if address.contains(':') => found.v6.push(address.to_owned()),
+                Some(address) if !address.is_empty() => found.v4.push(address.to_owned()),
+                _ => {}
+            }
+        }
+        found
     }
 }
 
@@ -64,14 +64,17 @@ impl ServiceNodes {
             data,
         } = object;
         let service = metadata.labels?.remove("kubernetes.io/service-name")?;
-        let endpoints = data.get("endpoints").and_then(Value::as_array).into_iter().flatten();
-        let ready =
-            endpoints.filter(|endpoint| endpoint.pointer("/conditions/ready").and_then(Value::as_bool) != Some(false));
-        let nodes = ready
-            .filter_map(|endpoint| endpoint.get("nodeName")?.as_str())
-            .map(ToOwned::to_owned)
-            .collect();
-        Some(((metadata.namespace?, metadata.name?), Self { service, nodes }))
+        let key = (metadata.namespace?, metadata.name?);
+
+        let mut nodes = Vec::new();
+        for endpoint in items_at(&data, "/endpoints") {
+            // An endpoint without the condition counts as ready.
+            let is_ready = endpoint.pointer("/conditions/ready").and_then(Value::as_bool) != Some(false);
+            if is_ready && let Some(node) = endpoint.get("nodeName").and_then(Value::as_str) {
+                nodes.push(node.to_owned());
+            }
+        }
+        Some((key, Self { service, nodes }))
     }
 }
 

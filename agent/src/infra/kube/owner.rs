@@ -39,26 +39,39 @@ pub(super) async fn confirm_deletion(
     known: bool,
     scope: &ManagedScope,
 ) -> Result<DeletionVerdict, String> {
-    let class = match key.split_once('/') {
-        None => key.to_owned(),
-        Some((namespace, name)) => {
-            let gateways = Api::namespaced_with(client.clone(), namespace, &gateway_api("Gateway"));
-            match get(&gateways, name).await? {
-                None => return Ok(DeletionVerdict::Delete),
-                Some(gateway) => text(&gateway, "/spec/gatewayClassName").to_owned(),
-            }
-        }
+    // The key is that of a Gateway, or the name of a GatewayClass with merged Gateways.
+    let Some((namespace, name)) = key.split_once('/') else {
+        let ours = is_class_ours(client, key, scope).await?;
+        return verdict(key, known, ours, true);
     };
-    let class = get(&Api::all_with(client.clone(), &gateway_api("GatewayClass")), &class).await?;
-    let controller = class.as_ref().map(|class| text(class, "/spec/controllerName"));
-    let ours = controller.map(|controller| controller == scope.controller);
-    let mut selected = true;
-    if let (Some(true), Some(labels), Some((namespace, _))) = (ours, &scope.labels, key.split_once('/')) {
-        let namespaces = ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", "Namespace"));
-        let namespace = get(&Api::all_with(client.clone(), &namespaces), namespace).await?;
-        selected = namespace.is_none_or(|it| labels.matches(&it.metadata.labels.into_iter().flatten().collect()));
-    }
+
+    let gateways = Api::namespaced_with(client.clone(), namespace, &gateway_api("Gateway"));
+    let Some(gateway) = get(&gateways, name).await? else {
+        return Ok(DeletionVerdict::Delete);
+    };
+    let ours = is_class_ours(client, string_at(&gateway, "/spec/gatewayClassName"), scope).await?;
+    let selected = match &scope.labels {
+        Some(selector) if ours == Some(true) => is_namespace_selected(client, namespace, selector).await?,
+        _ => true,
+    };
     verdict(key, known, ours, selected)
+}
+
+/// Whether the GatewayClass `name` names our controller; `None` if it doesn't exist.
+async fn is_class_ours(client: &Client, name: &str, scope: &ManagedScope) -> Result<Option<bool>, String> {
+    let classes = Api::all_with(client.clone(), &gateway_api("GatewayClass"));
+    let class = get(&classes, name).await?;
+    Ok(class.map(|class| string_at(&class, "/spec/controllerName") == scope.controller))
+}
+
+/// Whether the namespace `name` matches `selector`. One that isn't found counts as selected, which keeps the fleet.
+async fn is_namespace_selected(client: &Client, name: &str, selector: &LabelSelector) -> Result<bool, String> {
+    let resource = ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", "Namespace"));
+    let Some(namespace) = get(&Api::all_with(client.clone(), &resource), name).await? else {
+        return Ok(true);
+    };
+    let labels = namespace.metadata.labels.unwrap_or_default();
+    Ok(selector.matches(&labels.into_iter().collect()))
 }
 
 /// Decides about a fleet whose Gateway exists, or that belongs to a GatewayClass. `ours` is whether the class is ours,
@@ -87,7 +100,7 @@ async fn get(api: &Api<DynamicObject>, name: &str) -> Result<Option<DynamicObjec
     }
 }
 
-fn text<'a>(object: &'a DynamicObject, pointer: &str) -> &'a str {
+fn string_at<'a>(object: &'a DynamicObject, pointer: &str) -> &'a str {
     object.data.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
 }
 

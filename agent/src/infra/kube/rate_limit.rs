@@ -1,5 +1,6 @@
 //! Reconciles the rate limit service's objects with the configuration, while this replica is the leader.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::infra::object::{InfraKind, InfraObject};
@@ -12,10 +13,10 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::execute::{api, delete, server_side_apply};
+use super::execute::{api, delete, look_up, server_side_apply};
 use super::kinds::{InfraObjectId, KINDS, resource};
 use super::live_objects::FIELD_MANAGER;
-use super::{api_errors, replicas};
+use super::replicas;
 use crate::program::waiting::Backoff;
 
 /// How often the objects are reapplied, whether or not they changed.
@@ -39,6 +40,7 @@ pub(super) async fn run(client: Client, settings: InfraSettings, mut is_leader: 
     let mut backoff = Backoff::new(Duration::from_secs(1), PERIOD);
     loop {
         if is_leader.wait_for(|is_leader| *is_leader).await.is_err() {
+            // Without an election, this replica never leads.
             return std::future::pending().await;
         }
         let outcome = tokio::select! {
@@ -65,6 +67,7 @@ pub(super) async fn run(client: Client, settings: InfraSettings, mut is_leader: 
     }
 }
 
+/// Applies `objects`, and deletes all other objects of the rate limit service.
 async fn reconcile(client: &Client, namespace: &str, objects: &[InfraObject]) -> Result<(), String> {
     let owner = if objects.is_empty() {
         None
@@ -74,32 +77,45 @@ async fn reconcile(client: &Client, namespace: &str, objects: &[InfraObject]) ->
     for object in objects {
         apply(client, object, owner.as_ref()).await?;
     }
-    let labels = LABELS.map(|(name, value)| format!("{name}={value}")).join(",");
     for kind in KINDS {
-        let all = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource(kind));
-        let live = all.list(&ListParams::default().labels(&labels)).await;
-        let live = live.map_err(|error| format!("can't list them: {error}"))?;
-        for DynamicObject { metadata, .. } in live {
-            let (Some(name), Some(uid)) = (metadata.name, metadata.uid) else {
-                continue;
-            };
-            if objects.iter().any(|object| object.kind == kind && object.name == name) {
-                continue;
-            }
-            let id = InfraObjectId {
-                kind,
-                namespace: namespace.into(),
-                name: name.into(),
-            };
-            delete(&all, &id, &uid).await?;
-            info!(object = %id, "deleted an object that the rate limit service no longer needs");
-        }
+        delete_obsolete(client, namespace, kind, objects).await?;
     }
     Ok(())
 }
 
+/// Deletes the rate limit service's objects of one kind that are not `wanted`.
+async fn delete_obsolete(
+    client: &Client,
+    namespace: &str,
+    kind: InfraKind,
+    wanted: &[InfraObject],
+) -> Result<(), String> {
+    let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource(kind));
+    let labels = LABELS.map(|(name, value)| format!("{name}={value}")).join(",");
+    let live = api.list(&ListParams::default().labels(&labels)).await;
+    let live = live.map_err(|error| format!("can't list them: {error}"))?;
+
+    for DynamicObject { metadata, .. } in live {
+        let (Some(name), Some(uid)) = (metadata.name, metadata.uid) else {
+            continue;
+        };
+        if wanted.iter().any(|object| object.kind == kind && object.name == name) {
+            continue;
+        }
+        let id = InfraObjectId {
+            kind,
+            namespace: namespace.into(),
+            name: name.into(),
+        };
+        delete(&api, &id, &uid).await?;
+        info!(object = %id, "deleted an object that the rate limit service no longer needs");
+    }
+    Ok(())
+}
+
+/// Applies one object with this owner reference. A Deployment keeps an external replica count.
 async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> Result<(), String> {
-    let id = InfraObjectId::of(object);
+    let id = InfraObjectId::from_rendered(object);
     let api = api(client, &id);
     let mut content = object.content.clone();
     if let (Some(Value::Object(metadata)), Some(owner)) = (content.get_mut("metadata"), owner) {
@@ -108,17 +124,14 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
     if id.kind == InfraKind::Deployment {
         replicas::annotate(&mut content);
     }
-    let mut content = content.into();
-    if id.kind == InfraKind::Deployment {
-        let live = api
-            .get_opt(&id.name)
-            .await
-            .map_err(|error| api_errors::request_failed(&id, "looked up", &error))?;
-        if let Some(live) = live {
-            content = replicas::preserve_external_scale(&content, &live);
-        }
+    let mut content = Arc::new(content);
+    if id.kind == InfraKind::Deployment
+        && let Some(live) = look_up(&api, &id).await?
+    {
+        content = replicas::preserve_external_scale(&content, &live);
     }
-    server_side_apply(&api, &id, FIELD_MANAGER, &content).await.map(drop)
+    server_side_apply(&api, &id, FIELD_MANAGER, &content).await?;
+    Ok(())
 }
 
 /// An owner reference to the control plane; `None` if it isn't a Deployment with the usual name.

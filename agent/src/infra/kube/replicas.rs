@@ -7,7 +7,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use serde_json::{Map, Value};
 
-use super::live_objects::FIELD_MANAGER;
+use super::live_objects::is_our_apply;
 
 /// The annotation that records the replica count we last rendered for a Deployment.
 pub(super) const REPLICAS_ANNOTATION: &str = "gateway.envoyproxy.io/asked-replicas";
@@ -42,34 +42,38 @@ pub(super) fn annotate(content: &mut Value) {
 /// The object to apply to an existing Deployment: `content`, but with the live replica count if it was scaled
 /// externally and our own count hasn't changed.
 pub(super) fn preserve_external_scale(content: &Arc<Value>, live: &DynamicObject) -> Arc<Value> {
-    let (Some(asked), Some(now)) = (content.pointer(POINTER), live.data.pointer(POINTER)) else {
+    let (Some(asked), Some(current)) = (content.pointer(POINTER), live.data.pointer(POINTER)) else {
         return Arc::clone(content);
     };
-    let is_asked = |noted: &String| noted.parse().is_ok_and(|noted: i64| asked.as_i64() == Some(noted));
-    let noted = live
-        .metadata
-        .annotations
-        .as_ref()
-        .and_then(|annotations| annotations.get(REPLICAS_ANNOTATION));
-    let is_scaled_externally = match noted {
-        Some(noted) => is_asked(noted),
-        // Created before the annotation existed.
-        None => !owns_replicas(live),
-    };
-    if asked == now || !is_scaled_externally {
+    if asked == current || !is_scaled_externally(live, asked) {
         return Arc::clone(content);
     }
+
     let mut content = Value::clone(content);
     if let Some(replicas) = content.pointer_mut(POINTER) {
-        replicas.clone_from(now);
+        replicas.clone_from(current);
     }
     Arc::new(content)
+}
+
+/// Whether another client caused the difference between the live count and the `asked` one: we asked for the same
+/// count at the last apply.
+fn is_scaled_externally(live: &DynamicObject, asked: &Value) -> bool {
+    let annotations = live.metadata.annotations.as_ref();
+    let Some(last_asked) = annotations.and_then(|annotations| annotations.get(REPLICAS_ANNOTATION)) else {
+        // Created before the annotation existed.
+        return !owns_replicas(live);
+    };
+    // The annotation is no number if our own autoscaler set the count.
+    last_asked.parse().is_ok_and(|count: i64| asked.as_i64() == Some(count))
 }
 
 /// The replica count to hand over to another field manager: only if we own the field and it isn't 1, the default it
 /// falls back to without an owner. A count set by an autoscaler is owned by it, and newer than ours.
 pub(super) fn to_hand_over(live: &DynamicObject) -> Option<i64> {
-    owns_replicas(live).then_some(())?;
+    if !owns_replicas(live) {
+        return None;
+    }
     live.data
         .pointer(POINTER)
         .and_then(Value::as_i64)
@@ -78,15 +82,13 @@ pub(super) fn to_hand_over(live: &DynamicObject) -> Option<i64> {
 
 /// Whether our field manager owns `spec.replicas`.
 fn owns_replicas(live: &DynamicObject) -> bool {
-    let managers = live.metadata.managed_fields.iter().flatten();
-    let has_replicas = |entry: &ManagedFieldsEntry| {
-        let fields = entry.fields_v1.as_ref().map(|fields| &fields.0);
-        fields.is_some_and(|fields| fields.pointer("/f:spec/f:replicas").is_some())
-    };
-    let ours = |entry: &ManagedFieldsEntry| {
-        entry.manager.as_deref() == Some(FIELD_MANAGER) && entry.operation.as_deref() == Some("Apply")
-    };
-    managers.into_iter().any(|entry| ours(entry) && has_replicas(entry))
+    let mut entries = live.metadata.managed_fields.iter().flatten();
+    entries.any(|entry| is_our_apply(entry) && has_replicas(entry))
+}
+
+fn has_replicas(entry: &ManagedFieldsEntry) -> bool {
+    let fields = entry.fields_v1.as_ref();
+    fields.is_some_and(|fields| fields.0.pointer("/f:spec/f:replicas").is_some())
 }
 
 #[cfg(test)]
@@ -94,6 +96,7 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+    use crate::infra::kube::live_objects::FIELD_MANAGER;
 
     fn deployment(replicas: i64, noted: Option<&str>, managers: Value) -> DynamicObject {
         let annotations = noted.map(|noted| json!({REPLICAS_ANNOTATION: noted}));

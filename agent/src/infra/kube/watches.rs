@@ -8,7 +8,7 @@ use gateway_shared::names::PROXY_SECRET;
 use gateway_shared::names::{FLEET_COMPONENT, FLEET_MANAGED_BY};
 use kube::Client;
 use kube::api::Api;
-use kube::core::{ApiResource, DynamicObject};
+use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::runtime::watcher::{self, Event};
 use serde_json::Value;
 use tokio::sync::mpsc;
@@ -43,6 +43,13 @@ pub(super) struct WatchId {
     pub(super) kind: Option<InfraKind>,
     /// The namespace.
     pub(super) namespace: Option<String>,
+}
+
+impl WatchId {
+    /// Whether it watches `namespace`.
+    pub(super) fn covers(&self, namespace: &str) -> bool {
+        self.namespace.as_ref().is_none_or(|watched| watched == namespace)
+    }
 }
 
 /// What changed.
@@ -81,10 +88,10 @@ impl Watches {
     /// Starts watching fleet objects. Returns the watches it started.
     pub(super) fn fleets(&self) -> Vec<WatchId> {
         let mut sources = Vec::new();
-        for kind in KINDS
-            .into_iter()
-            .filter(|kind| !self.remote || *kind == InfraKind::Service)
-        {
+        for kind in KINDS {
+            if self.remote && kind != InfraKind::Service {
+                continue;
+            }
             for namespace in self.scopes() {
                 let source = WatchId {
                     kind: Some(kind),
@@ -106,18 +113,11 @@ impl Watches {
 
     /// Watches the CA certificate, which proxies outside our namespace need a copy of.
     pub(super) fn ca_secret(&self, namespace: &str) {
-        let only = watching::config().fields(&format!("metadata.name={PROXY_SECRET}"));
-        let read = |object: DynamicObject| {
-            let encoded = object.data.pointer("/data/ca.crt")?.as_str()?;
-            let bytes = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, encoded).ok()?;
-            Some(((), String::from_utf8(bytes).ok()?))
-        };
-        let secrets = core("Secret");
         self.follow(
-            &secrets,
+            &core("Secret"),
             Some(namespace),
-            only,
-            read,
+            watching::config().fields(&format!("metadata.name={PROXY_SECRET}")),
+            |secret| ca_certificate(&secret).map(|pem| ((), pem)),
             WatchEvent::Ca,
             "the Secret envoy",
         );
@@ -133,11 +133,7 @@ impl Watches {
             WatchEvent::Nodes,
             "Nodes",
         );
-        let slices = ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk(
-            "discovery.k8s.io",
-            "v1",
-            "EndpointSlice",
-        ));
+        let slices = ApiResource::from_gvk(&GroupVersionKind::gvk("discovery.k8s.io", "v1", "EndpointSlice"));
         for namespace in self.scopes() {
             let source = WatchId { kind: None, namespace };
             // EndpointSlices carry the labels of their Service.
@@ -171,6 +167,7 @@ impl Watches {
         }
     }
 
+    /// Starts a watch. `read` reduces each object to a key and a value, and `what` names the objects in messages.
     fn follow<K: Send + 'static, V: Send + 'static>(
         &self,
         resource: &ApiResource,
@@ -196,26 +193,11 @@ impl Watches {
                     event = events.next() => event,
                 };
                 let change = match event {
+                    Some(Ok(event)) => to_change(event, &mut listed, &read),
+                    Some(Err(error)) => Some(WatchChange::Failed(api_errors::watch_failed(what, &error))),
                     None => return,
-                    Some(Ok(Event::Init)) => {
-                        listed.clear();
-                        continue;
-                    }
-                    Some(Ok(Event::InitApply(object))) => {
-                        listed.extend(read(trimmed(object)));
-                        continue;
-                    }
-                    Some(Ok(Event::InitDone)) => WatchChange::Listed(std::mem::take(&mut listed)),
-                    Some(Ok(Event::Apply(object))) => match read(trimmed(object)) {
-                        Some((key, value)) => WatchChange::Set(key, value),
-                        None => continue,
-                    },
-                    Some(Ok(Event::Delete(object))) => match read(trimmed(object)) {
-                        Some((key, _)) => WatchChange::Deleted(key),
-                        None => continue,
-                    },
-                    Some(Err(error)) => WatchChange::Failed(api_errors::watch_failed(what, &error)),
                 };
+                let Some(change) = change else { continue };
                 if sender.send(to_event(change)).await.is_err() {
                     return;
                 }
@@ -224,8 +206,42 @@ impl Watches {
     }
 }
 
+/// The change that `event` reports, if any. The objects of a list are collected in `listed` until it is complete.
+fn to_change<K, V>(
+    event: Event<DynamicObject>,
+    listed: &mut Vec<(K, V)>,
+    read: &impl Fn(DynamicObject) -> Option<(K, V)>,
+) -> Option<WatchChange<K, V>> {
+    match event {
+        Event::Init => {
+            listed.clear();
+            None
+        }
+        Event::InitApply(object) => {
+            listed.push(read(trimmed(object))?);
+            None
+        }
+        Event::InitDone => Some(WatchChange::Listed(std::mem::take(listed))),
+        Event::Apply(object) => {
+            let (key, value) = read(trimmed(object))?;
+            Some(WatchChange::Set(key, value))
+        }
+        Event::Delete(object) => {
+            let (key, _) = read(trimmed(object))?;
+            Some(WatchChange::Deleted(key))
+        }
+    }
+}
+
+/// The `ca.crt` of a Secret. One that isn't text is treated like a missing one.
+fn ca_certificate(secret: &DynamicObject) -> Option<String> {
+    let encoded = secret.data.pointer("/data/ca.crt")?.as_str()?;
+    let bytes = base64::Engine::decode(&base64::engine::general_purpose::STANDARD, encoded).ok()?;
+    String::from_utf8(bytes).ok()
+}
+
 fn core(kind: &str) -> ApiResource {
-    ApiResource::from_gvk(&kube::core::GroupVersionKind::gvk("", "v1", kind))
+    ApiResource::from_gvk(&GroupVersionKind::gvk("", "v1", kind))
 }
 
 /// Drops `managedFields`, which is half of an object's size and unused here.

@@ -19,10 +19,10 @@ pub(super) fn encode(fleet: &ProxyInfra) -> Bytes {
         addresses,
         resolved_metric_sinks,
     } = fleet;
-    // Only the IR's JSON form of the EnvoyProxy has `apiVersion` and `kind`.
-    let config = config
-        .as_ref()
-        .and_then(|_| Some(serde_json::to_value(fleet).ok()?.get("config")?.to_string()));
+    let config = match config {
+        Some(_) => envoy_proxy_json(fleet),
+        None => None,
+    };
     let proxy = wire::ProxyInfra {
         metadata: metadata.as_ref().map(infra_metadata),
         name: name.clone(),
@@ -37,6 +37,13 @@ pub(super) fn encode(fleet: &ProxyInfra) -> Bytes {
     }
     .encode_to_vec()
     .into()
+}
+
+/// The fleet's EnvoyProxy as JSON. It is taken from the IR's JSON form, because only that has `apiVersion` and `kind`.
+fn envoy_proxy_json(fleet: &ProxyInfra) -> Option<String> {
+    // The IR is plain data, so it always serializes.
+    let fleet = serde_json::to_value(fleet).ok()?;
+    Some(fleet.get("config")?.to_string())
 }
 
 fn infra_metadata(
@@ -75,21 +82,25 @@ fn owner(owner: ResourceMetadata) -> wire::ResourceMetadata {
 }
 
 fn listener(ProxyListener { name, ports, http3 }: &ProxyListener) -> wire::ProxyListener {
-    let port = |ListenerPort {
-                    name,
-                    protocol,
-                    service_port,
-                    container_port,
-                }| wire::ListenerPort {
+    wire::ProxyListener {
+        name: name.clone(),
+        ports: ports.iter().cloned().map(listener_port).collect(),
+        http3: http3.as_ref().map(|_| wire::Http3Settings {}),
+    }
+}
+
+fn listener_port(port: ListenerPort) -> wire::ListenerPort {
+    let ListenerPort {
+        name,
+        protocol,
+        service_port,
+        container_port,
+    } = port;
+    wire::ListenerPort {
         name,
         protocol: protocol.as_str().to_owned(),
         service_port,
         container_port,
-    };
-    wire::ProxyListener {
-        name: name.clone(),
-        ports: ports.iter().cloned().map(port).collect(),
-        http3: http3.as_ref().map(|_| wire::Http3Settings {}),
     }
 }
 
@@ -119,10 +130,6 @@ fn metric_sink(sink: &ResolvedMetricSink) -> wire::ResolvedMetricSink {
 
 /// The API has only the endpoints of a destination, and how to verify its certificate. It never carries private keys.
 fn setting(setting: &DestinationSetting) -> wire::DestinationSetting {
-    let endpoint = |it: &DestinationEndpoint| wire::DestinationEndpoint {
-        host: it.host.clone(),
-        port: it.port,
-    };
     let tls = setting.tls.as_deref().map(|upstream| wire::TlsUpstreamConfig {
         sni: upstream.sni.clone(),
         use_system_trust_store: upstream.use_system_trust_store,
@@ -135,6 +142,13 @@ fn setting(setting: &DestinationSetting) -> wire::DestinationSetting {
     wire::DestinationSetting {
         endpoints: setting.endpoints.iter().map(endpoint).collect(),
         tls,
+    }
+}
+
+fn endpoint(endpoint: &DestinationEndpoint) -> wire::DestinationEndpoint {
+    wire::DestinationEndpoint {
+        host: endpoint.host.clone(),
+        port: endpoint.port,
     }
 }
 

@@ -28,8 +28,8 @@ impl RemoteSettings {
         let infrastructure = file
             .provider
             .as_ref()
-            .and_then(|it| it.custom.as_ref()?.infrastructure.as_ref());
-        let service = infrastructure.and_then(|it| it.remote.as_ref()?.service.as_ref());
+            .and_then(|provider| provider.custom.as_ref()?.infrastructure.as_ref());
+        let service = infrastructure.and_then(|infrastructure| infrastructure.remote.as_ref()?.service.as_ref());
         let service = service.with_context(|| format!("{FIELD}.service is missing: set the provider's address"))?;
         let server = ServerSettings::of_service("remote infrastructure provider", service, namespace).context(FIELD)?;
         Ok(Some(Self {

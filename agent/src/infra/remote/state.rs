@@ -95,14 +95,25 @@ impl TargetState {
         if self.due.is_none() || self.result.is_none() {
             self.since = now;
         }
-        (self.method, self.trace) = (Some(method), trace.clone());
+        self.method = Some(method);
+        self.trace = trace.clone();
         self.due = Some(self.due.map_or(now, |due| due.min(now)));
         self.backoff.reset();
     }
 
     /// When the grace period of its open call ends, if that is after `now`.
     fn grace_until(&self, now: Instant) -> Option<Instant> {
-        self.due.map(|_| self.since + GRACE).filter(|until| *until > now)
+        let until = self.since + GRACE;
+        (self.due.is_some() && until > now).then_some(until)
+    }
+
+    /// The result to report. The confirmation of an older request applies only during the grace period.
+    fn current_result(&self, now: Instant) -> Option<&Result<(), String>> {
+        let is_overdue = self.due.is_some() && self.grace_until(now).is_none();
+        match &self.result {
+            Some(Ok(())) if is_overdue => None,
+            result => result.as_ref(),
+        }
     }
 }
 
@@ -129,19 +140,26 @@ impl ProviderState {
 
     /// Applies a translation. `complete` is whether it was made from all input: otherwise nothing is deleted.
     pub(super) fn on_translation(&mut self, translation: &Translation, complete: bool, trace: &Trace, now: Instant) {
+        self.schedule_updates(translation, trace, now);
+        if complete {
+            self.schedule_deletions(translation, trace, now);
+        }
+    }
+
+    /// Schedules an update for each fleet whose request has changed.
+    fn schedule_updates(&mut self, translation: &Translation, trace: &Trace, now: Instant) {
         for (key, infra) in translation.infra() {
             let Some(fleet) = &infra.proxy else { continue };
             let entry = self.entries.entry(Some(Arc::clone(key)));
             let entry = entry.or_insert_with(|| TargetState::new(request::encode(fleet), now));
-            let is_same = entry.source.as_ref().is_some_and(|source| Arc::ptr_eq(source, infra));
-            // A fleet that is invalid or has no listener keeps its proxies as they are.
-            if is_same
-                || translation.keeps_current_config(key)
-                || fleet.listeners.is_empty()
-                || !infra.validate().is_empty()
-            {
+            if entry.source.as_ref().is_some_and(|source| Arc::ptr_eq(source, infra)) {
                 continue;
             }
+            // A fleet that is invalid or has no listener keeps its proxies as they are.
+            if translation.keeps_current_config(key) || fleet.listeners.is_empty() || !infra.validate().is_empty() {
+                continue;
+            }
+
             entry.source = Some(Arc::clone(infra));
             let request = request::encode(fleet);
             if entry.method != Some(Method::UpdateProxies) || entry.request != request {
@@ -149,10 +167,14 @@ impl ProviderState {
                 entry.schedule(Method::UpdateProxies, trace, now);
             }
         }
+    }
+
+    /// Schedules a deletion for each fleet that the translation neither has nor keeps.
+    fn schedule_deletions(&mut self, translation: &Translation, trace: &Trace, now: Instant) {
         for (target, entry) in &mut self.entries {
-            let is_gone =
-                |key: &str| complete && !translation.fleets.contains_key(key) && !translation.keeps_current_config(key);
-            if entry.method != Some(Method::DeleteProxies) && target.as_deref().is_some_and(is_gone) {
+            let Some(key) = target.as_deref() else { continue };
+            let is_gone = !translation.fleets.contains_key(key) && !translation.keeps_current_config(key);
+            if is_gone && entry.method != Some(Method::DeleteProxies) {
                 entry.source = None;
                 entry.schedule(Method::DeleteProxies, trace, now);
             }
@@ -181,17 +203,12 @@ impl ProviderState {
             .entries
             .iter()
             .filter(|(_, entry)| entry.due.is_some_and(|due| due <= now));
-        let (
-            target,
-            TargetState {
-                method, request, trace, ..
-            },
-        ) = due.min_by_key(|(_, entry)| entry.due)?;
+        let (target, entry) = due.min_by_key(|(_, entry)| entry.due)?;
         Some(Call {
             target: target.clone(),
-            method: (*method)?,
-            request: request.clone(),
-            trace: trace.clone(),
+            method: entry.method?,
+            request: entry.request.clone(),
+            trace: entry.trace.clone(),
         })
     }
 
@@ -212,6 +229,7 @@ impl ProviderState {
             Err(error) if entry.result.as_ref() != Some(&result) => warn!(ir_key, "{error}; retrying"),
             Err(_) => {}
         }
+        // If the fleet changed during the call, the next call is due at once.
         let is_current = entry.method == Some(method) && entry.request == request;
         entry.due = match (is_current, &result) {
             (false, _) => Some(now),
@@ -233,25 +251,27 @@ impl ProviderState {
             .all(|entry| entry.result.is_some() || entry.grace_until(now).is_none())
     }
 
-    /// The results for the fleets. The confirmation of an older request applies only during the grace period.
+    /// The results for the fleets that have one.
     pub(super) fn results(&self, now: Instant) -> RemoteResults {
-        let result = |(target, entry): (&CallTarget, &TargetState)| {
-            let is_recent = entry.due.is_none() || entry.grace_until(now).is_some();
-            Some((
-                target.clone()?,
-                entry.result.clone().filter(|result| result.is_err() || is_recent)?,
-            ))
-        };
-        self.entries.iter().filter_map(result).collect()
+        let mut results = RemoteResults::new();
+        for (target, entry) in &self.entries {
+            if let Some(key) = target
+                && let Some(result) = entry.current_result(now)
+            {
+                results.insert(Arc::clone(key), result.clone());
+            }
+        }
+        results
     }
 
     /// When a grace period ends or, if no call is in flight, the next one is due.
     pub(super) fn wake_at(&self, is_idle: bool, now: Instant) -> Option<Instant> {
-        let times = self
-            .entries
-            .values()
-            .flat_map(|entry| [entry.due.filter(|_| is_idle), entry.grace_until(now)]);
-        times.flatten().min()
+        let grace_ends = self.entries.values().filter_map(|entry| entry.grace_until(now));
+        if !is_idle {
+            return grace_ends.min();
+        }
+        let due_times = self.entries.values().filter_map(|entry| entry.due);
+        grace_ends.chain(due_times).min()
     }
 }
 

@@ -28,11 +28,11 @@ pub fn with_results(mut observed: LiveFleetsWatch, mut status: RemoteStatus, tas
         loop {
             let fleets = observed.borrow_and_update().clone();
             let results = status.borrow_and_update().clone();
-            publish.send_replace(
-                fleets
-                    .zip(results)
-                    .map(|(fleets, results)| Arc::new(merged(&fleets, &results))),
-            );
+            let live = match (fleets, results) {
+                (Some(fleets), Some(results)) => Some(Arc::new(merged(&fleets, &results))),
+                _ => None,
+            };
+            publish.send_replace(live);
             tokio::select! {
                 () = changed(&mut observed) => {}
                 () = changed(&mut status) => {}

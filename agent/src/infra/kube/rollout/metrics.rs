@@ -42,27 +42,27 @@ impl RolloutMetrics {
 
     /// Sets the series to the failures in `live`.
     pub(in crate::infra::kube) fn record(&mut self, live: &LiveFleets) {
-        let failures = live
-            .iter()
-            .filter_map(|(key, fleet)| Some((key, fleet.rollout.as_ref()?)));
-        let series: HashSet<_> = failures
-            .map(|(key, it)| {
-                (
-                    it.stuck.is_some(),
-                    FailureLabels {
-                        fleet: key.to_string(),
-                        reason: it.reason.label(),
-                    },
-                )
-            })
-            .collect();
-        let family = |is_stuck: bool| if is_stuck { &self.stuck } else { &self.failing };
+        let mut series = HashSet::new();
+        for (key, fleet) in live {
+            if let Some(failure) = &fleet.rollout {
+                let labels = FailureLabels {
+                    fleet: key.to_string(),
+                    reason: failure.reason.label(),
+                };
+                series.insert((failure.stuck.is_some(), labels));
+            }
+        }
+
         for (is_stuck, labels) in &series {
-            family(*is_stuck).get_or_create(labels).set(1);
+            self.family(*is_stuck).get_or_create(labels).set(1);
         }
         for (is_stuck, labels) in self.series.difference(&series) {
-            family(*is_stuck).remove(labels);
+            self.family(*is_stuck).remove(labels);
         }
         self.series = series;
+    }
+
+    const fn family(&self, is_stuck: bool) -> &Family<FailureLabels, Gauge> {
+        if is_stuck { &self.stuck } else { &self.failing }
     }
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::status::live::LiveFleets;
+use gateway_shared::status::live::{LiveFleet, LiveFleets};
 use gateway_shared::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
 
 pub(super) use self::lookup::{Lookup, LookupResult};
@@ -48,6 +48,25 @@ struct Tracked {
     failure: Option<RolloutFailure>,
 }
 
+impl Tracked {
+    fn new(workload: Unfinished, now: Instant) -> Self {
+        Self {
+            workload,
+            since: now,
+            due: Some(now),
+            failure: None,
+        }
+    }
+
+    /// Stores the status of the same revision. If it has changed, the next lookup is due at once.
+    fn update(&mut self, workload: Unfinished, now: Instant) {
+        if self.workload != workload {
+            self.workload = workload;
+            self.due = self.due.map(|due| due.min(now));
+        }
+    }
+}
+
 impl Rollouts {
     /// Takes over the reconciler's view. `observed` is the live status of fleets, if it changed.
     pub(super) fn observe(
@@ -58,30 +77,28 @@ impl Rollouts {
         now: Instant,
     ) {
         self.has_changed |= observed.is_some() || unapplied != self.unapplied;
-        self.observed = observed.or_else(|| self.observed.take());
+        if observed.is_some() {
+            self.observed = observed;
+        }
         self.unapplied = unapplied;
+
         let mut before = std::mem::take(&mut self.workloads);
         for (key, workload) in unfinished {
-            let is_same = before
-                .get(&key)
-                .is_some_and(|it| it.workload.revision() == workload.revision());
-            let tracked = match is_same.then(|| before.remove(&key)).flatten() {
-                Some(known) if known.workload == workload => known,
-                Some(known) => Tracked {
-                    workload,
-                    due: known.due.map(|due| due.min(now)),
-                    ..known
-                },
-                None => Tracked {
-                    workload,
-                    since: now,
-                    due: Some(now),
-                    failure: None,
-                },
+            let tracked = match before.remove(&key) {
+                Some(mut tracked) if tracked.workload.revision() == workload.revision() => {
+                    tracked.update(workload, now);
+                    tracked
+                }
+                Some(replaced) => {
+                    self.has_changed |= replaced.failure.is_some();
+                    Tracked::new(workload, now)
+                }
+                None => Tracked::new(workload, now),
             };
             self.workloads.insert(key, tracked);
         }
-        self.has_changed |= before.values().any(|it| it.failure.is_some());
+        // The remaining workloads have finished or are gone.
+        self.has_changed |= before.values().any(|finished| finished.failure.is_some());
     }
 
     /// The lookups to start. The caller reports each result to [`Rollouts::done`].
@@ -93,24 +110,25 @@ impl Rollouts {
         let mut due: Vec<_> = self
             .workloads
             .iter_mut()
-            .filter(|(_, it)| it.due.is_some_and(|at| at <= now))
+            .filter(|(_, tracked)| tracked.due.is_some_and(|at| at <= now))
             .collect();
-        due.sort_by_key(|(_, it)| it.due);
-        let start = |(key, tracked): (&Arc<str>, &mut Tracked)| {
+        due.sort_by_key(|(_, tracked)| tracked.due);
+
+        let mut lookups = Vec::new();
+        for (key, tracked) in due.into_iter().take(MAX_LOOKUPS) {
             tracked.due = None;
-            let unfinished_for = now.duration_since(tracked.since);
-            Lookup {
+            lookups.push(Lookup {
                 fleet: Arc::clone(key),
                 workload: tracked.workload.clone(),
-                unfinished_for,
-            }
-        };
-        due.into_iter().take(MAX_LOOKUPS).map(start).collect()
+                unfinished_for: now.duration_since(tracked.since),
+            });
+        }
+        lookups
     }
 
     /// When the next lookup is due.
     pub(super) fn wake_at(&self) -> Option<Instant> {
-        let due = self.workloads.values().filter_map(|it| it.due).min()?;
+        let due = self.workloads.values().filter_map(|tracked| tracked.due).min()?;
         Some(self.next_round.map_or(due, |round| round.max(due)))
     }
 
@@ -121,15 +139,18 @@ impl Rollouts {
             workload,
             unfinished_for,
         } = lookup;
-        let tracked = self
-            .workloads
-            .get_mut(&fleet)
-            .filter(|it| it.workload.revision() == workload.revision());
-        let Some(tracked) = tracked else { return };
+        let Some(tracked) = self.workloads.get_mut(&fleet) else {
+            return;
+        };
+        if tracked.workload.revision() != workload.revision() {
+            // The new revision has its own lookup.
+            return;
+        }
         if tracked.workload != workload {
             tracked.due = Some(now);
             return;
         }
+
         tracked.due = now.checked_add((unfinished_for / 10).clamp(ROUND, MAX_PAUSE));
         self.has_changed |= tracked.failure != failure;
         tracked.failure = failure;
@@ -137,24 +158,32 @@ impl Rollouts {
 
     /// The live status of fleets with their failures, if it changed since the last call.
     pub(super) fn changed_status(&mut self) -> Option<LiveFleets> {
-        let mut live = self.observed.as_ref().filter(|_| self.has_changed)?.clone();
+        if !self.has_changed {
+            return None;
+        }
+        let mut live = self.observed.clone()?;
         self.has_changed = false;
         for (key, fleet) in &mut live {
-            // Without an available proxy, the fleet's problem is reported anyway.
-            let serving = fleet.workload.filter(|workload| workload.available > 0);
-            let unapplied = self
-                .unapplied
-                .get(key)
-                .zip(serving)
-                .map(|(why, workload)| RolloutFailure {
-                    stuck: Some(StuckRollout {
-                        current: 0,
-                        desired: workload.desired,
-                    }),
-                    ..RolloutFailure::new(FailureReason::NotApplied, why)
-                });
-            fleet.rollout = unapplied.or_else(|| self.workloads.get(key)?.failure.clone());
+            fleet.rollout = self.failure(key, fleet);
         }
         Some(live)
+    }
+
+    /// Why the fleet `key` doesn't run its current template: a change wasn't applied, or its pods don't start.
+    fn failure(&self, key: &str, fleet: &LiveFleet) -> Option<RolloutFailure> {
+        // Without an available proxy, a change that wasn't applied is reported as the fleet's problem.
+        if let Some(why) = self.unapplied.get(key)
+            && let Some(workload) = fleet.workload
+            && workload.available > 0
+        {
+            return Some(RolloutFailure {
+                stuck: Some(StuckRollout {
+                    current: 0,
+                    desired: workload.desired,
+                }),
+                ..RolloutFailure::new(FailureReason::NotApplied, why)
+            });
+        }
+        self.workloads.get(key)?.failure.clone()
     }
 }

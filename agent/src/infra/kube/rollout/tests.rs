@@ -92,8 +92,8 @@ fn refused_change_is_a_stuck_rollout_while_earlier_proxies_serve() {
         );
         assert_eq!(
             published(&mut rollouts)
-                .filter(|it| it.stuck.is_some())
-                .map(|it| it.reason),
+                .filter(|failure| failure.stuck.is_some())
+                .map(|failure| failure.reason),
             reason
         );
     }

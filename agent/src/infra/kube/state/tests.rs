@@ -55,12 +55,12 @@ struct World {
 
 impl World {
     fn new() -> Self {
-        let surroundings = RenderContext {
+        let render_context = RenderContext {
             settings: settings(),
             gateway_namespace_mode: false,
         };
         Self {
-            state: ReconcilerState::new(surroundings, [services()]),
+            state: ReconcilerState::new(render_context, [services()]),
             config: Config::default(),
             cache: translate::TranslationCache::default(),
             now: Instant::now(),
@@ -588,11 +588,11 @@ fn failing_namespace_watch_does_not_block_other_namespaces() {
         ca_certificate: Some("pem".into()),
         ..settings()
     };
-    let surroundings = RenderContext {
+    let render_context = RenderContext {
         settings,
         gateway_namespace_mode: true,
     };
-    world.state = ReconcilerState::new(surroundings, [source("n"), source("gone")]);
+    world.state = ReconcilerState::new(render_context, [source("n"), source("gone")]);
     world.translated(vec![class(), gateway(json!([]))], true);
     world.state.on_watch_event(WatchEvent::Objects(
         source("gone"),
@@ -639,7 +639,7 @@ fn a_named_service_account_is_shared_and_stays_until_its_last_fleet_goes() {
     world
         .state
         .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
-    let count = |steps: &[String], words: &str| steps.iter().filter(|it| *it == words).count();
+    let count = |steps: &[String], words: &str| steps.iter().filter(|step| *step == words).count();
     world.translated(with_account(&["a", "b"]), true);
     let steps = world.settle();
     assert_eq!(
