@@ -33,36 +33,44 @@ impl FileStamp {
     };
 
     /// The stamp of the file behind `path`, through symbolic links; `None` when there is none.
-    fn of(path: &Path) -> Option<Self> {
+    fn read(path: &Path) -> Option<Self> {
         let metadata = match std::fs::metadata(path) {
             Ok(metadata) => metadata,
-            Err(error) => return (!is_absence(&error)).then_some(Self::UNREADABLE),
+            Err(error) if is_absence(&error) => return None,
+            Err(_) => return Some(Self::UNREADABLE),
         };
-        let is_recent = metadata.modified().is_ok_and(|modified| {
-            SystemTime::now()
-                .duration_since(modified)
-                .map_or(true, |age| age < MTIME_RESOLUTION)
-        });
-        metadata.is_file().then(|| Self {
+        if !metadata.is_file() {
+            return None;
+        }
+        Some(Self {
             device: metadata.dev(),
             inode: metadata.ino(),
             length: metadata.len(),
             seconds: metadata.mtime(),
             nanoseconds: metadata.mtime_nsec(),
-            is_recent,
+            is_recent: metadata.modified().is_ok_and(is_recent),
         })
     }
 
     /// Whether a file with this stamp, seen before as `earlier`, has to be read again.
     pub(super) fn differs(&self, earlier: &Self) -> bool {
-        earlier.is_recent
-            || Self {
-                is_recent: false,
-                ..*self
-            } != Self {
-                is_recent: false,
-                ..*earlier
-            }
+        if earlier.is_recent {
+            return true;
+        }
+        let current = Self {
+            is_recent: false,
+            ..*self
+        };
+        current != *earlier
+    }
+}
+
+/// Whether a file with this modification time may change again without getting another one.
+fn is_recent(modified: SystemTime) -> bool {
+    match modified.elapsed() {
+        Ok(age) => age < MTIME_RESOLUTION,
+        // The time is in the future.
+        Err(_) => true,
     }
 }
 
@@ -82,43 +90,60 @@ impl FileListing {
     pub(super) fn is_gone(&self, path: &Path) -> bool {
         !self.files.contains_key(path) && path.parent().is_none_or(|folder| !self.unreadable.contains(folder))
     }
+
+    /// Adds what is at a configured path: the files of a directory, one file, or why there is neither.
+    fn add_path(&mut self, path: &Path) {
+        match directory_entries(path) {
+            Ok(entries) => {
+                for entry in entries {
+                    if is_watched_file(&entry) {
+                        self.add_file(entry);
+                    }
+                }
+            }
+            Err(error) if error.kind() == ErrorKind::NotADirectory => self.add_file(path.to_owned()),
+            Err(error) if is_absence(&error) && is_manifest(path) => {
+                // A removed file counts as deleted; a missing directory may only be moved or unmounted.
+                self.absent.insert(path.to_owned());
+                if let Some(folder) = path.parent()
+                    && is_missing(folder)
+                {
+                    self.unreadable.insert(folder.to_owned());
+                }
+            }
+            Err(error) => {
+                if is_absence(&error) {
+                    self.absent.insert(path.to_owned());
+                }
+                self.unreadable.insert(path.to_owned());
+                // Reading it will report the error.
+                self.files.insert(path.to_owned(), FileStamp::UNREADABLE);
+            }
+        }
+    }
+
+    fn add_file(&mut self, path: PathBuf) {
+        if let Some(stamp) = FileStamp::read(&path) {
+            self.files.insert(path, stamp);
+        }
+    }
 }
 
 /// Looks for files under `paths`.
 pub(super) fn list_files(paths: &[PathBuf]) -> FileListing {
     let mut found = FileListing::default();
     for path in paths {
-        match std::fs::read_dir(path).and_then(Iterator::collect::<Result<Vec<_>, _>>) {
-            Ok(entries) => {
-                let files = entries
-                    .into_iter()
-                    .map(|entry| entry.path())
-                    .filter(|path| is_watched_file(path));
-                found
-                    .files
-                    .extend(files.filter_map(|path| FileStamp::of(&path).map(|stamp| (path, stamp))));
-            }
-            Err(error) if is_absence(&error) && is_manifest(path) => {
-                // A removed file counts as deleted; a missing directory may only be moved or unmounted.
-                found.absent.insert(path.clone());
-                found
-                    .unreadable
-                    .extend(path.parent().filter(|folder| is_missing(folder)).map(Path::to_owned));
-            }
-            Err(error) if error.kind() != ErrorKind::NotADirectory => {
-                found.absent.extend(is_absence(&error).then(|| path.clone()));
-                found.unreadable.insert(path.clone());
-                // Reading it will report the error.
-                found.files.insert(path.clone(), FileStamp::UNREADABLE);
-            }
-            Err(_) => {
-                found
-                    .files
-                    .extend(FileStamp::of(path).map(|stamp| (path.clone(), stamp)));
-            }
-        }
+        found.add_path(path);
     }
     found
+}
+
+fn directory_entries(directory: &Path) -> std::io::Result<Vec<PathBuf>> {
+    let mut paths = Vec::new();
+    for entry in std::fs::read_dir(directory)? {
+        paths.push(entry?.path());
+    }
+    Ok(paths)
 }
 
 /// Whether an error means that the path doesn't exist.
@@ -149,20 +174,24 @@ fn is_manifest(path: &Path) -> bool {
 
 /// The directories to watch for changes to `paths`, each with its current device and inode.
 pub(super) fn folders(paths: &[PathBuf]) -> BTreeMap<PathBuf, (u64, u64)> {
-    let mut folders = BTreeMap::new();
+    let mut candidates = Vec::new();
     for path in paths {
         // The parent directory gets the event when the path itself is replaced.
-        let above = path.parent().map(|parent| {
-            if parent.as_os_str().is_empty() {
-                Path::new(".")
-            } else {
-                parent
-            }
-        });
-        for folder in above.into_iter().chain(path.is_dir().then_some(path.as_path())) {
-            if let Ok(metadata) = std::fs::metadata(folder) {
-                folders.insert(folder.to_owned(), (metadata.dev(), metadata.ino()));
-            }
+        match path.parent() {
+            Some(parent) if parent.as_os_str().is_empty() => candidates.push(Path::new(".")),
+            Some(parent) => candidates.push(parent),
+            None => {}
+        }
+        if path.is_dir() {
+            candidates.push(path.as_path());
+        }
+    }
+
+    let mut folders = BTreeMap::new();
+    for folder in candidates {
+        // A directory that can't be inspected can't be watched. The periodic scan covers it.
+        if let Ok(metadata) = std::fs::metadata(folder) {
+            folders.insert(folder.to_owned(), (metadata.dev(), metadata.ino()));
         }
     }
     folders

@@ -24,17 +24,20 @@ impl ScanRequests {
     /// # Errors
     /// When a file is being written, or objects that have left the files are still served.
     pub async fn scan(&self) -> Result<Arc<LoadedObjects>, String> {
-        let mut ours = 0;
+        let mut request_number = 0;
         self.requested.send_modify(|count| {
             *count = count.saturating_add(1);
-            ours = *count;
+            request_number = *count;
         });
+
         let mut finished = self.finished.subscribe();
-        let found = finished
-            .wait_for(|last| last.as_ref().is_some_and(|(count, _)| *count >= ours))
+        let answered = finished
+            .wait_for(|last| last.as_ref().is_some_and(|(count, _)| *count >= request_number))
             .await;
-        let found = found.ok().and_then(|last| last.clone());
-        found.map_or_else(|| Err("the agent is stopping".to_owned()), |(_, scanned)| scanned)
+        match answered.as_deref() {
+            Ok(Some((_, scanned))) => scanned.clone(),
+            Ok(None) | Err(_) => Err("the agent is stopping".to_owned()),
+        }
     }
 
     /// A watch of the number of requests.

@@ -77,7 +77,26 @@ enum Presence {
     LastValid,
 }
 
+/// What one version of a file contains.
+struct FileContent {
+    objects: BTreeMap<ObjectIdentity, FileObject>,
+    errors: Vec<ManifestFinding>,
+    warnings: Vec<ManifestFinding>,
+}
+
 impl FileObject {
+    /// A copy with another presence.
+    fn with_presence(&self, presence: Presence) -> Self {
+        Self {
+            presence,
+            ..self.clone()
+        }
+    }
+
+    /// Whether the merged set is the same with either of the two.
+    fn is_equivalent(&self, other: &Self) -> bool {
+        self.presence == other.presence && self.line == other.line && self.object == other.object
+    }
     const fn is_stale(&self) -> IsStale {
         !matches!(self.presence, Presence::Present)
     }
@@ -142,109 +161,77 @@ impl FileStore {
 
     /// Whether the file at `path` is valid and all its objects are used as written.
     pub(super) fn is_valid(&self, path: &Path) -> bool {
-        let is_whole = |file: &FileState| {
-            file.errors.is_empty()
-                && file
-                    .objects
-                    .values()
-                    .all(|it| it.presence != Presence::LastValid && it.validation_errors.is_empty())
+        let Some(file) = self.files.get(path) else {
+            return false;
         };
-        self.files.get(path).is_some_and(is_whole)
+        let is_as_written =
+            |entry: &FileObject| entry.presence != Presence::LastValid && entry.validation_errors.is_empty();
+        file.errors.is_empty() && file.objects.values().all(is_as_written)
     }
 
     /// Loads what an earlier agent read from `path`, before the file is first read. Objects that the file no longer has
     /// are then removed at once, unless it is broken or empty.
     pub(super) fn load_last_valid(&mut self, path: &Path, earlier: &[u8], now: Instant) {
-        let (mut objects, ..) = split_decoded(
-            path,
-            decode::bytes(&path.display().to_string(), earlier).with_extension_kinds(&self.extension_kinds),
-        );
-        let presence = Presence::Removed(now.checked_sub(REMOVAL_DELAY).unwrap_or(now));
-        objects.values_mut().for_each(|entry| entry.presence = presence);
-        self.replace(
-            path,
-            &BTreeMap::new(),
-            FileState {
-                objects,
-                was_valid: true,
-                ..FileState::default()
-            },
-        );
+        let mut objects = FileContent::new(path, self.decode(path, earlier)).objects;
+        let removed_at = now.checked_sub(REMOVAL_DELAY).unwrap_or(now);
+        for entry in objects.values_mut() {
+            entry.presence = Presence::Removed(removed_at);
+        }
+        let file = FileState {
+            objects,
+            was_valid: true,
+            ..FileState::default()
+        };
+        self.replace(path, &BTreeMap::new(), file);
+    }
+
+    fn decode(&self, path: &Path, bytes: &[u8]) -> DecodedFile {
+        decode::bytes(&path.display().to_string(), bytes).with_extension_kinds(&self.extension_kinds)
     }
 
     /// Records the current content of `path`, or its read error. Returns whether anything changed.
     pub(super) fn read(&mut self, path: &Path, content: Result<&[u8], String>, now: Instant) -> bool {
-        let name = path.display().to_string();
-        let (hash, blank, decoded) = match content {
+        let known = self.files.get(path);
+        match content {
             Ok(bytes) => {
                 let hash = xxhash_rust::xxh3::xxh3_128(bytes);
-                if self.files.get(path).is_some_and(|file| file.content == Some(hash)) {
+                if known.is_some_and(|file| file.content == Some(hash)) {
                     return self.remove_expired(path, now);
                 }
-                (
-                    Some(hash),
-                    bytes.trim_ascii().is_empty(),
-                    decode::bytes(&name, bytes).with_extension_kinds(&self.extension_kinds),
-                )
+                let decoded = self.decode(path, bytes);
+                let is_blank = bytes.trim_ascii().is_empty();
+                self.update(path, decoded, Some(hash), is_blank, now);
             }
             Err(error) => {
-                let decoded = unreadable(name, error);
-                let is_known = |file: &FileState| file.content.is_none() && file.errors == decoded.errors;
-                if self.files.get(path).is_some_and(is_known) {
+                let decoded = unreadable(path.display().to_string(), error);
+                if known.is_some_and(|file| file.content.is_none() && file.errors == decoded.errors) {
                     return self.remove_expired(path, now);
                 }
-                (None, false, decoded)
+                self.update(path, decoded, None, false, now);
             }
-        };
+        }
+        true
+    }
+
+    /// Stores a new version of the file at `path`. `hash` is `None` if it couldn't be read.
+    fn update(&mut self, path: &Path, decoded: DecodedFile, hash: Option<u128>, is_blank: bool, now: Instant) {
         let old = self.files.remove(path).unwrap_or_default();
-        let (mut new, mut errors, mut warnings) = split_decoded(path, decoded);
-        let passes_over = warnings.iter().any(|it| it.ignored_object_name().is_some());
-        if new.is_empty() && errors.is_empty() && !passes_over && !old.objects.is_empty() {
-            errors.push(empty_file_error(path));
+        let mut content = FileContent::new(path, decoded);
+        if content.is_empty() && !old.objects.is_empty() {
+            content.errors.push(empty_file_error(path));
         }
-        let was_valid = old.was_valid || (errors.is_empty() && !blank);
-        for (identity, entry) in &mut new {
-            // As in a cluster, an invalid update leaves the previous object in place.
-            if let Some(before) = old
-                .objects
-                .get(identity)
-                .filter(|it| it.validation_errors.is_empty() && !entry.validation_errors.is_empty())
-            {
-                warnings.retain(|it| {
-                    !entry
-                        .validation_errors
-                        .iter()
-                        .any(|why| (&why.object, &why.path) == (&it.object, &it.path))
-                });
-                entry.validation_errors.retain(|why| !errors.contains(why));
-                errors.append(&mut entry.validation_errors);
-                *entry = FileObject {
-                    presence: Presence::LastValid,
-                    ..before.clone()
-                };
-                continue;
-            }
-            // Equal content keeps the older value.
-            if let Some(before) = old.objects.get(identity).filter(|before| before.object == entry.object) {
-                entry.object = before.object.clone();
-            }
-        }
-        for (identity, before) in &old.objects {
-            let presence = match before.presence {
-                _ if !errors.is_empty() || warnings.iter().any(|it| it.ignores_object(&identity.1)) => {
-                    Presence::LastValid
-                }
-                Presence::Removed(since) => Presence::Removed(since),
-                Presence::Present | Presence::LastValid => Presence::Removed(now),
-            };
-            new.entry(identity.clone()).or_insert_with(|| FileObject {
-                presence,
-                ..before.clone()
-            });
-        }
+        let was_valid = old.was_valid || (content.errors.is_empty() && !is_blank);
+        content.reuse_previous_versions(&old.objects);
+        content.keep_missing_objects(&old.objects, now);
+
+        let FileContent {
+            objects,
+            errors,
+            warnings,
+        } = content;
         let file = FileState {
             content: hash,
-            objects: new,
+            objects,
             errors,
             warnings,
             was_valid,
@@ -252,7 +239,6 @@ impl FileStore {
         };
         self.replace(path, &old.objects, file);
         self.remove_expired(path, now);
-        true
     }
 
     /// Records that there is no file at `path`. Returns whether anything changed.
@@ -266,17 +252,13 @@ impl FileStore {
             self.files.remove(path);
             return true;
         }
-        let left = |(identity, entry): (&ObjectIdentity, &FileObject)| {
-            (
-                identity.clone(),
-                FileObject {
-                    presence: Presence::Removed(since),
-                    ..entry.clone()
-                },
-            )
-        };
+        // The file may come back, so its objects stay until the delay is over.
+        let mut objects = BTreeMap::new();
+        for (identity, entry) in &old.objects {
+            objects.insert(identity.clone(), entry.with_presence(Presence::Removed(since)));
+        }
         let file = FileState {
-            objects: old.objects.iter().map(left).collect(),
+            objects,
             was_valid: true,
             gone: Some(since),
             ..FileState::default()
@@ -302,75 +284,92 @@ impl FileStore {
 
     /// Replaces the entry for `path` with `file`, and updates the merged set.
     fn replace(&mut self, path: &Path, old: &BTreeMap<ObjectIdentity, FileObject>, file: FileState) {
-        let mut touched: BTreeSet<ObjectIdentity> = BTreeSet::new();
-        let (shared_path, name): (Arc<Path>, Arc<str>) = (path.into(), path.display().to_string().into());
-        for (identity, before) in old {
-            let after = file.objects.get(identity);
-            if after.is_none_or(|after| {
-                (after.presence, after.line, &after.object) != (before.presence, before.line, &before.object)
-            }) {
-                if let Some(definers) = self.definers.get_mut(identity) {
-                    definers.retain(|(_, Reverse(definer))| **definer != *path);
-                }
-                touched.insert(identity.clone());
-            }
-        }
-        for (identity, entry) in &file.objects {
-            if touched.contains(identity) || !old.contains_key(identity) {
-                let definer = (entry.is_stale(), Reverse(Arc::clone(&shared_path)));
-                let definers = self
-                    .definers
-                    .entry(identity.clone())
-                    .or_insert_with(|| Vec::with_capacity(1));
-                if let Err(at) = definers.binary_search(&definer) {
-                    definers.insert(at, definer);
-                }
-                touched.insert(identity.clone());
-            }
-        }
+        let changed = self.update_definers(path, old, &file.objects);
         self.files.insert(path.to_owned(), file);
-        for identity in touched {
-            let definers = self.definers.get(&identity);
-            if definers.is_some_and(|definers| definers.len() > 1) {
-                self.contested.insert(identity.clone());
-            } else {
-                self.contested.remove(&identity);
-            }
-            let definer = definers.and_then(|definers| definers.first());
-            match definer.and_then(|(_, Reverse(path))| Some((path, self.files.get(&**path)?.objects.get(&identity)?)))
-            {
-                Some((
-                    path,
-                    FileObject {
-                        object,
-                        line,
-                        presence,
-                        validation_errors: _,
-                    },
-                )) => {
-                    self.resources.insert(object.clone());
-                    let file = if *path == shared_path {
-                        Arc::clone(&name)
-                    } else {
-                        path.display().to_string().into()
-                    };
-                    let is_kept = *presence == Presence::LastValid;
-                    self.origins.insert(
-                        identity,
-                        Origin {
-                            file,
-                            line: *line,
-                            is_kept,
-                        },
-                    );
-                }
-                None => {
-                    self.resources.remove_key(identity.0, &identity.1);
-                    self.origins.remove(&identity);
-                    self.definers.remove(&identity);
-                }
-            }
+
+        // The origins of a file's objects share its name.
+        let name: Arc<str> = path.display().to_string().into();
+        for identity in changed {
+            self.merge_object(identity, path, &name);
         }
+    }
+
+    /// Updates `definers` for a file whose objects change from `old` to `new`. Returns the objects that differ.
+    fn update_definers(
+        &mut self,
+        path: &Path,
+        old: &BTreeMap<ObjectIdentity, FileObject>,
+        new: &BTreeMap<ObjectIdentity, FileObject>,
+    ) -> BTreeSet<ObjectIdentity> {
+        let mut changed = BTreeSet::new();
+        for (identity, before) in old {
+            if new.get(identity).is_some_and(|after| after.is_equivalent(before)) {
+                continue;
+            }
+            if let Some(definers) = self.definers.get_mut(identity) {
+                definers.retain(|(_, Reverse(definer))| **definer != *path);
+            }
+            changed.insert(identity.clone());
+        }
+
+        let shared_path: Arc<Path> = path.into();
+        for (identity, entry) in new {
+            if old.contains_key(identity) && !changed.contains(identity) {
+                continue;
+            }
+            let definer = (entry.is_stale(), Reverse(Arc::clone(&shared_path)));
+            let definers = self
+                .definers
+                .entry(identity.clone())
+                .or_insert_with(|| Vec::with_capacity(1));
+            if let Err(position) = definers.binary_search(&definer) {
+                definers.insert(position, definer);
+            }
+            changed.insert(identity.clone());
+        }
+        changed
+    }
+
+    /// Puts the definition that takes precedence into the merged set, or removes the object if there is none.
+    /// `changed_name` is the name of the file at `changed_path`.
+    fn merge_object(&mut self, identity: ObjectIdentity, changed_path: &Path, changed_name: &Arc<str>) {
+        if self.definers.get(&identity).is_some_and(|definers| definers.len() > 1) {
+            self.contested.insert(identity.clone());
+        } else {
+            self.contested.remove(&identity);
+        }
+
+        let Some((path, entry)) = self.effective_definition(&identity) else {
+            let (kind, key) = &identity;
+            self.resources.remove_key(kind, key);
+            self.origins.remove(&identity);
+            self.definers.remove(&identity);
+            return;
+        };
+        let file = if path == changed_path {
+            Arc::clone(changed_name)
+        } else {
+            path.display().to_string().into()
+        };
+        let origin = Origin {
+            file,
+            line: entry.line,
+            is_kept: entry.presence == Presence::LastValid,
+        };
+        let object = entry.object.clone();
+        self.resources.insert(object);
+        self.origins.insert(identity, origin);
+    }
+
+    /// The file that takes precedence for an object, and the object in it.
+    fn effective_definition(&self, identity: &ObjectIdentity) -> Option<(&Path, &FileObject)> {
+        let (_, Reverse(path)) = self.definers.get(identity)?.first()?;
+        let path: &Path = path;
+        Some((path, self.definition(path, identity)?))
+    }
+
+    fn definition(&self, path: &Path, identity: &ObjectIdentity) -> Option<&FileObject> {
+        self.files.get(path)?.objects.get(identity)
     }
 
     /// The objects, as they are now.
@@ -380,32 +379,36 @@ impl FileStore {
 
     /// The current objects, with their origins, errors and warnings.
     pub(super) fn loaded(&self, complete: bool) -> LoadedObjects {
-        let mut warnings: Vec<ManifestFinding> = self
-            .files
-            .values()
-            .flat_map(|file| file.warnings.iter().cloned())
-            .collect();
-        for identity in &self.contested {
-            let Some(Origin { file, line, is_kept: _ }) = self.origins.get(identity) else {
-                continue;
-            };
-            let others = self.definers.get(identity).into_iter().flatten().skip(1);
-            for (_, Reverse(path)) in others.filter(|(is_stale, _)| !is_stale) {
-                let entry = self.files.get(&**path).and_then(|file| file.objects.get(identity));
-                warnings.extend(entry.map(|entry| overruled(path, entry.line, identity, &format!("{file}:{line}"))));
-            }
+        let mut errors = Vec::new();
+        let mut warnings = Vec::new();
+        for file in self.files.values() {
+            errors.extend_from_slice(&file.errors);
+            warnings.extend_from_slice(&file.warnings);
         }
+        for identity in &self.contested {
+            self.warn_about_duplicates(identity, &mut warnings);
+        }
+
         LoadedObjects {
             resources: Arc::new(self.resources.clone()),
             origins: self.origins.clone(),
-            errors: self
-                .files
-                .values()
-                .flat_map(|file| file.errors.iter().cloned())
-                .collect(),
+            errors: errors.into(),
             warnings: warnings.into(),
             earlier: None,
             complete,
+        }
+    }
+
+    /// Adds a warning for each file that has the object and doesn't take precedence.
+    fn warn_about_duplicates(&self, identity: &ObjectIdentity, warnings: &mut Vec<ManifestFinding>) {
+        let (Some(origin), Some(definers)) = (self.origins.get(identity), self.definers.get(identity)) else {
+            return;
+        };
+        let place = format!("{}:{}", origin.file, origin.line);
+        for (is_stale, Reverse(path)) in definers.iter().skip(1) {
+            if !is_stale && let Some(entry) = self.definition(path, identity) {
+                warnings.push(overruled(path, entry.line, identity, &place));
+            }
         }
     }
 }
@@ -422,48 +425,101 @@ impl FileState {
     }
 }
 
-/// A file's objects, deduplicated, and its errors and warnings.
-fn split_decoded(
-    path: &Path,
-    decoded: DecodedFile,
-) -> (
-    BTreeMap<ObjectIdentity, FileObject>,
-    Vec<ManifestFinding>,
-    Vec<ManifestFinding>,
-) {
-    // The agent's own configuration is the one it was started with.
-    let DecodedFile {
-        objects,
-        configurations: _,
-        mut warnings,
-        errors,
-        foreign: _,
-    } = decoded;
-    let mut found = BTreeMap::new();
-    for DecodedObject {
-        object,
-        line,
-        document: _,
-        refused: validation_errors,
-    } in objects
-    {
-        let identity = (object.kind(), object.key());
-        let entry = FileObject {
-            object,
-            line,
-            presence: Presence::Present,
-            validation_errors,
-        };
-        if let Some(before) = found.insert(identity.clone(), entry) {
-            warnings.push(overruled(
-                path,
-                before.line,
-                &identity,
-                &format!("{}:{line}", path.display()),
-            ));
+impl FileContent {
+    /// The content of the file at `path`. If it defines an object twice, the last definition applies.
+    fn new(path: &Path, decoded: DecodedFile) -> Self {
+        // The agent's own configuration is the one it was started with.
+        let DecodedFile {
+            objects: decoded_objects,
+            configurations: _,
+            mut warnings,
+            errors,
+            foreign: _,
+        } = decoded;
+
+        let mut objects = BTreeMap::new();
+        for decoded in decoded_objects {
+            let DecodedObject {
+                object,
+                line,
+                document: _,
+                refused: validation_errors,
+            } = decoded;
+            let identity = (object.kind(), object.key());
+            let entry = FileObject {
+                object,
+                line,
+                presence: Presence::Present,
+                validation_errors,
+            };
+            if let Some(earlier) = objects.insert(identity.clone(), entry) {
+                let place = format!("{}:{line}", path.display());
+                warnings.push(overruled(path, earlier.line, &identity, &place));
+            }
+        }
+        Self {
+            objects,
+            errors,
+            warnings,
         }
     }
-    (found, errors, warnings)
+
+    /// Whether the file has no objects, not even invalid or ignored ones.
+    fn is_empty(&self) -> bool {
+        let has_ignored_object = self
+            .warnings
+            .iter()
+            .any(|warning| warning.ignored_object_name().is_some());
+        self.objects.is_empty() && self.errors.is_empty() && !has_ignored_object
+    }
+
+    /// Uses the `old` version of each object that is unchanged, or that has become invalid.
+    fn reuse_previous_versions(&mut self, old: &BTreeMap<ObjectIdentity, FileObject>) {
+        for (identity, entry) in &mut self.objects {
+            let Some(before) = old.get(identity) else {
+                continue;
+            };
+            let has_become_invalid = before.validation_errors.is_empty() && !entry.validation_errors.is_empty();
+            if has_become_invalid {
+                // As in a cluster, an invalid update leaves the previous object in place. Its validation errors are
+                // reported as errors of the file instead of as warnings.
+                let mut rejections = std::mem::take(&mut entry.validation_errors);
+                self.warnings.retain(|warning| !mentions_field(&rejections, warning));
+                rejections.retain(|rejection| !self.errors.contains(rejection));
+                self.errors.append(&mut rejections);
+                *entry = before.with_presence(Presence::LastValid);
+            } else if before.object == entry.object {
+                // An unchanged object keeps its allocation.
+                entry.object = before.object.clone();
+            }
+        }
+    }
+
+    /// Adds the `old` objects that this version lacks. They are marked as removed, unless an error or an ignored
+    /// document may hide them.
+    fn keep_missing_objects(&mut self, old: &BTreeMap<ObjectIdentity, FileObject>, now: Instant) {
+        for (identity, before) in old {
+            if self.objects.contains_key(identity) {
+                continue;
+            }
+            let (_, key) = identity;
+            let may_be_hidden =
+                !self.errors.is_empty() || self.warnings.iter().any(|warning| warning.ignores_object(key));
+            let presence = match before.presence {
+                _ if may_be_hidden => Presence::LastValid,
+                Presence::Removed(since) => Presence::Removed(since),
+                Presence::Present | Presence::LastValid => Presence::Removed(now),
+            };
+            self.objects.insert(identity.clone(), before.with_presence(presence));
+        }
+    }
+}
+
+/// Whether one of `findings` is about the same field of the same object as `other`.
+fn mentions_field(findings: &[ManifestFinding], other: &ManifestFinding) -> bool {
+    findings
+        .iter()
+        .any(|finding| finding.object == other.object && finding.path == other.path)
 }
 
 /// The error for a file that had objects and now has none.

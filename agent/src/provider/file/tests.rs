@@ -248,7 +248,7 @@ async fn duplicate_object_uses_the_last_file_and_falls_back_to_the_other() {
     assert!(
         warnings
             .iter()
-            .any(|it| it.contains("copy.yaml:1") && it.contains("routes.yaml:1, which")),
+            .any(|warning| warning.contains("copy.yaml:1") && warning.contains("routes.yaml:1, which")),
         "{warnings:?}"
     );
     std::fs::remove_file(&file).unwrap();
@@ -482,8 +482,8 @@ async fn policy_that_fails_validation_keeps_its_previous_version() {
         let policies = loaded.resources.raw_objects();
         let found = policies
             .iter()
-            .find(|it| *it.id.key.name == *name)
-            .map(|it| it.spec.to_string());
+            .find(|policy| *policy.id.key.name == *name)
+            .map(|policy| policy.spec.to_string());
         found.unwrap_or_default()
     };
     let loaded = watched.wait_for(&["a"]).await;

@@ -10,15 +10,17 @@ use gateway_shared::resources::Resources;
 use notify::event::{AccessKind, AccessMode, EventKind, ModifyKind};
 use notify::{RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::{mpsc, watch};
+use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
 
 use super::LoadedObjects;
 use super::last_valid::LastValidFiles;
-use super::scan::{self, FileStamp, absolute_path, folders};
+use super::scan::{self, FileListing, FileStamp, absolute_path, folders};
 use super::scans::{ScanRequests, ScanResult};
 use super::store::FileStore;
 use crate::program::clock::Clock;
+use crate::program::input_file;
 
 /// How long events are batched before the files are scanned.
 const BATCH_DELAY: Duration = Duration::from_millis(3);
@@ -43,64 +45,78 @@ pub(super) async fn run(
     // Unbounded: events are small and drained at once, and their rate is limited by how fast files can be written.
     let (sender, mut events) = mpsc::unbounded_channel();
     let mut watcher = Watcher::new(sender);
-    let mut scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone(), clock.clone());
-    let mut writing = OpenWrites::default();
-    let mut touched = BTreeSet::new();
+    let new_scanner = || Scanner::new(&paths, extension_kinds.clone(), last_valid.clone(), clock.clone());
+    let mut scanner = new_scanner();
+    let mut pending = PendingChanges::default();
     let mut rescan = tokio::time::interval(RESCAN_INTERVAL);
     rescan.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     let mut requests = scans.requests();
     let mut answered = 0;
     loop {
-        let next = writing.next_deadline().into_iter().chain(scanner.rescan_at).min();
+        // Wait for a reason to scan.
+        let deadlines = [pending.writing.next_deadline(), scanner.rescan_at];
+        let deadline = deadlines.into_iter().flatten().min();
         tokio::select! {
             () = stop.cancelled() => return,
             Some(event) = events.recv() => {
-                record_event(event, &mut touched, &mut writing, clock.now());
+                pending.record(event, clock.now());
                 tokio::time::sleep(BATCH_DELAY).await;
-                while let Ok(event) = events.try_recv() {
-                    record_event(event, &mut touched, &mut writing, clock.now());
-                }
+                pending.record_queued(&mut events, &clock);
             }
-            () = clock.sleep_until(next.unwrap_or_else(|| clock.now())), if next.is_some() => {}
+            () = clock.sleep_until(deadline.unwrap_or_else(|| clock.now())), if deadline.is_some() => {}
             _ = rescan.tick() => watcher.watch(&paths),
             Ok(()) = requests.changed() => {}
         }
+
+        // A requested scan has to see every change that was made before the request.
         let requested = *requests.borrow_and_update();
-        if requested > answered {
-            while let Ok(event) = events.try_recv() {
-                record_event(event, &mut touched, &mut writing, clock.now());
-            }
+        let is_requested = requested > answered;
+        if is_requested {
+            pending.record_queued(&mut events, &clock);
             // Two edits in quick succession may leave the same size and time.
             scanner.stamps.clear();
         }
-        writing.expire(clock.now());
-        let being_written = writing.paths();
-        let now = std::mem::take(&mut touched);
-        // A skipped file is scanned once its write is finished.
-        touched.extend(now.intersection(&being_written).cloned());
-        let result = tokio::task::spawn_blocking(move || {
-            let news = scanner.scan(&now, &being_written);
-            (scanner, news)
-        })
-        .await;
-        match result {
-            Ok((back, news)) => {
-                scanner = back;
-                if let Some(loaded) = news {
-                    report(out.borrow().as_deref(), &loaded);
-                    out.send_replace(Some(Arc::new(loaded)));
-                }
-                if requested > answered {
-                    answered = requested;
-                    scans.finish(requested, scanner.result(out.borrow().clone()));
-                }
+
+        let loaded = match scan_on_blocking_thread(scanner, &mut pending, clock.now()).await {
+            Ok((returned, loaded)) => {
+                scanner = returned;
+                loaded
             }
             Err(error) => {
                 warn!(%error, "internal error while reading the files; reloading all files");
-                scanner = Scanner::new(&paths, extension_kinds.clone(), last_valid.clone(), clock.clone());
+                scanner = new_scanner();
+                continue;
             }
+        };
+
+        if let Some(loaded) = loaded {
+            report(out.borrow().as_deref(), &loaded);
+            out.send_replace(Some(Arc::new(loaded)));
+        }
+        if is_requested {
+            answered = requested;
+            scans.finish(requested, scanner.result(out.borrow().clone()));
         }
     }
+}
+
+/// Runs one scan for the `pending` changes. Returns the scanner, and the new set of objects if anything changed.
+async fn scan_on_blocking_thread(
+    mut scanner: Scanner,
+    pending: &mut PendingChanges,
+    now: Instant,
+) -> Result<(Scanner, Option<LoadedObjects>), JoinError> {
+    pending.writing.expire(now);
+    let being_written = pending.writing.paths();
+    let touched = std::mem::take(&mut pending.touched);
+    // A skipped file is scanned once its write is finished.
+    pending.touched.extend(touched.intersection(&being_written).cloned());
+
+    let scan = move || {
+        let loaded = scanner.scan(&touched, &being_written);
+        (scanner, loaded)
+    };
+    tokio::task::spawn_blocking(scan).await
 }
 
 /// Whether an event may indicate a change. Reads cause events too, and rescanning on those would loop forever.
@@ -108,29 +124,63 @@ fn may_be_change(kind: EventKind) -> bool {
     !matches!(kind, EventKind::Access(access) if access != AccessKind::Close(AccessMode::Write))
 }
 
-/// Records which files an event is about, and whether they are still being written.
-fn record_event(event: notify::Event, touched: &mut BTreeSet<PathBuf>, writing: &mut OpenWrites, now: Instant) {
-    for path in event.paths {
-        match event.kind {
-            EventKind::Modify(ModifyKind::Data(_) | ModifyKind::Any) => writing.start(&path, now),
-            EventKind::Access(AccessKind::Close(AccessMode::Write)) | EventKind::Remove(_) => writing.finish(&path),
-            // A file created by a link or a rename is complete; one that was just opened for writing is still empty.
-            EventKind::Create(_) if std::fs::metadata(&path).is_ok_and(|file| file.len() == 0) => {
-                writing.start(&path, now);
+/// What the events since the last scan have reported.
+#[derive(Debug, Default)]
+struct PendingChanges {
+    /// The paths that had an event.
+    touched: BTreeSet<PathBuf>,
+    writing: OpenWrites,
+}
+
+impl PendingChanges {
+    /// Records which files an event is about, and whether they are still being written.
+    fn record(&mut self, event: notify::Event, now: Instant) {
+        for path in event.paths {
+            match event.kind {
+                EventKind::Modify(ModifyKind::Data(_) | ModifyKind::Any) => self.writing.start(&path, now),
+                EventKind::Access(AccessKind::Close(AccessMode::Write)) | EventKind::Remove(_) => {
+                    self.writing.finish(&path);
+                }
+                // A file created by a link or a rename is complete; one that was just opened for writing is still empty.
+                EventKind::Create(_) if std::fs::metadata(&path).is_ok_and(|file| file.len() == 0) => {
+                    self.writing.start(&path, now);
+                }
+                _ => {}
             }
-            _ => {}
+            self.touched.insert(path);
         }
-        touched.insert(path);
+    }
+
+    /// Records the events that have arrived, without waiting for more.
+    fn record_queued(&mut self, events: &mut mpsc::UnboundedReceiver<notify::Event>, clock: &Clock) {
+        while let Ok(event) = events.try_recv() {
+            self.record(event, clock.now());
+        }
     }
 }
 
 /// The files that are being written: reading one now would give half of it.
 #[derive(Debug, Default)]
-struct OpenWrites(BTreeMap<PathBuf, (Instant, Instant)>);
+struct OpenWrites(BTreeMap<PathBuf, WriteTimes>);
+
+/// When an open file was first and last written to.
+#[derive(Debug)]
+struct WriteTimes {
+    first: Instant,
+    last: Instant,
+}
+
+impl WriteTimes {
+    /// When the file is read even though it is still open.
+    fn deadline(&self) -> Instant {
+        (self.last + WRITE_IDLE_TIMEOUT).min(self.first + WRITE_TIMEOUT)
+    }
+}
 
 impl OpenWrites {
     fn start(&mut self, path: &Path, now: Instant) {
-        self.0.entry(path.to_owned()).or_insert((now, now)).1 = now;
+        let first_write = WriteTimes { first: now, last: now };
+        self.0.entry(path.to_owned()).or_insert(first_write).last = now;
     }
 
     fn finish(&mut self, path: &Path) {
@@ -139,20 +189,16 @@ impl OpenWrites {
 
     /// Forgets files with no recent write, or that have been written to for too long.
     fn expire(&mut self, now: Instant) {
-        self.0.retain(|_, (first, last)| now < deadline(*first, *last));
+        self.0.retain(|_, times| now < times.deadline());
     }
 
     fn next_deadline(&self) -> Option<Instant> {
-        self.0.values().map(|(first, last)| deadline(*first, *last)).min()
+        self.0.values().map(WriteTimes::deadline).min()
     }
 
     fn paths(&self) -> BTreeSet<PathBuf> {
         self.0.keys().cloned().collect()
     }
-}
-
-fn deadline(first: Instant, last: Instant) -> Instant {
-    (last + WRITE_IDLE_TIMEOUT).min(first + WRITE_TIMEOUT)
 }
 
 /// The operating system's events, for as many of the folders as it can watch.
@@ -163,17 +209,24 @@ pub(super) struct Watcher {
 
 impl Watcher {
     pub(super) fn new(events: mpsc::UnboundedSender<notify::Event>) -> Self {
-        let made = notify::recommended_watcher(move |event: notify::Result<notify::Event>| {
-            // A queue overflow event has no path; the next full rescan covers it.
-            if let Some(event) = event.ok().filter(|event| may_be_change(event.kind)) {
+        let forward = move |event: notify::Result<notify::Event>| {
+            // The next full rescan covers an error, and a queue overflow event, which has no path.
+            if let Ok(event) = event
+                && may_be_change(event.kind)
+            {
+                // This fails only while the provider stops.
                 drop(events.send(event));
             }
-        });
-        if let Err(error) = &made {
-            warn!(%error, "file change notifications are unavailable; polling every {} s", RESCAN_INTERVAL.as_secs());
-        }
+        };
+        let notify = match notify::recommended_watcher(forward) {
+            Ok(watcher) => Some(watcher),
+            Err(error) => {
+                warn!(%error, "file change notifications are unavailable; polling every {} s", RESCAN_INTERVAL.as_secs());
+                None
+            }
+        };
         Self {
-            notify: made.ok(),
+            notify,
             watched: BTreeMap::new(),
         }
     }
@@ -182,22 +235,20 @@ impl Watcher {
     pub(super) fn watch(&mut self, paths: &[PathBuf]) {
         let Some(notify) = &mut self.notify else { return };
         let folders = folders(paths);
-        for gone in self
-            .watched
-            .keys()
-            .filter(|folder| folders.get(*folder) != self.watched.get(*folder))
-        {
-            // The watch ended with its folder, or will now.
-            drop(notify.unwatch(&absolute_path(gone)));
+        let is_outdated = |folder: &PathBuf, identity: &mut (u64, u64)| folders.get(folder) != Some(&*identity);
+        for (folder, _) in self.watched.extract_if(.., is_outdated) {
+            // This fails if the watch has already ended with its directory.
+            drop(notify.unwatch(&absolute_path(&folder)));
         }
-        self.watched
-            .retain(|folder, identity| folders.get(folder) == Some(identity));
+
         for (folder, identity) in folders {
             if self.watched.contains_key(&folder) {
                 continue;
             }
             match notify.watch(&absolute_path(&folder), RecursiveMode::NonRecursive) {
-                Ok(()) => drop(self.watched.insert(folder, identity)),
+                Ok(()) => {
+                    self.watched.insert(folder, identity);
+                }
                 Err(error) => {
                     warn!(folder = %folder.display(), %error, "can't watch the directory; polling every {} s", RESCAN_INTERVAL.as_secs())
                 }
@@ -251,8 +302,10 @@ impl Scanner {
         if let Some(path) = &self.skipped {
             return Err(format!("{} is still being written", path.display()));
         }
-        let loaded = loaded.filter(|_| self.rescan_at.is_none());
-        loaded.ok_or_else(|| "the agent is waiting a moment for further changes of the files".to_owned())
+        match loaded {
+            Some(loaded) if self.rescan_at.is_none() => Ok(loaded),
+            _ => Err("the agent is waiting a moment for further changes of the files".to_owned()),
+        }
     }
 
     /// Reads the files that may have changed, except those in `being_written`. Returns the new set if anything changed,
@@ -262,64 +315,105 @@ impl Scanner {
         touched: &BTreeSet<PathBuf>,
         being_written: &BTreeSet<PathBuf>,
     ) -> Option<LoadedObjects> {
-        let mut has_changed = false;
         let found = scan::list_files(&self.paths);
         let now = self.clock.now();
         self.awaited.retain(|path| found.absent.contains(path));
+
+        let mut has_changed = self.remove_gone_files(&found, being_written, now);
+        let files = self.files_to_read(found.files, touched, being_written, now);
+        self.load_last_valid(&files, now);
+        for (path, stamp) in files {
+            has_changed |= self.read_file(&path, now);
+            self.stamps.insert(path, stamp);
+        }
+        self.rescan_at = self.store.rescan_at(now);
+
+        // A path that doesn't exist yet may hold objects that an earlier agent read.
+        let complete = self.awaited.is_empty() && self.store.is_complete(now);
+        has_changed |= self.complete != Some(complete);
+        self.complete = Some(complete);
+        if complete {
+            self.earlier = None;
+        }
+
+        if !has_changed {
+            return None;
+        }
+        Some(LoadedObjects {
+            earlier: self.earlier.clone(),
+            ..self.store.loaded(complete)
+        })
+    }
+
+    /// Reports the known files that are gone to the store. Returns whether anything changed.
+    fn remove_gone_files(&mut self, found: &FileListing, being_written: &BTreeSet<PathBuf>, now: Instant) -> bool {
         let gone: Vec<PathBuf> = self
             .store
             .paths()
             .filter(|path| found.is_gone(path) && !being_written.contains(&absolute_path(path)))
             .cloned()
             .collect();
+
+        let mut has_changed = false;
         for path in gone {
             has_changed |= self.store.file_removed(&path, now);
             self.last_valid.remove(&path);
             self.stamps.remove(&path);
         }
-        let mut files: Vec<_> = found.files.into_iter().collect();
-        self.skipped = files
-            .iter()
-            .map(|(path, _)| path)
-            .find(|path| being_written.contains(&absolute_path(path)))
-            .cloned();
-        files.retain(|(path, stamp)| {
-            let name = absolute_path(path);
-            let same = self.stamps.get(path).is_some_and(|earlier| !stamp.differs(earlier));
-            !being_written.contains(&name) && (!same || touched.contains(&name) || self.store.is_due(path, now))
-        });
-        for (path, _) in &files {
+        has_changed
+    }
+
+    /// The `found` files that may have changed and aren't being written. Records the first that is as `skipped`.
+    fn files_to_read(
+        &mut self,
+        found: BTreeMap<PathBuf, FileStamp>,
+        touched: &BTreeSet<PathBuf>,
+        being_written: &BTreeSet<PathBuf>,
+        now: Instant,
+    ) -> Vec<(PathBuf, FileStamp)> {
+        self.skipped = None;
+        let mut files = Vec::new();
+        for (path, stamp) in found {
+            let event_path = absolute_path(&path);
+            if being_written.contains(&event_path) {
+                self.skipped.get_or_insert(path);
+                continue;
+            }
+            let has_new_stamp = self.stamps.get(&path).is_none_or(|earlier| stamp.differs(earlier));
+            if has_new_stamp || touched.contains(&event_path) || self.store.is_due(&path, now) {
+                files.push((path, stamp));
+            }
+        }
+        files
+    }
+
+    /// Loads what an earlier agent read from those `files` that are new to this one.
+    fn load_last_valid(&mut self, files: &[(PathBuf, FileStamp)], now: Instant) {
+        for (path, _) in files {
             if !self.store.knows(path)
                 && let Some(earlier) = self.last_valid.load(path)
             {
                 self.store.load_last_valid(path, &earlier, now);
             }
         }
-        if self.complete.is_none() && !self.store.resources().is_empty() {
+
+        let is_first_scan = self.complete.is_none();
+        if is_first_scan && !self.store.resources().is_empty() {
             self.earlier = Some(Arc::new(self.store.resources().clone()));
         }
-        for (path, stamp) in files {
-            let content = crate::program::input_file::read(&path);
-            let differs = self
-                .store
-                .read(&path, content.as_deref().map_err(ToString::to_string), now);
-            if differs && let Some(content) = content.ok().filter(|_| self.store.is_valid(&path)) {
-                self.last_valid.save(&path, &content);
-            }
-            has_changed |= differs;
-            self.stamps.insert(path, stamp);
+    }
+
+    /// Reads one file into the store, and saves a copy of a new valid version. Returns whether anything changed.
+    fn read_file(&mut self, path: &Path, now: Instant) -> bool {
+        let content = match input_file::read(path) {
+            Ok(content) => content,
+            Err(error) => return self.store.read(path, Err(error.to_string()), now),
+        };
+        let has_changed = self.store.read(path, Ok(content.as_slice()), now);
+        if has_changed && self.store.is_valid(path) {
+            self.last_valid.save(path, &content);
         }
-        self.rescan_at = self.store.rescan_at(now);
-        // A path that doesn't exist yet may hold objects that an earlier agent read.
-        let complete = self.awaited.is_empty() && self.store.is_complete(now);
-        has_changed |= self.complete.replace(complete) != Some(complete);
-        if complete {
-            self.earlier = None;
-        }
-        has_changed.then(|| LoadedObjects {
-            earlier: self.earlier.clone(),
-            ..self.store.loaded(complete)
-        })
+        has_changed
     }
 }
 

@@ -43,29 +43,36 @@ pub(super) fn decode(watched: &WatchedKind, mut value: Value) -> Option<WatchedO
     if let Some(trim) = watched.trim {
         trim(&mut value);
     }
-    let seen = watched.status.then(|| CachedStatus::new(&version, status.as_ref()));
+    let status = watched.status.then(|| CachedStatus::new(&version, status.as_ref()));
     let secrets = referenced_by_manifest(watched.row, &value, ObjectKind::Secret);
-    if watched.extension.is_some()
-        && let Some(object) = value.as_object_mut()
-    {
-        // List items omit `apiVersion` and `kind`.
-        let version = watched.versions.first().copied().unwrap_or_default();
-        object.insert("apiVersion".to_owned(), format!("{}/{version}", watched.group).into());
-        object.insert("kind".to_owned(), watched.kind.into());
+    if watched.extension.is_some() {
+        add_type_fields(watched, &mut value);
     }
+
     let result = decode::object(watched.row, &value);
-    for field in result.iter().flat_map(|object| object.metadata().unknown_fields.all()) {
-        tracing::warn!(kind = watched.kind, object = %key, field, "unknown field: this agent version does not support it");
+    if let Ok(object) = &result {
+        for field in object.metadata().unknown_fields.all() {
+            tracing::warn!(kind = watched.kind, object = %key, field, "unknown field: this agent version does not support it");
+        }
     }
-    let attachment = Attachment::of(watched.row, &value);
     Some(WatchedObject {
         key,
-        status: seen,
+        status,
         version,
         secrets,
-        attachment,
+        attachment: Attachment::read(watched.row, &value),
         result,
     })
+}
+
+/// Sets `apiVersion` and `kind`, which the items of a list omit.
+fn add_type_fields(watched: &WatchedKind, value: &mut Value) {
+    let Some(object) = value.as_object_mut() else {
+        return;
+    };
+    let version = watched.versions.first().copied().unwrap_or_default();
+    object.insert("apiVersion".to_owned(), format!("{}/{version}", watched.group).into());
+    object.insert("kind".to_owned(), watched.kind.into());
 }
 
 /// Which object this is.

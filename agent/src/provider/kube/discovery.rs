@@ -48,7 +48,7 @@ pub(super) async fn served(client: &Client) -> Result<ServedKinds, Error> {
 ///
 /// # Errors
 /// When the request fails.
-pub(super) async fn of_extension(
+pub(super) async fn extension_kind(
     client: &Client,
     gvk: &GroupVersionKind,
 ) -> Result<Option<&'static WatchedKind>, Error> {
@@ -69,36 +69,32 @@ pub(super) async fn of_extension(
 impl WatchPlan {
     /// Adds an extension server's kind.
     pub(super) fn add(&mut self, watched: &'static WatchedKind, namespaces: &[Arc<str>]) {
-        let Some(version) = watched.versions.first() else {
+        if let Some(version) = watched.versions.first() {
+            self.add_version(watched, version, namespaces);
+        }
+    }
+
+    /// Watches a kind in `version`: in each of `namespaces`, or cluster-wide if there are none or the kind has none.
+    fn add_version(&mut self, watched: &'static WatchedKind, version: &'static str, namespaces: &[Arc<str>]) {
+        if !watched.namespaced || namespaces.is_empty() {
+            self.watches.insert(watched.source(None), (watched, version));
             return;
-        };
-        let everywhere = !watched.namespaced || namespaces.is_empty();
-        let places: Vec<Option<Arc<str>>> = if everywhere {
-            vec![None]
-        } else {
-            namespaces.iter().cloned().map(Some).collect()
-        };
-        self.watches.extend(
-            places
-                .into_iter()
-                .map(|place| (watched.source(place), (watched, *version))),
-        );
+        }
+        for namespace in namespaces {
+            let source = watched.source(Some(Arc::clone(namespace)));
+            self.watches.insert(source, (watched, version));
+        }
     }
 
     /// Also watches the infrastructure kinds in `namespace`, unless they are watched everywhere.
     pub(super) fn add_infrastructure(&mut self, namespace: &Arc<str>) {
-        let is_limited = |source: &WatchScope| source.namespace.is_some() && INFRASTRUCTURE.contains(&source.kind);
-        let limited: Vec<_> = self
-            .watches
-            .iter()
-            .filter(|(source, _)| is_limited(source))
-            .map(|(_, it)| *it)
-            .collect();
-        self.watches.extend(
-            limited
-                .into_iter()
-                .map(|it| (it.0.source(Some(Arc::clone(namespace))), it)),
-        );
+        let mut additional = Vec::new();
+        for (source, &(watched, version)) in &self.watches {
+            if source.namespace.is_some() && INFRASTRUCTURE.contains(&source.kind) {
+                additional.push((watched.source(Some(Arc::clone(namespace))), (watched, version)));
+            }
+        }
+        self.watches.extend(additional);
     }
 
     /// Records that an extension server's kind is missing.
@@ -124,26 +120,14 @@ pub(super) async fn retain_listable_kinds(
 ) -> Result<(), Error> {
     let mut gone: BTreeSet<&str> = BTreeSet::new();
     for (source, watched, version) in watched {
-        let is_listed = served
-            .get(&(watched.group, version))
-            .is_some_and(|plurals| plurals.contains(watched.plural));
-        if is_listed || watched.fixed_version().is_some() || gone.contains(watched.kind) {
+        if is_served(served, watched, version) || watched.fixed_version().is_some() || gone.contains(watched.kind) {
             continue;
         }
-        match watched
-            .api::<UntypedObject>(client, version, source)
-            .list(&ListParams::default().limit(1))
-            .await
-        {
+        match try_list(client, watched, version, source).await {
             Err(Error::Api(status)) if status.code == 404 => {
                 gone.insert(watched.kind);
             }
-            Ok(_) | Err(Error::Api(_)) => {
-                served
-                    .entry((watched.group, version))
-                    .or_default()
-                    .insert(watched.plural.to_owned());
-            }
+            Ok(()) | Err(Error::Api(_)) => mark_served(served, watched, version),
             Err(error) => return Err(error),
         }
     }
@@ -160,31 +144,43 @@ pub(super) async fn add_listable_kinds(
     served: &mut ServedKinds,
     namespaces: &[Arc<str>],
 ) -> Result<(), Error> {
-    // Another project's CRD may be missing or broken without delaying the start.
-    let optional = |watched: &&WatchedKind| !matches!(watched.presence, KindPresence::Always | KindPresence::Foreign);
-    for watched in WATCHED.iter().filter(optional) {
-        let source = watched.source(namespaces.first().filter(|_| watched.namespaced).cloned());
+    for watched in WATCHED.iter() {
+        // Another project's CRD may be missing or broken without delaying the start.
+        if matches!(watched.presence, KindPresence::Always | KindPresence::Foreign) {
+            continue;
+        }
+        let namespace = if watched.namespaced { namespaces.first() } else { None };
+        let source = watched.source(namespace.cloned());
         for &version in watched.versions {
             if preferred_version(watched, served).is_some() {
                 break;
             }
-            match watched
-                .api::<UntypedObject>(client, version, &source)
-                .list(&ListParams::default().limit(1))
-                .await
-            {
-                Ok(_) => drop(
-                    served
-                        .entry((watched.group, version))
-                        .or_default()
-                        .insert(watched.plural.to_owned()),
-                ),
+            match try_list(client, watched, version, &source).await {
+                Ok(()) => mark_served(served, watched, version),
+                // Neither shows that the kind exists, so the result of discovery applies until the next one.
                 Err(Error::Api(status)) if matches!(status.code, 403 | 404) => {}
                 Err(error) => return Err(error),
             }
         }
     }
     Ok(())
+}
+
+/// Lists at most one object of a kind, to see whether that succeeds.
+async fn try_list(client: &Client, watched: &WatchedKind, version: &str, source: &WatchScope) -> Result<(), Error> {
+    let api = watched.api::<UntypedObject>(client, version, source);
+    api.list(&ListParams::default().limit(1)).await?;
+    Ok(())
+}
+
+fn is_served(served: &ServedKinds, watched: &WatchedKind, version: &'static str) -> bool {
+    let plurals = served.get(&(watched.group, version));
+    plurals.is_some_and(|plurals| plurals.contains(watched.plural))
+}
+
+fn mark_served(served: &mut ServedKinds, watched: &WatchedKind, version: &'static str) {
+    let plurals = served.entry((watched.group, version)).or_default();
+    plurals.insert(watched.plural.to_owned());
 }
 
 /// The groups and versions that may be missing.
@@ -210,16 +206,7 @@ pub(super) fn plan(served: &ServedKinds, namespaces: &[Arc<str>]) -> WatchPlan {
             }
             continue;
         };
-        let mut watch = |namespace| {
-            plan.watches.insert(watched.source(namespace), (watched, version));
-        };
-        if watched.namespaced && !namespaces.is_empty() {
-            namespaces
-                .iter()
-                .for_each(|namespace| watch(Some(Arc::clone(namespace))));
-        } else {
-            watch(None);
-        }
+        plan.add_version(watched, version, namespaces);
     }
     plan.missing = missing
         .into_iter()
@@ -230,12 +217,8 @@ pub(super) fn plan(served: &ServedKinds, namespaces: &[Arc<str>]) -> WatchPlan {
 
 /// The most preferred version in which a kind is served.
 fn preferred_version(watched: &WatchedKind, served: &ServedKinds) -> Option<&'static str> {
-    let there = |version: &&&'static str| {
-        served
-            .get(&(watched.group, **version))
-            .is_some_and(|plurals| plurals.contains(watched.plural))
-    };
-    watched.versions.iter().find(there).copied()
+    let mut versions = watched.versions.iter().copied();
+    versions.find(|&version| is_served(served, watched, version))
 }
 
 fn missing_crd_finding(whose: &str, kinds: &[&str]) -> ManifestFinding {
@@ -344,7 +327,7 @@ mod tests {
         assert!(
             messages
                 .iter()
-                .any(|it| it.starts_with("GatewayClass, Gateway, HTTPRoute, ReferenceGrant are not"))
+                .any(|message| message.starts_with("GatewayClass, Gateway, HTTPRoute, ReferenceGrant are not"))
         );
         assert_eq!(version(&plan, "Service", None), Some("v1"));
         assert_eq!(plan.watches.len(), 5);

@@ -31,26 +31,25 @@ pub(super) enum WatchFailure {
 
 impl WatchFailure {
     /// Classifies a watch error. `streaming` is whether the watch was to begin with a streamed list.
-    pub(super) fn of(error: &WatchError, streaming: bool) -> Self {
-        let client = match error {
+    pub(super) fn from_watch_error(error: &WatchError, streaming: bool) -> Self {
+        match error {
             WatchError::InitialListFailed(error)
             | WatchError::WatchStartFailed(error)
-            | WatchError::WatchFailed(error) => error,
-            WatchError::WatchError(status) => return Self::of_status(status.code, &status.message, streaming),
-            WatchError::NoResourceVersion => return Self::Refused(error.to_string()),
-        };
-        Self::of_request(client, streaming)
+            | WatchError::WatchFailed(error) => Self::from_request_error(error, streaming),
+            WatchError::WatchError(status) => Self::from_status(status.code, &status.message, streaming),
+            WatchError::NoResourceVersion => Self::Refused(error.to_string()),
+        }
     }
 
     /// Classifies the error of one request.
-    pub(super) fn of_request(error: &ClientError, streaming: bool) -> Self {
+    pub(super) fn from_request_error(error: &ClientError, streaming: bool) -> Self {
         match error {
-            ClientError::Api(status) => Self::of_status(status.code, &status.message, streaming),
+            ClientError::Api(status) => Self::from_status(status.code, &status.message, streaming),
             other => Self::Unreachable(root_cause(other)),
         }
     }
 
-    fn of_status(code: u16, message: &str, streaming: bool) -> Self {
+    fn from_status(code: u16, message: &str, streaming: bool) -> Self {
         match code {
             404 => Self::NoSuchKind,
             410 => Self::Expired,
@@ -139,10 +138,10 @@ impl HealthState {
 
 fn log_failure(source: &WatchScope, failure: &WatchFailure) {
     let kind = source.name();
-    let place = source
-        .namespace
-        .as_deref()
-        .map_or_else(String::new, |namespace| format!(" in {namespace}"));
+    let place = match &source.namespace {
+        Some(namespace) => format!(" in {namespace}"),
+        None => String::new(),
+    };
     match failure {
         WatchFailure::Forbidden(message) => warn!(
             "not allowed to watch {kind}{place}: {message}; grant the agent's ServiceAccount get, list and watch on it"
@@ -171,7 +170,7 @@ mod tests {
             (500, false, WatchFailure::Failing("m (500)".to_owned())),
             (503, true, WatchFailure::Failing("m (503)".to_owned())),
         ] {
-            assert_eq!(WatchFailure::of_status(code, "m", streaming), failure, "{code}");
+            assert_eq!(WatchFailure::from_status(code, "m", streaming), failure, "{code}");
         }
     }
 
@@ -186,7 +185,7 @@ mod tests {
         let is_away = || health.0.lock().unwrap().unreachable;
         let is_failing = |kind| health.0.lock().unwrap().is_failing(kind);
         for namespace in ["a", "b"] {
-            let failure = WatchFailure::of_status(500, "conversion webhook failed", false);
+            let failure = WatchFailure::from_status(500, "conversion webhook failed", false);
             health.record_failure(&source("HTTPRoute", namespace), failure);
         }
         health.record_success(&source("Gateway", "a"));
@@ -203,7 +202,10 @@ mod tests {
             WatchFailure::Unreachable("no answer".to_owned()),
         );
         assert!(is_away());
-        health.record_failure(&source("Gateway", "a"), WatchFailure::of_status(503, "not yet", false));
+        health.record_failure(
+            &source("Gateway", "a"),
+            WatchFailure::from_status(503, "not yet", false),
+        );
         assert_eq!((is_away(), is_failing("Gateway")), (false, true), "that is an answer");
     }
 }

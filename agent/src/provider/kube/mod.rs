@@ -73,13 +73,19 @@ impl WatchSettings {
     /// The Secrets that are referenced by the configuration rather than by objects.
     fn secrets(&self) -> BTreeSet<ObjectKey> {
         // Errors in this configuration were already reported at startup.
-        let servers = ServerSettings::all(&self.file, &self.controller_namespace).unwrap_or_default();
-        let remote = RemoteSettings::new(&self.file, &self.controller_namespace).unwrap_or_default();
-        let tls = servers
-            .into_iter()
-            .chain(remote.map(|remote| remote.server))
-            .filter_map(|server| server.tls);
-        tls.flat_map(|tls| [tls.ca].into_iter().chain(tls.identity)).collect()
+        let mut servers = ServerSettings::all(&self.file, &self.controller_namespace).unwrap_or_default();
+        if let Ok(Some(remote)) = RemoteSettings::new(&self.file, &self.controller_namespace) {
+            servers.push(remote.server);
+        }
+
+        let mut secrets = BTreeSet::new();
+        for tls in servers.into_iter().filter_map(|server| server.tls) {
+            secrets.insert(tls.ca);
+            if let Some(identity) = tls.identity {
+                secrets.insert(identity);
+            }
+        }
+        secrets
     }
 }
 

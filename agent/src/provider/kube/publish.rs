@@ -62,20 +62,23 @@ pub(super) async fn run(
         if !apply(event) {
             continue;
         }
-        let batching = debounce.filter(|_| complete).unwrap_or(DEFAULT_BATCHING);
-        if stop
-            .run_until_cancelled(gather(&mut events, batching, &Clock::System, apply))
-            .await
-            .is_none()
-        {
+        // The configured debounce doesn't delay the initial sync.
+        let batching = match debounce {
+            Some(debounce) if complete => debounce,
+            _ => DEFAULT_BATCHING,
+        };
+        let batch = gather(&mut events, batching, &Clock::System, apply);
+        if stop.run_until_cancelled(batch).await.is_none() {
             return;
         }
+
         // Only the first publication waits for all lists: a kind that appears later had no objects before.
         if !complete && !store.is_complete() {
             continue;
         }
         let loaded = store.loaded();
-        if !std::mem::replace(&mut complete, true) {
+        if !complete {
+            complete = true;
             info!(objects = loaded.resources.len(), "initial sync complete");
         }
         report(out.borrow().as_deref(), &loaded);

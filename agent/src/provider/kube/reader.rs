@@ -60,11 +60,13 @@ impl SecretReader {
         let health = self.health.clone();
         let permits = Arc::clone(&self.permits);
         spawn(async move {
-            let Ok(_room) = permits.acquire().await else { return };
+            // The semaphore is never closed.
+            let Ok(_permit) = permits.acquire().await else { return };
             let read = read(&client, watched, &key, &health).await;
             if read.is_none() {
                 tokio::time::sleep(RETRY_DELAY).await;
             }
+            // The channel is closed only while the agent stops.
             if let Some(events) = events.upgrade() {
                 drop(events.send(StoreEvent::Read(key, version, read)).await);
             }
@@ -111,34 +113,54 @@ pub async fn first_outdated(
         .filter_map(|(kind, key)| known.get(kind.names().kind, key))
         .collect();
     for kind in [ObjectKind::Secret, ObjectKind::ConfigMap] {
-        let named = stored.iter().flat_map(|object| referenced_by_object(object, kind));
-        // One that is missing is an error of the object that refers to it.
-        objects.extend(
-            named
-                .filter(|key| known.get(kind.names().kind, key).is_some())
-                .map(|key| (kind, key)),
-        );
+        for key in stored.iter().flat_map(|object| referenced_by_object(object, kind)) {
+            // One that is missing is an error of the object that refers to it.
+            if known.get(kind.names().kind, &key).is_some() {
+                objects.insert((kind, key));
+            }
+        }
     }
-    let compared = objects.into_iter().map(|(kind, key)| async move {
-        let watched = WATCHED
-            .iter()
-            .find(|watched| watched.row == kind && kind != ObjectKind::Extension)?;
-        let version = watched.fixed_version().or_else(|| status_cache.version(watched.kind))?;
-        let source = watched.source(watched.namespaced.then(|| Arc::clone(&key.namespace)));
-        let api = watched.api::<UntypedObject>(client, version, &source);
-        let name = watched.kind;
-        let current = match tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await {
-            Ok(Ok(found)) => found.and_then(|raw| decode(watched, raw.value)?.result.ok()),
-            Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {error}")),
-            Err(_) => return Some(format!("the API server did not send {name} {key} to the agent in time")),
-        };
-        (current != known.get(name, &key))
-            .then(|| format!("the agent hasn't seen the latest version of {name} {key} yet"))
-    });
-    let outdated = futures::stream::iter(compared)
-        .buffered(MAX_CONCURRENT_READS)
-        .filter_map(std::future::ready);
-    std::pin::pin!(outdated).next().await
+
+    let comparisons = objects
+        .into_iter()
+        .map(|(kind, key)| why_outdated(client, status_cache, known, kind, key));
+    let mut results = futures::stream::iter(comparisons).buffered(MAX_CONCURRENT_READS);
+    while let Some(result) = results.next().await {
+        if result.is_some() {
+            return result;
+        }
+    }
+    None
+}
+
+/// Compares one object in `known` with the API server's. `None` if they are equal, or if its kind isn't watched.
+async fn why_outdated(
+    client: &Client,
+    status_cache: &StatusCache,
+    known: &Resources,
+    kind: ObjectKind,
+    key: ObjectKey,
+) -> Option<String> {
+    if kind == ObjectKind::Extension {
+        return None;
+    }
+    let watched = WATCHED.iter().find(|watched| watched.row == kind)?;
+    let version = watched.fixed_version().or_else(|| status_cache.version(watched.kind))?;
+    let source = watched.source(watched.namespaced.then(|| Arc::clone(&key.namespace)));
+    let api = watched.api::<UntypedObject>(client, version, &source);
+
+    let name = watched.kind;
+    let found = match tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await {
+        Ok(Ok(found)) => found,
+        Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {error}")),
+        Err(_) => return Some(format!("the API server did not send {name} {key} to the agent in time")),
+    };
+    // The store lacks a version that doesn't decode too, and reports its error.
+    let current = found.and_then(|raw| decode(watched, raw.value)?.result.ok());
+    if current == known.get(name, &key) {
+        return None;
+    }
+    Some(format!("the agent hasn't seen the latest version of {name} {key} yet"))
 }
 
 /// Fetches one Secret; `None` if the request fails or the Secret was deleted, which the watch will report.
@@ -155,7 +177,7 @@ async fn read(client: &Client, watched: &WatchedKind, key: &ObjectKey, health: &
             decode(watched, raw.value)
         }
         Err(error) => {
-            match WatchFailure::of_request(&error, false) {
+            match WatchFailure::from_request_error(&error, false) {
                 // The watches already report this.
                 WatchFailure::Unreachable(_) => {}
                 failure => health.record_failure(&source, failure),

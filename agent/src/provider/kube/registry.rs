@@ -26,26 +26,25 @@ fn watched(row: ObjectKind) -> WatchedKind {
         status,
         capabilities: _,
     } = row.names();
-    let (fields, metadata_only, trim): (_, _, Option<fn(&mut Value)>) = match row {
-        ObjectKind::EndpointSlice => (None, false, Some(trim_endpoint_slice)),
-        ObjectKind::Secret => (Some(GATEWAY_SECRETS), true, Some(trim_secret)),
-        ObjectKind::ConfigMap => (None, false, Some(trim_config_map)),
-        _ => (None, false, None),
+    let is_secret = row == ObjectKind::Secret;
+    let trim: Option<fn(&mut Value)> = match row {
+        ObjectKind::EndpointSlice => Some(trim_endpoint_slice),
+        ObjectKind::Secret => Some(trim_secret),
+        ObjectKind::ConfigMap => Some(trim_config_map),
+        _ => None,
     };
-    let presence = presence(row);
-    let extension = None;
     WatchedKind {
         row,
         group,
         kind,
-        extension,
+        extension: None,
         plural,
         namespaced,
         versions,
-        presence,
+        presence: presence(row),
         status,
-        fields,
-        metadata_only,
+        fields: is_secret.then_some(GATEWAY_SECRETS),
+        metadata_only: is_secret,
         trim,
     }
 }
@@ -146,9 +145,10 @@ pub(super) enum KindPresence {
 impl WatchedKind {
     /// The version to watch without discovery, for kinds that every API server has.
     pub(super) fn fixed_version(&self) -> Option<&'static str> {
-        (self.presence == KindPresence::Always)
-            .then_some(self.versions)
-            .and_then(|versions| versions.first().copied())
+        if self.presence != KindPresence::Always {
+            return None;
+        }
+        self.versions.first().copied()
     }
 
     /// The API for its objects in `version`, in the scope of `source`. `K` selects full objects or only metadata.
@@ -201,12 +201,10 @@ fn trim_endpoint_slice(slice: &mut Value) {
         metadata.remove("ownerReferences");
         metadata.remove("generation");
     }
-    let endpoints = slice
-        .get_mut("endpoints")
-        .and_then(Value::as_array_mut)
-        .into_iter()
-        .flatten();
-    for endpoint in endpoints.filter_map(Value::as_object_mut) {
+    let Some(Value::Array(endpoints)) = slice.get_mut("endpoints") else {
+        return;
+    };
+    for endpoint in endpoints.iter_mut().filter_map(Value::as_object_mut) {
         endpoint.remove("targetRef");
         endpoint.remove("nodeName");
     }
@@ -283,7 +281,7 @@ mod tests {
                 .iter()
                 .filter(|need| need.scope == scope && need.group == group)
         };
-        needs().any(|need| need.resources().iter().any(|it| it == resource) && need.verbs.contains(&verb))
+        needs().any(|need| need.resources().iter().any(|granted| granted == resource) && need.verbs.contains(&verb))
     }
 
     #[test]

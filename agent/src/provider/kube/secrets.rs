@@ -37,34 +37,28 @@ struct SecretState {
 impl SecretTracker {
     /// Sets the Secrets an object refers to. Returns the existing Secrets that are no longer referenced at all.
     pub(super) fn refer(&mut self, object: ObjectIdentity, names: BTreeSet<ObjectKey>) -> Vec<ObjectKey> {
-        if self
-            .named
-            .get(&object)
-            .map_or(names.is_empty(), |before| *before == names)
-        {
+        let is_unchanged = match self.named.get(&object) {
+            Some(before) => *before == names,
+            None => names.is_empty(),
+        };
+        if is_unchanged {
             return Vec::new();
         }
+
+        // The new references are added first, so that a Secret in both sets keeps its data.
         for key in &names {
-            let count = self.references.entry(key.clone()).or_default();
-            *count = count.saturating_add(1);
-            self.update_due(key);
+            self.add_reference(key);
         }
         let before = if names.is_empty() {
             self.named.remove(&object)
         } else {
             self.named.insert(object, names)
         };
+
         let mut unreferenced = Vec::new();
-        for key in before.into_iter().flatten() {
-            if let Some(count) = self.references.get_mut(&key) {
-                *count = count.saturating_sub(1);
-                if *count > 0 {
-                    continue;
-                }
-            }
-            self.references.remove(&key);
-            self.update_due(&key);
-            if let Some(existing) = self.existing.get_mut(&key) {
+        for key in before.unwrap_or_default() {
+            let was_last = self.remove_reference(&key);
+            if was_last && let Some(existing) = self.existing.get_mut(&key) {
                 existing.read = None;
                 unreferenced.push(key);
             }
@@ -72,11 +66,30 @@ impl SecretTracker {
         unreferenced
     }
 
+    fn add_reference(&mut self, key: &ObjectKey) {
+        let count = self.references.entry(key.clone()).or_default();
+        *count = count.saturating_add(1);
+        self.update_due(key);
+    }
+
+    /// Removes one reference to a Secret. Returns whether it was the last.
+    fn remove_reference(&mut self, key: &ObjectKey) -> bool {
+        if let Some(count) = self.references.get_mut(key)
+            && *count > 1
+        {
+            *count -= 1;
+            return false;
+        }
+        self.references.remove(key);
+        self.update_due(key);
+        true
+    }
+
     /// Notes that an object refers to these Secrets as well.
     pub(super) fn refer_also(&mut self, object: &ObjectIdentity, names: &BTreeSet<ObjectKey>) {
-        let before = self.named.get(object).into_iter().flatten();
-        let all = before.chain(names).cloned().collect();
-        self.refer(object.clone(), all);
+        let mut combined = self.named.get(object).cloned().unwrap_or_default();
+        combined.extend(names.iter().cloned());
+        self.refer(object.clone(), combined);
     }
 
     /// Records that a Secret exists at this version. Returns whether it is referenced, so that its data is or will be
@@ -102,10 +115,8 @@ impl SecretTracker {
     pub(super) fn start_due_reads(&mut self) -> Vec<(ObjectKey, ResourceVersion)> {
         let mut keys = Vec::new();
         for key in &self.due {
-            if let Some(existing) = self
-                .existing
-                .get_mut(key)
-                .filter(|existing| existing.requested.is_none())
+            if let Some(existing) = self.existing.get_mut(key)
+                && existing.requested.is_none()
             {
                 existing.requested = Some(existing.version.clone());
                 keys.push((key.clone(), existing.version.clone()));
@@ -122,16 +133,22 @@ impl SecretTracker {
         requested: &ResourceVersion,
         version: Option<ResourceVersion>,
     ) -> bool {
-        // Ignore the result if the Secret was deleted and recreated meanwhile.
-        let existing = self
-            .existing
-            .get_mut(key)
-            .filter(|existing| existing.requested.as_ref() == Some(requested));
-        let Some(existing) = existing else { return false };
-        existing.requested = None;
-        let Some(version) = version.filter(|_| self.references.contains_key(key)) else {
+        // Ignore the result if the Secret was deleted or recreated meanwhile.
+        let Some(existing) = self.existing.get_mut(key) else {
             return false;
         };
+        if existing.requested.as_ref() != Some(requested) {
+            return false;
+        }
+        existing.requested = None;
+
+        let Some(version) = version else {
+            return false;
+        };
+        if !self.references.contains_key(key) {
+            return false;
+        }
+
         // The result may be newer than the watch. If the watch advanced meanwhile it may be older, and is fetched
         // again.
         if existing.version == *requested {
@@ -163,8 +180,10 @@ impl SecretTracker {
 
     /// Updates whether a Secret is due to be fetched.
     fn update_due(&mut self, key: &ObjectKey) {
-        let existing = self.existing.get(key).filter(|_| self.references.contains_key(key));
-        if existing.is_some_and(|existing| existing.read.as_ref() != Some(&existing.version)) {
+        if self.references.contains_key(key)
+            && let Some(existing) = self.existing.get(key)
+            && existing.read.as_ref() != Some(&existing.version)
+        {
             self.due.insert(key.clone());
         } else {
             self.due.remove(key);

@@ -19,7 +19,7 @@ pub(super) struct NamespaceSelection {
     controller_namespace: Arc<str>,
     selected: BTreeSet<Arc<str>>,
     /// The namespaces of the EnvoyProxies that GatewayClasses name.
-    of_classes: BTreeSet<Arc<str>>,
+    class_parameter_namespaces: BTreeSet<Arc<str>>,
 }
 
 impl NamespaceSelection {
@@ -29,41 +29,58 @@ impl NamespaceSelection {
             selector,
             controller_namespace,
             selected: BTreeSet::new(),
-            of_classes: BTreeSet::new(),
+            class_parameter_namespaces: BTreeSet::new(),
         }
     }
 
     /// Whether objects of `kind` in `namespace` count.
     pub(super) fn selects(&self, kind: &str, namespace: &str) -> bool {
-        let is_needed = *namespace == *self.controller_namespace || self.of_classes.contains(namespace);
+        let is_needed = *namespace == *self.controller_namespace || self.class_parameter_namespaces.contains(namespace);
         namespace.is_empty() || self.selected.contains(namespace) || (is_needed && INFRASTRUCTURE.contains(&kind))
     }
 
     /// Follows a change of the object `key` in `resources`. Returns the namespaces whose selection has changed.
     pub(super) fn update(&mut self, kind: &str, key: &ObjectKey, resources: &Resources) -> Vec<Arc<str>> {
         if kind == Namespace::KIND {
-            let labels = resources
-                .namespaces()
-                .get(key)
-                .map(|namespace| &namespace.metadata().labels);
-            let changed = if labels.is_some_and(|labels| self.selector.matches(labels)) {
-                self.selected.insert(Arc::clone(&key.name))
-            } else {
-                self.selected.remove(&key.name)
-            };
-            return changed.then(|| Arc::clone(&key.name)).into_iter().collect();
+            self.update_namespace(key, resources)
+        } else if kind == GatewayClass::KIND {
+            self.update_class_parameters(resources)
+        } else {
+            Vec::new()
         }
-        if kind != GatewayClass::KIND {
-            return Vec::new();
+    }
+
+    /// Matches the Namespace `key` against the selector. Returns its name if the result has changed.
+    fn update_namespace(&mut self, key: &ObjectKey, resources: &Resources) -> Vec<Arc<str>> {
+        let namespace = resources.namespaces().get(key);
+        let is_selected = namespace.is_some_and(|namespace| self.selector.matches(&namespace.metadata().labels));
+        let changed = if is_selected {
+            self.selected.insert(Arc::clone(&key.name))
+        } else {
+            self.selected.remove(&key.name)
+        };
+        if changed {
+            vec![Arc::clone(&key.name)]
+        } else {
+            Vec::new()
         }
-        let references = resources
-            .gateway_classes()
-            .iter()
-            .filter_map(|class| class.spec.parameters_ref.as_ref());
-        let named = references
-            .filter(|it| it.kind == EnvoyProxy::KIND)
-            .filter_map(|it| it.namespace.as_deref());
-        let before = std::mem::replace(&mut self.of_classes, named.map(Arc::from).collect());
-        before.symmetric_difference(&self.of_classes).cloned().collect()
+    }
+
+    /// Collects the namespaces of the EnvoyProxies that GatewayClasses name. Returns those that were added or removed.
+    fn update_class_parameters(&mut self, resources: &Resources) -> Vec<Arc<str>> {
+        let mut namespaces = BTreeSet::new();
+        for class in resources.gateway_classes().iter() {
+            if let Some(parameters) = &class.spec.parameters_ref
+                && parameters.kind == EnvoyProxy::KIND
+                && let Some(namespace) = parameters.namespace.as_deref()
+            {
+                namespaces.insert(Arc::from(namespace));
+            }
+        }
+        let before = std::mem::replace(&mut self.class_parameter_namespaces, namespaces);
+        before
+            .symmetric_difference(&self.class_parameter_namespaces)
+            .cloned()
+            .collect()
     }
 }

@@ -1,7 +1,7 @@
 //! A cache of the parts of objects that translation doesn't read: `resourceVersion` and current status.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Arc, Mutex, PoisonError, RwLock, Weak};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::stale::ObservedGenerations;
@@ -68,6 +68,7 @@ pub struct CachedStatus {
 impl CachedStatus {
     /// An object of this version and with this status.
     pub fn new(resource_version: &str, status: Option<&Value>) -> Self {
+        // A JSON value always serializes.
         let status = status
             .and_then(|status| serde_json::to_vec(status).ok())
             .unwrap_or_default();
@@ -79,10 +80,11 @@ impl CachedStatus {
 
     /// The status; `None` where the object has none.
     pub fn status(&self) -> Option<Value> {
+        // Only the empty text of an object without a status doesn't parse.
         serde_json::from_slice(&self.status).ok()
     }
 
-    /// The latest generation that `controller` has observed, according to the status.
+    /// The latest generation that `controller` has observed; `None` if the status doesn't show one.
     pub fn observed_by(&self, controller: &str) -> Option<i64> {
         serde_json::from_slice::<ObservedGenerations>(&self.status)
             .ok()?
@@ -91,15 +93,16 @@ impl CachedStatus {
 }
 
 impl StatusCache {
+    fn read(&self) -> RwLockReadGuard<'_, Objects> {
+        self.0.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, Objects> {
+        self.0.write().unwrap_or_else(PoisonError::into_inner)
+    }
     /// The object of `kind` (as in a manifest) under `key`; `None` if our watches don't know it.
     pub fn get(&self, kind: &str, key: &ObjectKey) -> Option<CachedStatus> {
-        self.0
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .by_kind
-            .get(kind)?
-            .get(key)
-            .cloned()
+        self.read().by_kind.get(kind)?.get(key).cloned()
     }
 
     /// The status the object has now; `None` if it has none, or our watches don't know the object.
@@ -109,33 +112,24 @@ impl StatusCache {
 
     /// Whether our watches know the object.
     pub fn exists(&self, kind: &str, key: &ObjectKey) -> bool {
-        let objects = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let objects = self.read();
         objects.by_kind.get(kind).is_some_and(|kind| kind.contains_key(key))
     }
 
     /// The version in which objects of `kind` are watched, which is one in which they can be written; `None` if they
     /// aren't watched.
     pub fn version(&self, kind: &str) -> Option<&'static str> {
-        self.0
-            .read()
-            .unwrap_or_else(PoisonError::into_inner)
-            .versions
-            .get(kind)
-            .copied()
+        self.read().versions.get(kind).copied()
     }
 
     /// Notes that objects of `kind` are watched in `version`. Tests of readers use it, too.
     pub fn watched_in(&self, kind: &'static str, version: &'static str) {
-        self.0
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .versions
-            .insert(kind, version);
+        self.write().versions.insert(kind, version);
     }
 
     /// The version and plural for writing an object of an extension server's kind; `None` if the kind isn't watched.
     pub fn extension(&self, key: &ObjectKey) -> Option<(&'static str, &'static str)> {
-        let objects = self.0.read().unwrap_or_else(PoisonError::into_inner);
+        let objects = self.read();
         objects
             .extensions
             .iter()
@@ -145,14 +139,14 @@ impl StatusCache {
 
     /// Records the version and plural in which an extension server's kind is watched.
     pub fn extension_watched_in(&self, prefix: &'static str, version: &'static str, plural: &'static str) {
-        let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = self.write();
         objects.extensions.insert(prefix, (version, plural));
     }
 
     /// Subscribes to all status changes from now on.
     pub fn changes(&self) -> StatusChanges {
         let changed = Arc::<ChangedObjects>::default();
-        let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = self.write();
         objects.listeners.retain(|listener| listener.strong_count() > 0);
         objects.listeners.push(Arc::downgrade(&changed));
         StatusChanges(changed)
@@ -160,7 +154,7 @@ impl StatusCache {
 
     /// Stores an object's current version and status. Tests of readers use it, too.
     pub fn put(&self, kind: &'static str, key: ObjectKey, object: CachedStatus) {
-        let mut objects = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut objects = self.write();
         let of_kind = objects.by_kind.entry(kind).or_default();
         // A new object counts as a change. If it replaces an equal one, no translation reports it.
         let same = of_kind.get(&key).is_some_and(|known| known.status == object.status);
@@ -180,13 +174,7 @@ impl StatusCache {
 
     /// Forgets an object that is gone.
     pub fn remove(&self, kind: &str, key: &ObjectKey) {
-        if let Some(kind) = self
-            .0
-            .write()
-            .unwrap_or_else(PoisonError::into_inner)
-            .by_kind
-            .get_mut(kind)
-        {
+        if let Some(kind) = self.write().by_kind.get_mut(kind) {
             kind.remove(key);
         }
     }
@@ -209,7 +197,7 @@ mod tests {
         assert_eq!(reader.status("HTTPRoute", &key), Some(status));
         cache.put("HTTPRoute", key.clone(), CachedStatus::new("8", None));
         assert_eq!(
-            reader.get("HTTPRoute", &key).map(|it| it.resource_version),
+            reader.get("HTTPRoute", &key).map(|cached| cached.resource_version),
             Some("8".into())
         );
         assert_eq!(reader.status("HTTPRoute", &key), None);

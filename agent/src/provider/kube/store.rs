@@ -145,16 +145,19 @@ impl ObjectStore {
 
     /// The lists to be read now, each with the scopes that it consists of.
     pub(super) fn lists_to_read(&mut self) -> Vec<(ListRequest, Vec<WatchScope>)> {
-        let with_scopes = |request: ListRequest| {
-            let watched = self
-                .planned
-                .iter()
-                .flatten()
-                .filter(|source| request.kinds.contains(&source.kind));
-            let scopes = watched.filter_map(|source| request.condition.narrow(source)).collect();
-            (request, scopes)
-        };
-        self.ordering.start_due_lists().into_iter().map(with_scopes).collect()
+        let mut lists = Vec::new();
+        for request in self.ordering.start_due_lists() {
+            let mut scopes = Vec::new();
+            for source in self.planned.iter().flatten() {
+                if request.kinds.contains(&source.kind)
+                    && let Some(scope) = request.condition.narrow(source)
+                {
+                    scopes.push(scope);
+                }
+            }
+            lists.push((request, scopes));
+        }
+        lists
     }
 
     /// The current objects, errors and warnings.
@@ -191,24 +194,34 @@ impl ObjectStore {
             StoreEvent::Changed(source, decoded) => self.put_in_order(source.kind, decoded),
             StoreEvent::Deleted(source, key) => self.remove_in_order(source.kind, &key),
             StoreEvent::Compared(condition, listing) => self.release_held(&condition, listing.as_ref()),
-            StoreEvent::Read(key, requested, decoded) => {
-                let version = decoded.as_ref().map(|decoded| decoded.version.clone());
-                let counts = self.secrets.finish_read(&key, &requested, version);
-                let Some(decoded) = decoded.filter(|_| counts) else {
-                    return false;
-                };
-                // Fetching the last outstanding Secret is a change, too.
-                self.place(Secret::KIND, decoded.key, decoded.result)
-                    | self.release_waiting()
-                    | !self.secrets.any_unread()
-            }
+            StoreEvent::Read(key, requested, decoded) => self.finish_secret_read(&key, &requested, decoded),
         }
     }
 
+    /// Stores a fetched Secret, and the objects that waited for it. `decoded` is `None` if the fetch failed.
+    fn finish_secret_read(
+        &mut self,
+        key: &ObjectKey,
+        requested: &ResourceVersion,
+        decoded: Option<WatchedObject>,
+    ) -> bool {
+        let Some(secret) = decoded else {
+            self.secrets.finish_read(key, requested, None);
+            return false;
+        };
+        if !self.secrets.finish_read(key, requested, Some(secret.version)) {
+            return false;
+        }
+
+        let mut changed = self.place(Secret::KIND, secret.key, secret.result);
+        changed |= self.release_waiting();
+        // Fetching the last outstanding Secret is a change, too.
+        changed || !self.secrets.any_unread()
+    }
+
     /// Sets the running watches, and drops the objects of watches that stopped because their kind is gone.
-    fn plan(&mut self, sources: BTreeSet<WatchScope>, missing: Vec<ManifestFinding>) -> bool {
-        let before = self.planned.replace(sources).unwrap_or_default();
-        let planned = self.planned.clone().unwrap_or_default();
+    fn plan(&mut self, planned: BTreeSet<WatchScope>, missing: Vec<ManifestFinding>) -> bool {
+        let before = self.planned.replace(planned.clone()).unwrap_or_default();
         self.ordering.plan(planned.iter().map(|source| source.kind));
         let mut changed = before != planned;
         for gone in before.difference(&planned) {
@@ -236,34 +249,23 @@ impl ObjectStore {
                 changed |= self.remove_in_order(source.kind, &key);
             }
         }
-        changed | self.complete.insert(source)
+        let is_initial_list = self.complete.insert(source);
+        changed || is_initial_list
     }
 
     /// The keys of all objects from a watch, including those that are unselected, invalid, waiting or held.
     fn keys_of(&self, source: &WatchScope) -> BTreeSet<ObjectKey> {
-        let first = (source.kind, ObjectKey::new("", ""));
-        fn of<'a, T>(
-            map: &'a BTreeMap<ObjectIdentity, T>,
-            first: &ObjectIdentity,
-        ) -> impl Iterator<Item = ObjectKey> + use<'a, T> {
-            let kind = first.0;
-            map.range(first.clone()..)
-                .take_while(move |((found, _), _)| *found == kind)
-                .map(|((_, key), _)| key.clone())
+        let kind = source.kind;
+        let mut keys: BTreeSet<ObjectKey> = self.resources.keys(kind).into_iter().collect();
+        keys.extend(self.ordering.held_keys(kind));
+        keys.extend(keys_of_kind(&self.unselected, kind));
+        keys.extend(keys_of_kind(&self.faults, kind));
+        keys.extend(keys_of_kind(&self.waiting, kind));
+        if kind == Secret::KIND {
+            keys.extend(self.secrets.keys().cloned());
         }
-        let keys = self
-            .resources
-            .keys(source.kind)
-            .into_iter()
-            .chain(self.ordering.held_keys(source.kind));
-        let unread = self.secrets.keys().filter(|_| source.kind == Secret::KIND).cloned();
-        let others = of(&self.unselected, &first)
-            .chain(of(&self.faults, &first))
-            .chain(of(&self.waiting, &first));
-        keys.chain(others)
-            .chain(unread)
-            .filter(|key| source.covers(key))
-            .collect()
+        keys.retain(|key| source.covers(key));
+        keys
     }
 
     /// Adds or updates an object, unless the change is held.
@@ -274,8 +276,10 @@ impl ObjectStore {
         if let Some(status) = decoded.status.take() {
             self.status_cache.put(kind, decoded.key.clone(), status);
         }
-        let admitted = self.ordering.put((kind, decoded.key.clone()), attachment, decoded);
-        admitted.is_some_and(|decoded| self.put(kind, decoded))
+        match self.ordering.put((kind, decoded.key.clone()), attachment, decoded) {
+            Some(admitted) => self.put(kind, admitted),
+            None => false,
+        }
     }
 
     /// Removes an object, unless the change is held.
@@ -321,42 +325,51 @@ impl ObjectStore {
             return self.place(kind, key, result);
         };
         let identity = (kind, key);
-        if self.secrets.are_read(&secrets) {
-            self.waiting.remove(&identity);
-            let unreferenced = self.refer(identity.clone(), secrets);
-            return self.place(kind, identity.1, Ok(object)) | unreferenced;
+        if !self.secrets.are_read(&secrets) {
+            // Its previous version still needs the Secrets it referred to.
+            self.secrets.refer_also(&identity, &secrets);
+            self.waiting.insert(identity, WaitingObject { object, secrets });
+            return false;
         }
-        // Its previous version still needs the Secrets it referred to.
-        self.secrets.refer_also(&identity, &secrets);
-        self.waiting.insert(identity, WaitingObject { object, secrets });
-        false
+        self.waiting.remove(&identity);
+        self.place_with_secrets(identity, object, secrets)
     }
 
     /// Stores the waiting objects whose Secrets are no longer outstanding.
     fn release_waiting(&mut self) -> bool {
-        let ready = |waiting: &WaitingObject| self.secrets.are_read(&waiting.secrets);
-        let ready: Vec<ObjectIdentity> = self
+        let ready: Vec<(ObjectIdentity, WaitingObject)> = self
             .waiting
-            .iter()
-            .filter(|(_, waiting)| ready(waiting))
-            .map(|(identity, _)| identity.clone())
+            .extract_if(.., |_, waiting| self.secrets.are_read(&waiting.secrets))
             .collect();
+
         let mut changed = false;
-        for identity in ready {
-            if let Some(WaitingObject { object, secrets }) = self.waiting.remove(&identity) {
-                changed |= self.refer(identity.clone(), secrets);
-                changed |= self.place(identity.0, identity.1, Ok(object));
-            }
+        for (identity, WaitingObject { object, secrets }) in ready {
+            changed |= self.place_with_secrets(identity, object, secrets);
         }
+        changed
+    }
+
+    /// Stores an object whose `secrets` have been fetched, and makes them its only references.
+    fn place_with_secrets(
+        &mut self,
+        identity: ObjectIdentity,
+        object: AnyObject,
+        secrets: BTreeSet<ObjectKey>,
+    ) -> bool {
+        let mut changed = self.refer(identity.clone(), secrets);
+        let (kind, key) = identity;
+        changed |= self.place(kind, key, Ok(object));
         changed
     }
 
     /// Sets the Secrets an object refers to, and drops the data of Secrets that are no longer referenced.
     fn refer(&mut self, object: ObjectIdentity, secrets: BTreeSet<ObjectKey>) -> bool {
-        let unreferenced = self.secrets.refer(object, secrets);
-        unreferenced.into_iter().fold(false, |changed, key| {
-            changed | self.place(Secret::KIND, key.clone(), Ok(name_only_secret(&key)))
-        })
+        let mut changed = false;
+        for key in self.secrets.refer(object, secrets) {
+            let without_data = name_only_secret(&key);
+            changed |= self.place(Secret::KIND, key, Ok(without_data));
+        }
+        changed
     }
 
     /// Stores an object, setting it aside if its namespace isn't selected, or records its fault.
@@ -366,36 +379,45 @@ impl ObjectStore {
             Err(fault) => return self.put_fault(kind, key, fault),
         };
         let mut changed = self.clear_fault(&(kind, key.clone()));
-        if self
-            .selection
-            .as_ref()
-            .is_none_or(|selection| selection.selects(kind, &key.namespace))
-        {
-            if self.resources.get(kind, &key).as_ref() != Some(&object) {
-                self.resources.insert(object);
-                changed = true;
-            }
-        } else {
+        let is_selected = match &self.selection {
+            Some(selection) => selection.selects(kind, &key.namespace),
+            None => true,
+        };
+        if !is_selected {
             self.unselected.insert((kind, key.clone()), object);
+        } else if self.resources.get(kind, &key).as_ref() != Some(&object) {
+            self.resources.insert(object);
+            changed = true;
         }
-        changed | self.select(kind, &key)
+
+        changed |= self.update_selection(kind, &key);
+        changed
     }
 
     /// Removes an object.
     fn remove(&mut self, kind: &'static str, key: &ObjectKey) -> bool {
         self.status_cache.remove(kind, key);
         let identity = (kind, key.clone());
+        let mut changed = false;
         // Keep a deleted EnvoyProxy's Secrets: fleets keep using it while Gateways refer to it.
-        let unreferenced = kind != EnvoyProxy::KIND && self.refer(identity.clone(), BTreeSet::new());
+        if kind != EnvoyProxy::KIND {
+            changed |= self.refer(identity.clone(), BTreeSet::new());
+        }
+
         self.ordering.forget(&identity);
         self.waiting.remove(&identity);
         self.unselected.remove(&identity);
-        let mut changed = self.clear_fault(&identity) | self.resources.remove_key(kind, key) | unreferenced;
+        changed |= self.clear_fault(&identity);
+        changed |= self.resources.remove_key(kind, key);
+
         if kind == Secret::KIND {
             self.secrets.remove(key);
-            changed |= self.release_waiting() | !self.secrets.any_unread();
+            changed |= self.release_waiting();
+            // The initial sync may have been waiting for this Secret.
+            changed |= !self.secrets.any_unread();
         }
-        changed | self.select(kind, key)
+        changed |= self.update_selection(kind, key);
+        changed
     }
 
     /// Notes that an object can't be read.
@@ -434,34 +456,73 @@ impl ObjectStore {
     }
 
     /// Includes or excludes the objects of the namespaces whose selection the changed object `key` has changed.
-    fn select(&mut self, kind: &str, key: &ObjectKey) -> bool {
-        let Some(selection) = self.selection.as_mut() else {
+    fn update_selection(&mut self, kind: &str, key: &ObjectKey) -> bool {
+        let Some(selection) = &mut self.selection else {
             return false;
         };
         let mut changed = false;
         for namespace in selection.update(kind, key, &self.resources) {
-            let is_selected =
-                |(kind, key): &ObjectIdentity| key.namespace == namespace && selection.selects(kind, &namespace);
-            for (_, object) in self.unselected.extract_if(.., |identity, _| is_selected(identity)) {
-                self.resources.insert(object);
-                changed = true;
-            }
-            let kinds = ObjectKind::ALL
-                .iter()
-                .chain([&ObjectKind::Extension])
-                .map(|kind| kind.names().kind);
-            for kind in kinds.filter(|kind| !selection.selects(kind, &namespace)) {
-                for key in self.resources.keys_in(kind, &namespace) {
-                    if let Some(object) = self.resources.get(kind, &key) {
-                        self.resources.remove_key(kind, &key);
-                        self.unselected.insert((kind, key), object);
-                        changed = true;
-                    }
-                }
+            for kind in ObjectKind::ALL.iter().chain([&ObjectKind::Extension]) {
+                let kind = kind.names().kind;
+                changed |= if selection.selects(kind, &namespace) {
+                    include(kind, &namespace, &mut self.unselected, &mut self.resources)
+                } else {
+                    exclude(kind, &namespace, &mut self.unselected, &mut self.resources)
+                };
             }
         }
         changed
     }
+}
+
+/// Moves the objects of `kind` in `namespace` from `unselected` to `resources`. Returns whether there were any.
+fn include(
+    kind: &'static str,
+    namespace: &str,
+    unselected: &mut BTreeMap<ObjectIdentity, AnyObject>,
+    resources: &mut Resources,
+) -> bool {
+    let first = (kind, ObjectKey::new(namespace, ""));
+    let keys: Vec<ObjectIdentity> = unselected
+        .range(first..)
+        .map(|(identity, _)| identity)
+        .take_while(|(found, key)| *found == kind && *key.namespace == *namespace)
+        .cloned()
+        .collect();
+    for identity in &keys {
+        if let Some(object) = unselected.remove(identity) {
+            resources.insert(object);
+        }
+    }
+    !keys.is_empty()
+}
+
+/// Moves the objects of `kind` in `namespace` from `resources` to `unselected`. Returns whether there were any.
+fn exclude(
+    kind: &'static str,
+    namespace: &str,
+    unselected: &mut BTreeMap<ObjectIdentity, AnyObject>,
+    resources: &mut Resources,
+) -> bool {
+    let mut changed = false;
+    for key in resources.keys_in(kind, namespace) {
+        if let Some(object) = resources.get(kind, &key) {
+            resources.remove_key(kind, &key);
+            unselected.insert((kind, key), object);
+            changed = true;
+        }
+    }
+    changed
+}
+
+/// The keys of the entries of one kind.
+fn keys_of_kind<'a, T>(
+    map: &'a BTreeMap<ObjectIdentity, T>,
+    kind: &'static str,
+) -> impl Iterator<Item = ObjectKey> + use<'a, T> {
+    map.range((kind, ObjectKey::new("", ""))..)
+        .take_while(move |((found, _), _)| *found == kind)
+        .map(|((_, key), _)| key.clone())
 }
 
 /// A Secret of which nothing but the name is known.

@@ -123,37 +123,38 @@ impl Supervisor {
 
     /// Repeats discovery, and watches the kinds it finds.
     async fn discovery_loop(&mut self, sees_crds: &AtomicBool, mut redefined: mpsc::UnboundedReceiver<String>) {
-        let mut soon = 0_u32;
+        let mut fast_rounds_left = 0_u32;
         let mut known_version = false;
         loop {
             let wait = match self.discover_once(&mut known_version).await {
-                Ok(()) if soon > 0 => FAST_DISCOVERY,
+                Ok(()) if fast_rounds_left > 0 => FAST_DISCOVERY,
                 Ok(()) if sees_crds.load(Ordering::Relaxed) => SLOW_DISCOVERY,
                 Ok(()) => FALLBACK_DISCOVERY,
                 Err(error) => {
                     self.health
-                        .record_failure(&KINDS, WatchFailure::of_request(&error, false));
+                        .record_failure(&KINDS, WatchFailure::from_request_error(&error, false));
                     FAST_DISCOVERY
                 }
             };
-            soon = soon.saturating_sub(1);
+            fast_rounds_left = fast_rounds_left.saturating_sub(1);
             tokio::select! {
                 () = tokio::time::sleep(wait) => {}
-                () = self.discover.notified() => soon = FAST_DISCOVERY_ROUNDS,
-                Some(crd) = redefined.recv() => self.redefined.extend([crd]),
+                () = self.discover.notified() => fast_rounds_left = FAST_DISCOVERY_ROUNDS,
+                Some(crd) = redefined.recv() => {
+                    self.redefined.insert(crd);
+                }
                 () = self.events.closed() => return,
             }
         }
     }
 
+    /// Finds the served kinds, and adjusts the watches to them. Reads the server's version unless `known_version`.
     async fn discover_once(&mut self, known_version: &mut bool) -> Result<(), kube::Error> {
         if !*known_version {
-            let version = self.client.apiserver_version().await?;
-            // Some providers write "32+".
-            let digits: String = version.minor.chars().take_while(char::is_ascii_digit).collect();
-            self.streaming = digits.parse().is_ok_and(|minor: u32| minor >= STREAMS_LISTS);
+            self.streaming = streams_lists(&self.client).await?;
             *known_version = true;
         }
+
         let mut served = discovery::served(&self.client).await?;
         let running = self
             .running
@@ -167,47 +168,67 @@ impl Supervisor {
         if let Some(namespace) = &self.controller_namespace {
             plan.add_infrastructure(namespace);
         }
+        self.plan_extension_kinds(&mut plan).await?;
+
+        self.health.record_success(&KINDS);
+        self.adjust(plan).await;
+        Ok(())
+    }
+
+    /// Adds the extension servers' kinds to `plan`, as watches or as missing.
+    async fn plan_extension_kinds(&mut self, plan: &mut WatchPlan) -> Result<(), kube::Error> {
         for (known, watched) in &mut self.extensions {
             // A kind that was discovered once stays watched: its watch is the better source for when its objects are
             // gone.
             if watched.is_none() {
-                *watched = discovery::of_extension(&self.client, known).await?;
+                *watched = discovery::extension_kind(&self.client, known).await?;
             }
             match watched {
                 Some(watched) => plan.add(watched, &self.namespaces),
                 None => plan.add_missing(known),
             }
         }
-        self.health.record_success(&KINDS);
-        self.adjust(plan).await;
         Ok(())
     }
 
     /// Stops the watches that aren't in the plan, and starts those that are new in it.
     async fn adjust(&mut self, plan: WatchPlan) {
+        let stopped_any = self.stop_outdated_watches(&plan).await;
         let WatchPlan { watches, missing } = plan;
+
+        let has_new_watches = watches.len() != self.running.len();
+        // The first plan must be sent even if there is nothing to watch.
+        if stopped_any || has_new_watches || self.running.is_empty() {
+            for finding in &missing {
+                info!("{}", finding.message);
+            }
+            let planned = StoreEvent::Planned(watches.keys().cloned().collect(), missing);
+            if self.events.send(planned).await.is_err() {
+                // The agent is stopping.
+                return;
+            }
+        }
+
+        for (source, (watched, version)) in watches {
+            if !self.running.contains_key(&source) {
+                self.start_watch(source, watched, version);
+            }
+        }
+    }
+
+    /// Stops the watches that aren't in `plan` at their version, or have to be restarted. Returns whether there were any.
+    async fn stop_outdated_watches(&mut self, plan: &WatchPlan) -> bool {
         let redefined = std::mem::take(&mut self.redefined);
-        let stays = |source: &WatchScope, running: &RunningWatch| {
-            watches
-                .get(source)
-                .is_some_and(|(_, version)| *version == running.version)
-                && !running.task.is_finished()
-                && !redefined.contains(&running.watched.crd())
+        let is_outdated = |source: &WatchScope, running: &mut RunningWatch| {
+            let planned_version = plan.watches.get(source).map(|(_, version)| *version);
+            planned_version != Some(running.version)
+                || running.task.is_finished()
+                || redefined.contains(&running.watched.crd())
         };
-        let (stay, stopped): (BTreeMap<_, _>, BTreeMap<_, _>) = std::mem::take(&mut self.running)
-            .into_iter()
-            .partition(|(source, running)| stays(source, running));
-        let unchanged = stopped.is_empty() && watches.len() == stay.len();
-        self.running = stay;
-        for (
-            source,
-            RunningWatch {
-                watched: _,
-                version,
-                task,
-            },
-        ) in stopped
-        {
+        let outdated: Vec<(WatchScope, RunningWatch)> = self.running.extract_if(.., is_outdated).collect();
+
+        let stops_any = !outdated.is_empty();
+        for (source, RunningWatch { version, task, .. }) in outdated {
             info!(
                 kind = source.kind,
                 version, "stopping a watch: its CRD was changed or removed"
@@ -216,52 +237,44 @@ impl Supervisor {
             // Wait for it to end, so that none of its events arrives after the new plan.
             drop(task.await);
         }
-        // The first plan must be sent even if there is nothing to watch.
-        if !unchanged || self.running.is_empty() {
-            for finding in &missing {
-                info!("{}", finding.message);
-            }
-            let planned = StoreEvent::Planned(watches.keys().cloned().collect(), missing);
-            if self.events.send(planned).await.is_err() {
-                return;
-            }
-        }
-        for (source, (watched, version)) in watches {
-            if self.running.contains_key(&source) {
-                continue;
-            }
-            debug!(
-                kind = source.name(),
-                namespace = source.namespace.as_deref(),
-                version,
-                "watching"
-            );
-            match watched.extension {
-                Some(prefix) => self.status_cache.extension_watched_in(prefix, version, watched.plural),
-                None => self.status_cache.watched_in(source.kind, version),
-            }
-            let watch = Watch {
-                client: self.client.clone(),
-                watched,
-                version,
-                source: source.clone(),
-                streaming: self.streaming,
-                health: self.health.clone(),
-                discover: Arc::clone(&self.discover),
-                forbidden_limit: FORBIDDEN_LIMIT,
-                clock: Clock::System,
-                events: self.events.clone(),
-            };
-            self.running.insert(
-                source,
-                RunningWatch {
-                    watched,
-                    version,
-                    task: tokio::spawn(watch.run()),
-                },
-            );
-        }
+        stops_any
     }
+
+    fn start_watch(&mut self, source: WatchScope, watched: &'static WatchedKind, version: &'static str) {
+        debug!(
+            kind = source.name(),
+            namespace = source.namespace.as_deref(),
+            version,
+            "watching"
+        );
+        match watched.extension {
+            Some(prefix) => self.status_cache.extension_watched_in(prefix, version, watched.plural),
+            None => self.status_cache.watched_in(source.kind, version),
+        }
+
+        let watch = Watch {
+            client: self.client.clone(),
+            watched,
+            version,
+            source: source.clone(),
+            streaming: self.streaming,
+            health: self.health.clone(),
+            discover: Arc::clone(&self.discover),
+            forbidden_limit: FORBIDDEN_LIMIT,
+            clock: Clock::System,
+            events: self.events.clone(),
+        };
+        let task = tokio::spawn(watch.run());
+        self.running.insert(source, RunningWatch { watched, version, task });
+    }
+}
+
+/// Whether the API server is new enough to stream lists. If its version is unknown, paginated lists work too.
+async fn streams_lists(client: &Client) -> Result<bool, kube::Error> {
+    let version = client.apiserver_version().await?;
+    // Some providers write "32+".
+    let digits: String = version.minor.chars().take_while(char::is_ascii_digit).collect();
+    Ok(digits.parse().is_ok_and(|minor: u32| minor >= STREAMS_LISTS))
 }
 
 /// Triggers discovery when one of our CRDs changes, or one whose name ends with one of `groups`. Sets `is_working` to
@@ -273,27 +286,22 @@ async fn watch_crds(
     redefine: mpsc::UnboundedSender<String>,
     is_working: Arc<AtomicBool>,
 ) {
-    let ours: Vec<String> = WATCHED.iter().map(WatchedKind::crd).collect();
-    let is_ours = |name: &String| ours.contains(name) || groups.iter().any(|group| name.ends_with(group.as_str()));
+    let our_crds: Vec<String> = WATCHED.iter().map(WatchedKind::crd).collect();
+    let is_ours = |name: &String| our_crds.contains(name) || groups.iter().any(|group| name.ends_with(group.as_str()));
     let mut generations = BTreeMap::new();
     let api: Api<PartialObjectMeta<CustomResourceDefinition>> = Api::all(client);
     let mut stream = pin!(watching::follow(api, watching::config(), Clock::System));
     while let Some(event) = stream.next().await {
+        // A new generation of a CRD is a change of its spec.
         if let Ok(watcher::Event::Apply(crd) | watcher::Event::InitApply(crd)) = &event
             && is_ours(&crd.name_any())
-            && generations
-                .insert(crd.name_any(), crd.metadata.generation)
-                .is_some_and(|it| it != crd.metadata.generation)
         {
-            for delay in RELIST_AFTER {
-                let redefine = redefine.clone();
-                let name = crd.name_any();
-                tokio::spawn(async move {
-                    tokio::time::sleep(delay).await;
-                    drop(redefine.send(name));
-                });
+            let previous = generations.insert(crd.name_any(), crd.metadata.generation);
+            if previous.is_some_and(|previous| previous != crd.metadata.generation) {
+                schedule_relists(&crd.name_any(), &redefine);
             }
         }
+
         match event {
             Ok(watcher::Event::Apply(crd) | watcher::Event::Delete(crd)) => {
                 is_working.store(true, Ordering::Relaxed);
@@ -311,6 +319,19 @@ async fn watch_crds(
                 debug!(%error, "can't watch CRDs; polling API discovery every few seconds");
             }
         }
+    }
+}
+
+/// Sends the name `crd` to `redefine` after each delay of [`RELIST_AFTER`].
+fn schedule_relists(crd: &str, redefine: &mpsc::UnboundedSender<String>) {
+    for delay in RELIST_AFTER {
+        let redefine = redefine.clone();
+        let crd = crd.to_owned();
+        tokio::spawn(async move {
+            tokio::time::sleep(delay).await;
+            // This fails only if the supervisor has stopped.
+            drop(redefine.send(crd));
+        });
     }
 }
 

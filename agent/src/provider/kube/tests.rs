@@ -496,7 +496,7 @@ fn extension_objects_are_keyed_and_relisted_per_kind() {
             .resources
             .raw_objects()
             .iter()
-            .map(|it| it.id.to_string())
+            .map(|object| object.id.to_string())
             .collect::<Vec<_>>()
     };
     list(&mut store, widget, &["a", "b"]);

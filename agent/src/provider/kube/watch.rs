@@ -57,52 +57,64 @@ pub(super) struct Watch {
 impl Watch {
     /// Watches until the store is gone.
     pub(super) async fn run(self) {
-        let mut lists = RetryBackoff::default();
+        let mut relist_backoff = RetryBackoff::default();
         let mut streaming = self.streaming;
+        // The number of consecutive authorization errors.
         let mut refusals = 0_u32;
+        let mut stream = self.stream(self.config(streaming));
         loop {
-            let mut stream = self.stream(self.config(streaming));
-            while let Some(item) = stream.next().await {
-                let error = match item {
-                    Ok(event) => {
-                        // `Init` proves nothing: it is emitted before any request is made.
-                        if !matches!(event, watcher::Event::Init) {
-                            self.health.record_success(&self.source);
-                            refusals = 0;
-                        }
-                        if self.forward(event).await.is_err() {
-                            return;
-                        }
-                        continue;
+            let recovery = match stream.next().await {
+                Some(Ok(event)) => {
+                    // `Init` proves nothing: it is emitted before any request is made.
+                    if !matches!(event, watcher::Event::Init) {
+                        self.health.record_success(&self.source);
+                        refusals = 0;
                     }
-                    Err(error) => error,
-                };
-                let failure = WatchFailure::of(&error, streaming);
-                refusals = if matches!(failure, WatchFailure::Forbidden(_)) {
-                    refusals.saturating_add(1)
-                } else {
-                    0
-                };
-                // Stop waiting for this list; objects listed earlier stay. Otherwise one deleted namespace, whose RBAC
-                // went with it, would block all others forever.
-                let gives_up = refusals == self.forbidden_limit && self.source.namespace.is_some();
-                if gives_up {
-                    warn!(
-                        kind = self.watched.kind,
-                        namespace = self.source.namespace.as_deref(),
-                        "{UNREADABLE}"
-                    );
+                    if self.forward(event).await.is_err() {
+                        return;
+                    }
+                    continue;
                 }
-                if gives_up || (refusals == 1 && self.watched.presence == KindPresence::Foreign) {
-                    drop(self.events.send(StoreEvent::GaveUp(self.source.clone())).await);
+                Some(Err(error)) => {
+                    let failure = WatchFailure::from_watch_error(&error, streaming);
+                    if matches!(failure, WatchFailure::Forbidden(_)) {
+                        refusals = refusals.saturating_add(1);
+                        self.give_up_if_due(refusals).await;
+                    } else {
+                        refusals = 0;
+                    }
+                    self.report(failure)
                 }
-                match self.report(failure) {
-                    Recovery::Retry => continue,
-                    Recovery::Relist => self.clock.sleep(lists.wait(self.clock.now())).await,
-                    Recovery::RelistPaginated => streaming = false,
-                }
-                break;
+                // The stream retries forever, so this doesn't happen.
+                None => Recovery::Relist,
+            };
+
+            match recovery {
+                Recovery::Retry => continue,
+                Recovery::Relist => self.clock.sleep(relist_backoff.wait(self.clock.now())).await,
+                Recovery::RelistPaginated => streaming = false,
             }
+            stream = self.stream(self.config(streaming));
+        }
+    }
+
+    /// Tells the store to stop waiting for this list, if this many consecutive `refusals` show that it won't come.
+    /// Objects listed earlier stay.
+    async fn give_up_if_due(&self, refusals: u32) {
+        // Otherwise one deleted namespace, whose RBAC permissions went with it, would block all others forever.
+        let is_unreadable_namespace = refusals == self.forbidden_limit && self.source.namespace.is_some();
+        if is_unreadable_namespace {
+            warn!(
+                kind = self.watched.kind,
+                namespace = self.source.namespace.as_deref(),
+                "{UNREADABLE}"
+            );
+        }
+
+        let is_unreadable_foreign_kind = refusals == 1 && self.watched.presence == KindPresence::Foreign;
+        if is_unreadable_namespace || is_unreadable_foreign_kind {
+            // This fails only while the agent stops.
+            drop(self.events.send(StoreEvent::GaveUp(self.source.clone())).await);
         }
     }
 

@@ -56,6 +56,7 @@ impl ListReader {
             if attempt == WARN_AT_ATTEMPT {
                 log_hold(&condition, listing.as_ref().err());
             }
+            // The store retries after a failure. The channel is closed only while the agent stops.
             if let Some(events) = events.upgrade() {
                 drop(events.send(StoreEvent::Compared(condition, listing.ok())).await);
             }
@@ -106,7 +107,7 @@ async fn list(
     scope: &WatchScope,
 ) -> kube::Result<Vec<(ObjectIdentity, Revision)>> {
     let watched = WATCHED.iter().find(|watched| watched.kind == scope.kind);
-    let Some((watched, version)) = watched.zip(status_cache.version(scope.kind)) else {
+    let (Some(watched), Some(version)) = (watched, status_cache.version(scope.kind)) else {
         return Ok(Vec::new());
     };
     let api = watched.api::<PartialObjectMeta<UntypedObject>>(client, version, scope);
@@ -116,20 +117,21 @@ async fn list(
         Err(kube::Error::Api(status)) if status.code == 403 && scope.namespace.is_some() => Vec::new(),
         Err(error) => return Err(error),
     };
-    let entry = |item: PartialObjectMeta<UntypedObject>| {
+    let mut revisions = Vec::new();
+    for item in items {
         let metadata = item.metadata;
-        let key = ObjectKey {
-            namespace: Arc::from(metadata.namespace?),
-            name: Arc::from(metadata.name?),
+        let (Some(namespace), Some(name)) = (metadata.namespace, metadata.name) else {
+            continue;
         };
-        let uid = metadata.uid.unwrap_or_default().into();
-        Some((
-            (scope.kind, key),
-            Revision {
-                uid,
-                generation: metadata.generation.unwrap_or_default(),
-            },
-        ))
-    };
-    Ok(items.into_iter().filter_map(entry).collect())
+        let key = ObjectKey {
+            namespace: Arc::from(namespace),
+            name: Arc::from(name),
+        };
+        let revision = Revision {
+            uid: metadata.uid.unwrap_or_default().into(),
+            generation: metadata.generation.unwrap_or_default(),
+        };
+        revisions.push(((scope.kind, key), revision));
+    }
+    Ok(revisions)
 }

@@ -41,7 +41,7 @@ const ATTACHING_FIELDS: [&str; 7] = [
 ];
 
 fn is_one_of(kinds: &[ObjectKind], kind: &str) -> bool {
-    kinds.iter().any(|each| each.names().kind == kind)
+    kinds.iter().any(|candidate| candidate.names().kind == kind)
 }
 
 /// One version of an object, as a list of metadata identifies it.
@@ -60,34 +60,36 @@ pub(crate) struct Attachment {
 
 impl Attachment {
     /// `None` for a kind that is neither a policy nor a target.
-    pub(crate) fn of(kind: ObjectKind, object: &Value) -> Option<Self> {
+    pub(crate) fn read(kind: ObjectKind, object: &Value) -> Option<Self> {
         if !POLICIES.contains(&kind) && !TARGETS.contains(&kind) {
             return None;
         }
-        let mut hasher = DefaultHasher::new();
-        for field in ATTACHING_FIELDS {
-            object.pointer(field).hash(&mut hasher);
-        }
-        let sections = ["/spec/rules", "/spec/listeners"]
-            .into_iter()
-            .filter_map(|at| object.pointer(at)?.as_array());
-        sections
-            .flatten()
-            .for_each(|section| section.get("name").hash(&mut hasher));
-        let uid = object
-            .pointer("/metadata/uid")
-            .and_then(Value::as_str)
-            .unwrap_or_default()
-            .into();
-        let generation = object
-            .pointer("/metadata/generation")
-            .and_then(Value::as_i64)
-            .unwrap_or_default();
+        let uid = object.pointer("/metadata/uid").and_then(Value::as_str);
+        let generation = object.pointer("/metadata/generation").and_then(Value::as_i64);
         Some(Self {
-            revision: Revision { uid, generation },
-            fingerprint: hasher.finish(),
+            revision: Revision {
+                uid: uid.unwrap_or_default().into(),
+                generation: generation.unwrap_or_default(),
+            },
+            fingerprint: fingerprint(object),
         })
     }
+}
+
+/// A hash of everything in `object` that decides which policies apply to which targets.
+fn fingerprint(object: &Value) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    for field in ATTACHING_FIELDS {
+        object.pointer(field).hash(&mut hasher);
+    }
+    for list in ["/spec/rules", "/spec/listeners"] {
+        if let Some(Value::Array(sections)) = object.pointer(list) {
+            for section in sections {
+                section.get("name").hash(&mut hasher);
+            }
+        }
+    }
+    hasher.finish()
 }
 
 /// What a held change waits for.
@@ -195,23 +197,35 @@ impl<T> Ordering<T> {
 
     /// Returns the new version of an object, unless it is held.
     pub(crate) fn put(&mut self, identity: ObjectIdentity, attachment: Attachment, object: T) -> Option<T> {
-        let fingerprint = attachment.fingerprint;
-        let before = self.seen.insert(identity.clone(), attachment);
-        let is_held = self.held.contains_key(&identity);
-        let condition = match before {
-            Some(before) if before.fingerprint == fingerprint => None,
-            _ if is_one_of(&TARGETS, identity.0) => self.has_policies.then_some(Condition::PoliciesKnown),
-            // A new policy takes no protection away.
-            None if !is_held => None,
-            _ => Some(Condition::TargetsExist(Arc::clone(&identity.1.namespace))),
-        };
-        match condition.filter(|_| self.started) {
+        let condition = self.condition_for(&identity, &attachment);
+        self.seen.insert(identity.clone(), attachment);
+        match condition {
             Some(condition) => self.enqueue(condition, &identity),
-            None if is_held => {}
+            // This version replaces the held one, and waits for the same condition.
+            None if self.held.contains_key(&identity) => {}
             None => return Some(object),
         }
         self.held.insert(identity, Change::Put(object));
         None
+    }
+
+    /// What a new version of an object has to wait for, if anything.
+    fn condition_for(&self, identity: &ObjectIdentity, attachment: &Attachment) -> Option<Condition> {
+        let before = self.seen.get(identity);
+        let is_attached_as_before = before.is_some_and(|before| before.fingerprint == attachment.fingerprint);
+        if !self.started || is_attached_as_before {
+            return None;
+        }
+
+        let (kind, key) = identity;
+        if is_one_of(&TARGETS, kind) {
+            return self.has_policies.then_some(Condition::PoliciesKnown);
+        }
+        // A new policy takes no protection away.
+        if before.is_none() && !self.held.contains_key(identity) {
+            return None;
+        }
+        Some(Condition::TargetsExist(Arc::clone(&key.namespace)))
     }
 
     /// Returns whether the deletion applies now.
@@ -230,7 +244,9 @@ impl<T> Ordering<T> {
     pub(crate) fn forget(&mut self, identity: &ObjectIdentity) {
         self.seen.remove(identity);
         if self.held.remove(identity).is_some() {
-            self.queues.values_mut().for_each(|queue| queue.remove(identity));
+            for queue in self.queues.values_mut() {
+                queue.remove(identity);
+            }
         }
     }
 
@@ -244,23 +260,31 @@ impl<T> Ordering<T> {
     pub(crate) fn start_due_lists(&mut self) -> Vec<ListRequest> {
         self.queues
             .retain(|_, queue| queue.requested.is_some() || !queue.next.is_empty());
-        let mut due = Vec::new();
-        for (condition, queue) in self.queues.iter_mut().filter(|(_, queue)| queue.requested.is_none()) {
-            queue.requested = Some(std::mem::take(&mut queue.next));
-            due.push((condition.clone(), queue.attempt));
-        }
-        let request = |(condition, attempt)| {
-            let kinds: BTreeSet<&'static str> = match &condition {
-                Condition::PoliciesKnown => POLICIES.iter().map(|kind| kind.names().kind).collect(),
-                Condition::TargetsExist(namespace) => self.targets_in(namespace).map(|((kind, _), _)| *kind).collect(),
-            };
-            ListRequest {
-                condition,
-                kinds: kinds.into_iter().collect(),
-                attempt,
+        let mut requests = Vec::new();
+        for (condition, queue) in &self.queues {
+            if queue.requested.is_none() {
+                requests.push(ListRequest {
+                    condition: condition.clone(),
+                    kinds: self.kinds_to_list(condition),
+                    attempt: queue.attempt,
+                });
             }
+        }
+        for queue in self.queues.values_mut() {
+            if queue.requested.is_none() {
+                queue.requested = Some(std::mem::take(&mut queue.next));
+            }
+        }
+        requests
+    }
+
+    /// The kinds whose lists decide `condition`, sorted.
+    fn kinds_to_list(&self, condition: &Condition) -> Vec<&'static str> {
+        let kinds: BTreeSet<&'static str> = match condition {
+            Condition::PoliciesKnown => POLICIES.iter().map(|kind| kind.names().kind).collect(),
+            Condition::TargetsExist(namespace) => self.targets_in(namespace).map(|((kind, _), _)| *kind).collect(),
         };
-        due.into_iter().map(request).collect()
+        kinds.into_iter().collect()
     }
 
     /// Returns the changes that `listing` releases; it is `None` if a request failed. `is_waiting` says whether a
@@ -294,21 +318,28 @@ impl<T> Ordering<T> {
             namespace_is_terminating,
         } = listing;
         match condition {
-            Condition::PoliciesKnown => objects.iter().all(|(identity, listed)| {
-                let is_current = |seen: &Revision| seen.uid == listed.uid && seen.generation >= listed.generation;
-                self.seen.get(identity).is_some_and(|seen| is_current(&seen.revision))
-                    && !self.held.contains_key(identity)
-                    && !is_waiting(identity)
-            }),
-            Condition::TargetsExist(namespace) => self.targets_in(namespace).all(|(identity, seen)| {
-                !namespace_is_terminating
-                    && objects
-                        .get(identity)
-                        .is_some_and(|listed| listed.uid == seen.revision.uid)
+            Condition::PoliciesKnown => objects
+                .iter()
+                .all(|(policy, listed)| self.has_released(policy, listed) && !is_waiting(policy)),
+            Condition::TargetsExist(namespace) if *namespace_is_terminating => {
+                self.targets_in(namespace).next().is_none()
+            }
+            Condition::TargetsExist(namespace) => self.targets_in(namespace).all(|(target, seen)| {
+                let listed = objects.get(target);
+                listed.is_some_and(|listed| listed.uid == seen.revision.uid)
             }),
         }
     }
 
+    /// Whether the watch has delivered the `listed` version of an object or a later one, and it isn't held.
+    fn has_released(&self, identity: &ObjectIdentity, listed: &Revision) -> bool {
+        let Some(Attachment { revision: seen, .. }) = self.seen.get(identity) else {
+            return false;
+        };
+        seen.uid == listed.uid && seen.generation >= listed.generation && !self.held.contains_key(identity)
+    }
+
+    /// The targets in `namespace` that the watches have delivered.
     fn targets_in(&self, namespace: &str) -> impl Iterator<Item = (&ObjectIdentity, &Attachment)> {
         TARGETS.iter().map(|kind| kind.names().kind).flat_map(move |kind| {
             let rest = self.seen.range((kind, ObjectKey::new(namespace, ""))..);
