@@ -204,7 +204,7 @@ impl Metrics {
             .set(count(warnings));
     }
 
-    /// A translation took this long, left this much out, and held this many snapshots back.
+    /// Records a translation: its duration, how many parts its snapshots omit, and how many snapshots weren't published.
     pub fn translated(&self, took: Duration, problems: usize, held: usize) {
         self.translated.get_or_create(&SUCCESS).inc();
         self.translation_seconds
@@ -270,13 +270,16 @@ impl EncodeMetric for ScrapedMetric {
     fn encode(&self, mut encoder: MetricEncoder<'_>) -> fmt::Result {
         match self {
             Self::Counter(read) => ConstCounter::new(read()).encode(encoder),
-            Self::Gauge(read) => read().iter().try_for_each(|GaugeSample { labels, value }| {
-                if labels.is_empty() {
-                    encoder.encode_gauge(value)
-                } else {
-                    encoder.encode_family(labels)?.encode_gauge(value)
+            Self::Gauge(read) => {
+                for GaugeSample { labels, value } in &read() {
+                    if labels.is_empty() {
+                        encoder.encode_gauge(value)?;
+                    } else {
+                        encoder.encode_family(labels)?.encode_gauge(value)?;
+                    }
                 }
-            }),
+                Ok(())
+            }
         }
     }
 

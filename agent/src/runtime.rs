@@ -27,6 +27,7 @@ pub fn main() -> ExitCode {
     let outcome = match arguments.as_slice() {
         [mode, directory] if mode == OsStr::new(GUARD_MODE) => guard::run(Path::new(directory)),
         [mode, guard, program, rest @ ..] if mode == OsStr::new(EXEC_MODE) => {
+            // An invalid id counts as 0, which `exec_envoy` rejects.
             let guard = guard.to_str().and_then(|pid| pid.parse().ok()).unwrap_or_default();
             Err(guard::exec_envoy(guard, Path::new(program), rest))
         }
@@ -43,40 +44,26 @@ pub fn main() -> ExitCode {
 
 /// Does what the command line asks for.
 fn run_command(cli: Cli) -> anyhow::Result<()> {
-    match cli {
-        Cli {
-            command: Some(Command::Server(args)),
-            ..
-        } => run_agent(&args),
-        Cli {
-            command: None,
-            agent: Some(args),
-        } => run_agent(&args),
-        Cli {
-            command: Some(Command::Certgen(asked)),
-            ..
-        } => {
+    let Cli { command, agent } = cli;
+    match command {
+        Some(Command::Server(args)) => run_agent(&args),
+        Some(Command::Certgen(args)) => {
             let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-            runtime.block_on(certificates::run(&asked, &ProcessEnvironment::of_process()))
+            runtime.block_on(certificates::run(&args, &ProcessEnvironment::of_process()))
         }
-        Cli {
-            command: Some(Command::ShutdownManager(args)),
-            ..
-        } => shutdown_manager::manage(&args),
-        Cli {
-            command: Some(Command::Shutdown(args)),
-            ..
-        } => shutdown_manager::shut_down(&args),
-        Cli {
-            command: None,
-            agent: None,
-        } => anyhow::bail!("a configuration file is required: pass it with --config"),
+        Some(Command::ShutdownManager(args)) => shutdown_manager::manage(&args),
+        Some(Command::Shutdown(args)) => shutdown_manager::shut_down(&args),
+        None => match agent {
+            Some(args) => run_agent(&args),
+            None => bail!("a configuration file is required: pass it with --config"),
+        },
     }
 }
 
+/// Runs the agent until a stop signal or a failure.
 fn run_agent(args: &Args) -> anyhow::Result<()> {
-    let surroundings = ProcessEnvironment::of_process();
-    let settings = Settings::read(args, &surroundings)?;
+    let environment = ProcessEnvironment::of_process();
+    let settings = Settings::read(args, &environment)?;
     let log_level = logging::start(&settings.log_level, settings.log_format).map_err(anyhow::Error::msg)?;
     // Resolved now, before an upgrade can replace the binary.
     let program = std::env::current_exe().context("can't find the path of the agent binary")?;
@@ -84,8 +71,8 @@ fn run_agent(args: &Args) -> anyhow::Result<()> {
     let ended = runtime.block_on(async {
         let mut signals = Signals::new(&args.config)?;
         let agent = Agent::start(settings, program.clone(), log_level).await?;
-        let read = || Settings::read(args, &surroundings);
-        let agent = serve_until_stopped(agent, read, &program, &mut signals).await?;
+        let read_settings = || Settings::read(args, &environment);
+        let agent = serve_until_stopped(agent, read_settings, &program, &mut signals).await?;
         tokio::select! {
             () = agent.shut_down() => info!("agent stopped"),
             event = signals.stop() => warn!("{event} received again: exiting immediately; the guard processes keep draining Envoy"),
@@ -100,7 +87,7 @@ fn run_agent(args: &Args) -> anyhow::Result<()> {
 /// Handles signals and reloads until a stop signal, then returns the agent for shutdown.
 async fn serve_until_stopped(
     mut agent: Agent,
-    read: impl Fn() -> anyhow::Result<Settings>,
+    read_settings: impl Fn() -> anyhow::Result<Settings>,
     program: &Path,
     signals: &mut Signals,
 ) -> anyhow::Result<Agent> {
@@ -110,7 +97,7 @@ async fn serve_until_stopped(
             event = signals.next() => event,
         };
         match event {
-            RuntimeEvent::Reload => match read() {
+            RuntimeEvent::Reload => match read_settings() {
                 Ok(newer) => agent = agent.reload(newer, program.to_owned()).await?,
                 Err(error) => warn!("{error:#}; keeping the previous configuration"),
             },
@@ -159,9 +146,8 @@ impl Signals {
                 _ = self.interrupt.recv() => return RuntimeEvent::Stop("SIGINT"),
                 _ = self.hangup.recv() => return RuntimeEvent::Reload,
                 () = tokio::time::sleep(CONFIG_POLL) => {
-                    let path = self.config.path.clone();
-                    let now = tokio::task::spawn_blocking(move || input_file::read(&path).ok()).await.ok().flatten();
-                    if self.config.has_changed(now) {
+                    let content = read_config(self.config.path.clone()).await;
+                    if self.config.has_changed(content) {
                         return RuntimeEvent::Reload;
                     }
                 }
@@ -177,9 +163,19 @@ impl Signals {
     }
 }
 
+/// The content of the configuration file; `None` if it can't be read. It may be missing while it is replaced, so the
+/// current settings stay. A reload with SIGHUP reports the error.
+async fn read_config(path: PathBuf) -> Option<Vec<u8>> {
+    match tokio::task::spawn_blocking(move || input_file::read(&path)).await {
+        Ok(Ok(content)) => Some(content),
+        Ok(Err(_)) | Err(_) => None,
+    }
+}
+
 /// Detects changes to the configuration file.
 struct ConfigFile {
     path: PathBuf,
+    /// The content that the last reload was started for.
     used: Option<Vec<u8>>,
     /// Its content at the last poll.
     last: Option<Vec<u8>>,
@@ -187,6 +183,7 @@ struct ConfigFile {
 
 impl ConfigFile {
     fn new(path: &Path) -> Self {
+        // If this fails, the first readable content counts as a change.
         let used = input_file::read(path).ok();
         Self {
             path: path.to_owned(),

@@ -19,9 +19,13 @@ pub(super) fn most_recent<B>(mut request: Request<B>) -> Request<B> {
 
 /// `None` if the URI doesn't have the parameter.
 fn without_any_version(uri: &Uri) -> Option<Uri> {
-    let parameters = uri.query()?.split('&');
-    parameters.clone().find(|parameter| *parameter == ANY_VERSION)?;
-    let others: Vec<&str> = parameters.filter(|parameter| *parameter != ANY_VERSION).collect();
+    let query = uri.query()?;
+    if !query.split('&').any(|parameter| parameter == ANY_VERSION) {
+        return None;
+    }
+    let others: Vec<&str> = query.split('&').filter(|parameter| *parameter != ANY_VERSION).collect();
+
+    // A valid URI stays valid without one of its parameters.
     let mut parts = uri.clone().into_parts();
     parts.path_and_query = Some(format!("{}?{}", uri.path(), others.join("&")).parse().ok()?);
     Uri::from_parts(parts).ok()

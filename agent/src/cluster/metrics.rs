@@ -41,10 +41,12 @@ impl ClientMetrics {
     pub(super) fn new(metrics: &Metrics, server: &Uri) -> Self {
         // The whole authority could contain a password.
         let host = server.host().unwrap_or_default();
+        let host = match server.port() {
+            Some(port) => format!("{host}:{port}"),
+            None => host.to_owned(),
+        };
         let this = Self {
-            host: server
-                .port()
-                .map_or_else(|| host.to_owned(), |port| format!("{host}:{port}")),
+            host,
             requests: Family::default(),
             seconds: Family::new_with_constructor(|| Histogram::new(BUCKETS)),
         };

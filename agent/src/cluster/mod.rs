@@ -120,7 +120,7 @@ impl ClusterSettings {
     pub fn start(
         &self,
         client: Client,
-        feed: ClusterInputs,
+        inputs: ClusterInputs,
         metrics: &Metrics,
         tasks: &Tasks,
         stop: &CancellationToken,
@@ -133,7 +133,7 @@ impl ClusterSettings {
             rate_limits,
             remote,
             unprotected,
-        } = feed;
+        } = inputs;
         let reconciler = Reconciler {
             client: client.clone(),
             settings: self.infra(),
@@ -169,6 +169,7 @@ impl ClusterSettings {
             metrics: metrics.clone(),
         };
         tasks.spawn_essential("status writer", writer.run(stop.clone()));
+
         ClusterHandles {
             client,
             is_leader,
@@ -240,22 +241,22 @@ impl ClusterSettings {
             retry_period,
             disable,
         } = configured;
-        let seconds = |configured: Option<duration::Duration>, default| {
-            configured
-                .and_then(|configured| u64::try_from(configured.as_nanos()).ok())
-                .filter(|nanos| *nanos > 0)
-                .map_or(Duration::from_secs(default), Duration::from_nanos)
-        };
         Election {
             namespace: self.controller_namespace.clone(),
             lease: LEASE.to_owned(),
             identity: format!("{}_{}", self.pod, std::process::id()),
-            lease_duration: seconds(lease_duration, 15),
-            renew_deadline: seconds(renew_deadline, 10),
-            retry_period: seconds(retry_period, 2),
+            lease_duration: positive(lease_duration).unwrap_or(Duration::from_secs(15)),
+            renew_deadline: positive(renew_deadline).unwrap_or(Duration::from_secs(10)),
+            retry_period: positive(retry_period).unwrap_or(Duration::from_secs(2)),
             disabled: disable == Some(true),
         }
     }
+}
+
+/// A configured period, unless it is unset, zero or negative.
+fn positive(period: Option<duration::Duration>) -> Option<Duration> {
+    let nanos = u64::try_from(period?.as_nanos()).ok()?;
+    (nanos > 0).then_some(Duration::from_nanos(nanos))
 }
 
 /// A client with a timeout on every request, since the API server may vanish without closing the connection. It never

@@ -1,5 +1,6 @@
 //! Starts the agent's components in order and wires them together.
 
+use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -76,6 +77,7 @@ pub(super) struct Components<'s> {
 }
 
 impl<'s> Components<'s> {
+    /// Starts all components on `listeners`.
     pub(super) async fn start(
         settings: &'s Settings,
         listeners: Listeners,
@@ -93,66 +95,10 @@ impl<'s> Components<'s> {
             modules,
             health,
         } = listeners;
-        let measured = Metrics::default();
-        crate::program::metrics::register(&measured);
-        let client = match &settings.cluster {
-            Some(_) => Some(ClusterSettings::measured_client(&measured).await?),
-            None => None,
-        };
-        let module_server = Some(local_address_of(modules.local_addr()?)).filter(|_| settings.certificates.is_none());
-        let stop = CancellationToken::new();
-        let (translated, latest) = watch::channel(None);
+        let config = translation_config(settings, host, addresses.xds, modules.local_addr()?);
+        let (this, outputs) = Self::new(settings, config).await?;
         // If the start fails, the tasks that already run must end: after a reload, the process continues.
-        let failed = stop.clone().drop_guard();
-        // Other proxies may have a bootstrap without the cluster that the log is sent through.
-        let request_log = (settings.host.is_some() || settings.cluster.is_some())
-            && settings.remote.is_none()
-            && settings.file.runtime_flag(&RuntimeFlag::RequestLog);
-        let state = settings.host.as_ref().map(|host| host.state_dir.as_path());
-        let oidc_hmac_key = settings
-            .cluster
-            .is_none()
-            .then(|| crate::certificates::standalone_oidc_key(state))
-            .flatten();
-        let oidc_hmac_key = oidc_hmac_key.map(|key| SecretKey(key.into()));
-        let host_envoy = host.and_then(Host::envoy_version);
-        let translation = Config {
-            host_envoy,
-            host_xds: addresses.xds,
-            ..settings.translation.clone()
-        };
-        let journal = Journal::default();
-        let this = Self {
-            request_log: request_log.then(|| RequestLog::new(latest.clone(), journal.clone())),
-            latest,
-            snapshots: SnapshotCache::new(),
-            ledger: Ledger::new(),
-            tasks: Tasks::new(stop.clone()),
-            stop,
-            settings,
-            config: Arc::new(Config {
-                module_server,
-                request_log,
-                oidc_hmac_key,
-                ..translation
-            }),
-            client,
-            metrics: measured,
-            scans: ScanRequests::default(),
-        };
-        let outputs = TranslationOutputs {
-            snapshots: this.snapshots.clone(),
-            latest: translated,
-            cache: translation::SharedCache::default(),
-            journal,
-            metrics: this.metrics.clone(),
-            xds_metrics: this.metrics.with_registry(XdsMetrics::new),
-            ports: settings
-                .host
-                .as_ref()
-                .map(|host| Arc::new(Mutex::new(PortOwners::read(host.state_dir.clone())))),
-            tracer: telemetry::start(&settings.telemetry, &this.metrics, &this.tasks, &this.stop)?,
-        };
+        let stop_on_failure = this.stop.clone().drop_guard();
 
         this.serve_xds(xds, &outputs.xds_metrics)?;
         let peers = this.peers();
@@ -162,65 +108,119 @@ impl<'s> Components<'s> {
             let counting = count_envoys(host.status(), this.metrics.clone(), this.stop.clone());
             this.tasks.spawn_essential("Envoy process monitor", counting);
         }
-        let (results, remote) = watch::channel(None);
-        let remote = settings.remote.is_some().then_some(remote);
-        let cluster = this.start_cluster(rate_limits.clone(), remote.clone());
-        this.start_remote_infrastructure(cluster.as_ref(), results);
+
+        let (remote_results, remote_status) = watch::channel(None);
+        let remote_status = settings.remote.is_some().then_some(remote_status);
+        let cluster = this.start_cluster(rate_limits.clone(), remote_status.clone());
+        this.start_remote_infrastructure(cluster.as_ref(), remote_results);
+
         let evidence = this
-            .evidence_sources(cluster.as_ref(), host, remote, peers)
+            .evidence_sources(cluster.as_ref(), host, remote_status, peers)
             .with_rate_limits(rate_limits)
             .with_request_log(this.request_log.clone());
         this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
         this.serve_topology_webhook();
         this.start_translation(modules, cluster.as_ref(), outputs)?;
+
         info!(
-            xds = addresses.xds.map_or_else(|| this.socket(HOST_XDS_SOCKET).display().to_string(), |it| it.to_string()),
-            api = addresses.api.map_or_else(|| this.socket(HOST_API_SOCKET).display().to_string(), |it| it.to_string()),
+            xds = this.address_or_socket(addresses.xds, HOST_XDS_SOCKET),
+            api = this.address_or_socket(addresses.api, HOST_API_SOCKET),
             admin = %addresses.admin,
             files = ?settings.files,
             "agent started"
         );
-        failed.disarm();
+        stop_on_failure.disarm();
         Ok(this)
+    }
+
+    /// Creates what the components share, and the outputs through which the translation updates it.
+    async fn new(settings: &'s Settings, config: Config) -> anyhow::Result<(Self, TranslationOutputs)> {
+        let metrics = Metrics::default();
+        crate::program::metrics::register(&metrics);
+        let client = match &settings.cluster {
+            Some(_) => Some(ClusterSettings::measured_client(&metrics).await?),
+            None => None,
+        };
+
+        let stop = CancellationToken::new();
+        let tasks = Tasks::new(stop.clone());
+        let (translated, latest) = watch::channel(None);
+        let journal = Journal::default();
+        let request_log = config
+            .request_log
+            .then(|| RequestLog::new(latest.clone(), journal.clone()));
+        let port_owners = settings
+            .host
+            .as_ref()
+            .map(|host| PortOwners::read(host.state_dir.clone()));
+
+        let outputs = TranslationOutputs {
+            snapshots: SnapshotCache::new(),
+            latest: translated,
+            cache: translation::SharedCache::default(),
+            journal,
+            metrics: metrics.clone(),
+            xds_metrics: metrics.with_registry(XdsMetrics::new),
+            ports: port_owners.map(|owners| Arc::new(Mutex::new(owners))),
+            // A failed start ends the exporters that already run.
+            tracer: telemetry::start(&settings.telemetry, &metrics, &tasks, &stop).inspect_err(|_| stop.cancel())?,
+        };
+        let this = Self {
+            latest,
+            snapshots: outputs.snapshots.clone(),
+            ledger: Ledger::new(),
+            tasks,
+            stop,
+            settings,
+            config: Arc::new(config),
+            client,
+            metrics,
+            request_log,
+            scans: ScanRequests::default(),
+        };
+        Ok((this, outputs))
     }
 
     /// The path of a Unix socket in the state directory.
     fn socket(&self, name: &str) -> PathBuf {
-        self.settings
-            .host
-            .as_ref()
-            .map(|host| host.state_dir.join(name))
-            .unwrap_or_default()
+        match &self.settings.host {
+            Some(host) => host.state_dir.join(name),
+            None => PathBuf::new(),
+        }
     }
 
+    /// Where a server listens, for the log: on its `address`, or else on the Unix socket `name`.
+    fn address_or_socket(&self, address: Option<SocketAddr>, name: &str) -> String {
+        match address {
+            Some(address) => address.to_string(),
+            None => self.socket(name).display().to_string(),
+        }
+    }
+
+    /// Starts the xDS server on `listener`, or else on its Unix socket.
     fn serve_xds(&self, listener: Option<TcpListener>, metrics: &XdsMetrics) -> anyhow::Result<()> {
         let Self {
             settings, tasks, stop, ..
         } = self;
-        let by_token = settings.translation.gateway_namespace_mode;
-        let proxies = if by_token {
+        let proxies = if settings.translation.gateway_namespace_mode {
             ProxyCredentials::ServiceAccountToken
         } else {
             ProxyCredentials::ClientCertificate
         };
-        let transport = settings
-            .certificates
-            .clone()
-            .map_or(Transport::Plain, |certificates| Transport::Tls {
-                certificates,
-                proxies,
-            });
+        let transport = match settings.certificates.clone() {
+            Some(certificates) => Transport::Tls { certificates, proxies },
+            None => Transport::Plain,
+        };
+
         let options = self.xds_options(&transport);
         crate::xds::metrics::register(&self.metrics, self.ledger.clone());
         let server = XdsServer::new(self.snapshots.clone(), self.ledger.clone(), metrics.clone(), options);
         match listener {
             Some(listener) => tls::serve(server, listener, transport, metrics.clone(), tasks, stop)?,
-            None => tls::serve_socket(
-                server,
-                private_files::listen(&self.socket(HOST_XDS_SOCKET))?,
-                tasks,
-                stop,
-            ),
+            None => {
+                let socket = private_files::listen(&self.socket(HOST_XDS_SOCKET))?;
+                tls::serve_socket(server, socket, tasks, stop);
+            }
         }
         Ok(())
     }
@@ -228,29 +228,35 @@ impl<'s> Components<'s> {
     fn xds_options(&self, transport: &Transport) -> XdsOptions {
         let settings = self.settings;
         let defaults = XdsOptions::default();
-        let by_token = transport.proxies() == Some(ProxyCredentials::ServiceAccountToken);
-        let authentication = self.client.clone().filter(|_| by_token).map(|client| {
-            let latest = self.latest.clone();
-            let fleets = move |key: &str| {
-                let translated = latest.borrow().clone()?;
-                authentication::account(&translated.outcome.translation, key)
-            };
-            ProxyAuthenticator::by_api_server(
-                client,
-                authentication::audience(&settings.translation),
-                Arc::new(fleets),
-            )
-        });
         XdsOptions {
             max_receive_bytes: settings.xds_max_receive_bytes.unwrap_or(defaults.max_receive_bytes),
             max_connection_age: settings.xds_max_connection_age.unwrap_or(defaults.max_connection_age),
             max_connection_age_grace: settings
                 .xds_max_connection_age_grace
                 .unwrap_or(defaults.max_connection_age_grace),
-            authentication,
+            authentication: self.proxy_authenticator(transport),
             request_log: self.request_log.clone(),
             ..defaults
         }
+    }
+
+    /// Checks the ServiceAccount tokens of proxies; `None` if they don't present any.
+    fn proxy_authenticator(&self, transport: &Transport) -> Option<ProxyAuthenticator> {
+        if transport.proxies() != Some(ProxyCredentials::ServiceAccountToken) {
+            return None;
+        }
+        let client = self.client.clone()?;
+        let audience = authentication::audience(&self.settings.translation);
+        let latest = self.latest.clone();
+        let account_of_fleet = move |key: &str| {
+            let translated = latest.borrow().clone()?;
+            authentication::account(&translated.outcome.translation, key)
+        };
+        Some(ProxyAuthenticator::by_api_server(
+            client,
+            audience,
+            Arc::new(account_of_fleet),
+        ))
     }
 
     /// The other agents of this control plane; `None` outside a cluster, or without certificates to authenticate them.
@@ -258,12 +264,8 @@ impl<'s> Components<'s> {
         let client = self.client.clone()?;
         let cluster = self.settings.cluster.as_ref()?;
         let namespace = self.config.controller_namespace.clone();
-        Some(Peers::new(
-            client,
-            namespace,
-            cluster.pod.clone(),
-            self.settings.certificates.clone()?,
-        ))
+        let certificates = self.settings.certificates.clone()?;
+        Some(Peers::new(client, namespace, cluster.pod.clone(), certificates))
     }
 
     fn serve_rate_limits(
@@ -300,16 +302,15 @@ impl<'s> Components<'s> {
         let Self { tasks, stop, .. } = self;
         let latest = self.latest.clone();
         let readiness = Arc::new(move || {
-            latest
-                .borrow()
-                .is_none()
-                .then(|| "the first translation has not finished".to_owned())
+            let is_waiting = latest.borrow().is_none();
+            is_waiting.then(|| "the first translation has not finished".to_owned())
         });
         let admin = AdminState {
             metrics: self.metrics.clone(),
             log_level: log_level.clone(),
             readiness,
         };
+        // The results aren't needed: these servers retry after an error, and return only at `stop`.
         if let Some(listener) = metrics {
             tasks.spawn(admin::serve_metrics(listener, admin.clone(), stop.clone()));
         }
@@ -324,25 +325,20 @@ impl<'s> Components<'s> {
         rate_limits: Option<RateLimitStatus>,
         remote: Option<RemoteStatus>,
     ) -> Option<ClusterHandles> {
-        let config = Arc::clone(&self.config);
-        let latest = self.latest.clone();
-        let ledger = self.ledger.clone();
         // Without a cluster there are no Events, but the log and the metric still report these routes.
-        let unprotected = UnprotectedRoutes::start(latest.clone(), &self.metrics, &self.tasks);
-        let feed = ClusterInputs {
-            config,
-            latest,
-            ledger,
+        let unprotected = UnprotectedRoutes::start(self.latest.clone(), &self.metrics, &self.tasks);
+
+        let cluster = self.settings.cluster.as_ref()?;
+        let client = self.client.clone()?;
+        let inputs = ClusterInputs {
+            config: Arc::clone(&self.config),
+            latest: self.latest.clone(),
+            ledger: self.ledger.clone(),
             rate_limits,
             remote,
             unprotected,
         };
-        Some(
-            self.settings
-                .cluster
-                .as_ref()?
-                .start(self.client.clone()?, feed, &self.metrics, &self.tasks, &self.stop),
-        )
+        Some(cluster.start(client, inputs, &self.metrics, &self.tasks, &self.stop))
     }
 
     fn start_remote_infrastructure(
@@ -353,8 +349,11 @@ impl<'s> Components<'s> {
         let Some(settings) = self.settings.remote.clone() else {
             return;
         };
-        // Without a cluster there is no election.
-        let is_leader = cluster.map_or_else(|| watch::channel(true).1, |cluster| cluster.is_leader.clone());
+        let is_leader = match cluster {
+            Some(cluster) => cluster.is_leader.clone(),
+            // Without a cluster there is no election.
+            None => watch::channel(true).1,
+        };
         self.tasks.spawn_endless(
             "remote infrastructure client",
             remote::run(settings, self.latest.clone(), is_leader, results),
@@ -371,20 +370,18 @@ impl<'s> Components<'s> {
     ) -> EvidenceSources {
         let evidence = EvidenceSources::new(self.snapshots.clone(), self.ledger.clone(), host.map(Host::status));
         if let Some(remote) = remote {
-            let pod = self.settings.cluster.as_ref().map(|ours| ours.pod.clone());
+            let pod = self.settings.cluster.as_ref().map(|settings| settings.pod.clone());
             return evidence.with_remote_provider(pod.unwrap_or_default(), remote, peers);
         }
-        let (Some(ClusterHandles { client, live, .. }), Some(ours)) = (cluster, &self.settings.cluster) else {
+        let (Some(cluster), Some(settings)) = (cluster, &self.settings.cluster) else {
             return evidence;
         };
-        let namespace = (!self.config.gateway_namespace_mode).then(|| self.config.controller_namespace.clone());
-        evidence.in_cluster(
-            ours.pod.clone(),
-            ProxyPods::new(client.clone(), live.clone(), namespace),
-            peers,
-        )
+        let shared_namespace = (!self.config.gateway_namespace_mode).then(|| self.config.controller_namespace.clone());
+        let pods = ProxyPods::new(cluster.client.clone(), cluster.live.clone(), shared_namespace);
+        evidence.in_cluster(settings.pod.clone(), pods, peers)
     }
 
+    /// Starts the API for the plugin on `listener`, or else on its Unix socket.
     fn serve_api(
         &self,
         listener: Option<TcpListener>,
@@ -400,60 +397,53 @@ impl<'s> Components<'s> {
             stop,
             ..
         } = self;
+        let access = match (client, &settings.certificates) {
+            (Some(client), Some(_)) => Access::checked(client),
+            // Only the agent's own user can open the socket.
+            _ => Access::Open {
+                keys: listener.is_none(),
+            },
+        };
+        let write_times = match cluster {
+            Some(cluster) => WriteTimeSource::Cluster {
+                client: cluster.client.clone(),
+                seen: cluster.status_cache.clone(),
+            },
+            None => WriteTimeSource::Files,
+        };
+        let freshness = match cluster {
+            Some(cluster) => FreshnessCheck::Cluster(cluster.client.clone(), cluster.status_cache.clone()),
+            None => FreshnessCheck::Files(self.scans.clone()),
+        };
         let service = ExplainService {
             latest: self.latest.clone(),
             evidence,
             journal: outputs.journal.clone(),
             previews: Previewer::new(Arc::clone(config), outputs.cache.clone(), client.clone()),
-            write_times: cluster.map_or(
-                WriteTimeSource::Files,
-                |ClusterHandles {
-                     client, status_cache, ..
-                 }| {
-                    WriteTimeSource::Cluster {
-                        client: client.clone(),
-                        seen: status_cache.clone(),
-                    }
-                },
-            ),
-            freshness: cluster.map_or_else(
-                || FreshnessCheck::Files(self.scans.clone()),
-                |ClusterHandles {
-                     client, status_cache, ..
-                 }| { FreshnessCheck::Cluster(client.clone(), status_cache.clone()) },
-            ),
+            write_times,
+            freshness,
             configuration: Arc::clone(&settings.file),
             extensions: config.extension_kinds().into(),
-            access: match (client, &settings.certificates) {
-                (Some(client), Some(_)) => Access::checked(client),
-                // Only the agent's own user can open the socket.
-                _ => Access::Open {
-                    keys: listener.is_none(),
-                },
-            },
+            access,
         };
+
         match listener {
-            Some(listener) => query_service::serve(
-                service,
-                listener,
-                settings.certificates.clone(),
-                client.clone(),
-                tasks,
-                stop,
-            )?,
-            None => query_service::serve_socket(
-                service,
-                private_files::listen(&self.socket(HOST_API_SOCKET))?,
-                tasks,
-                stop,
-            ),
+            Some(listener) => {
+                let certificates = settings.certificates.clone();
+                query_service::serve(service, listener, certificates, client.clone(), tasks, stop)?;
+            }
+            None => {
+                let socket = private_files::listen(&self.socket(HOST_API_SOCKET))?;
+                query_service::serve_socket(service, socket, tasks, stop);
+            }
         }
         Ok(())
     }
 
     fn serve_topology_webhook(&self) {
-        if let (Some(cluster), Some(client), Some(certificates)) =
-            (&self.settings.cluster, &self.client, &self.settings.certificates)
+        if let Some(cluster) = &self.settings.cluster
+            && let Some(client) = &self.client
+            && let Some(certificates) = &self.settings.certificates
             && !cluster.infra().topology_injector_disabled()
         {
             TopologyWebhook::start(
@@ -473,6 +463,20 @@ impl<'s> Components<'s> {
         cluster: Option<&ClusterHandles>,
         outputs: TranslationOutputs,
     ) -> anyhow::Result<()> {
+        let objects = self.start_provider(cluster);
+        translation::metrics::register(&self.metrics, objects.clone(), &self.latest);
+        let externals = self.start_external_inputs(modules)?;
+        let quarantine = self.start_quarantine();
+
+        let config = Arc::clone(&self.config);
+        let translating = translation::run(objects, externals, quarantine, config, outputs, self.stop.clone());
+        self.tasks.spawn_essential("translation", translating);
+        Ok(())
+    }
+
+    /// Starts the sources of what a translation needs besides objects: OIDC documents and Wasm modules, the responses
+    /// of extension servers, and the versions of older proxies.
+    fn start_external_inputs(&self, modules: TcpListener) -> anyhow::Result<ExternalChannels> {
         let Self {
             settings,
             latest,
@@ -480,47 +484,48 @@ impl<'s> Components<'s> {
             stop,
             ..
         } = self;
-        let objects = self.start_provider(cluster);
-        translation::metrics::register(&self.metrics, objects.clone(), latest);
+
         let (wanted_sender, wanted) = watch::channel(Arc::default());
         let module_server = (modules, settings.certificates.clone());
         let answers = externals::start::start(&settings.externals, module_server, &wanted, &self.metrics, tasks, stop)?;
+
         let (hook_sender, servers) = watch::channel(Arc::default());
-        let asking = extension_servers::run(
+        let hook_calls = extension_servers::run(
             settings.extension_servers.clone(),
             latest.clone(),
             hook_sender,
             stop.clone(),
         );
-        tasks.spawn_essential("extension server client", asking);
-        let (verdict_sender, verdicts) = mpsc::channel(VERDICT_QUEUE);
-        let attributing = attribution::run(latest.clone(), self.ledger.clone(), verdict_sender, stop.clone());
-        tasks.spawn_essential("NACK attribution", attributing);
-        let (tracked, older_proxies) = watch::channel(Arc::default());
+        tasks.spawn_essential("extension server client", hook_calls);
+
+        let (version_sender, older_proxies) = watch::channel(Arc::default());
         tasks.spawn_endless(
             "Envoy version tracker",
-            older_proxies::run(self.ledger.clone(), self.peers(), tracked),
+            older_proxies::run(self.ledger.clone(), self.peers(), version_sender),
         );
-        let questions = ExternalChannels {
+
+        Ok(ExternalChannels {
             wanted: wanted_sender,
             answers,
             servers,
             older_proxies,
-        };
-        let refusals = QuarantineInputs {
-            verdicts,
-            remembered: self.quarantine_store().start(tasks),
-        };
-        let translating = translation::run(
-            objects,
-            questions,
-            refusals,
-            Arc::clone(&self.config),
-            outputs,
-            stop.clone(),
+        })
+    }
+
+    /// Starts finding the objects behind NACKs, and persisting them.
+    fn start_quarantine(&self) -> QuarantineInputs {
+        let (verdict_sender, verdicts) = mpsc::channel(VERDICT_QUEUE);
+        let attributing = attribution::run(
+            self.latest.clone(),
+            self.ledger.clone(),
+            verdict_sender,
+            self.stop.clone(),
         );
-        tasks.spawn_essential("translation", translating);
-        Ok(())
+        self.tasks.spawn_essential("NACK attribution", attributing);
+        QuarantineInputs {
+            verdicts,
+            remembered: self.quarantine_store().start(&self.tasks),
+        }
     }
 
     /// Watches the cluster or the files.
@@ -528,33 +533,27 @@ impl<'s> Components<'s> {
         let Self {
             settings, tasks, stop, ..
         } = self;
-        if let (
-            Some(settings),
-            Some(ClusterHandles {
-                client, status_cache, ..
-            }),
-        ) = (&settings.cluster, cluster)
+        if let Some(cluster_settings) = &settings.cluster
+            && let Some(cluster) = cluster
         {
             return provider::kube::start(
-                client.clone(),
-                settings.watch(),
-                status_cache.clone(),
+                cluster.client.clone(),
+                cluster_settings.watch(),
+                cluster.status_cache.clone(),
                 tasks,
                 stop.clone(),
             );
         }
-        let memory = settings
-            .host
-            .as_ref()
-            .map(|host| LastValidFiles::new(host.state_dir.join(LAST_READ)))
-            .unwrap_or_default();
-        let extension_kinds = self.config.extension_kinds();
-        let scans = self.scans.clone();
+
+        let last_valid = match &settings.host {
+            Some(host) => LastValidFiles::new(host.state_dir.join(LAST_READ)),
+            None => LastValidFiles::default(),
+        };
         provider::file::start(
             settings.files.clone(),
-            extension_kinds,
-            memory,
-            scans,
+            self.config.extension_kinds(),
+            last_valid,
+            self.scans.clone(),
             tasks,
             stop.clone(),
         )
@@ -569,5 +568,37 @@ impl<'s> Components<'s> {
             (_, _, Some(host)) => QuarantineStore::Folder(host.state_dir.clone()),
             _ => QuarantineStore::Nowhere,
         }
+    }
+}
+
+/// The translation's configuration: that of `settings`, with what is known only once the agent runs. `xds` and
+/// `modules` are the bound addresses of the xDS server and the Wasm module server.
+fn translation_config(
+    settings: &Settings,
+    host: Option<&Host>,
+    xds: Option<SocketAddr>,
+    modules: SocketAddr,
+) -> Config {
+    let module_server = settings.certificates.is_none().then(|| local_address_of(modules));
+
+    // Other proxies may have a bootstrap without the cluster that the log is sent through.
+    let runs_proxies = (settings.host.is_some() || settings.cluster.is_some()) && settings.remote.is_none();
+    let request_log = runs_proxies && settings.file.runtime_flag(&RuntimeFlag::RequestLog);
+
+    // In a cluster, the key is in a Secret.
+    let oidc_hmac_key = if settings.cluster.is_none() {
+        let state_dir = settings.host.as_ref().map(|host| host.state_dir.as_path());
+        crate::certificates::standalone_oidc_key(state_dir).map(|key| SecretKey(key.into()))
+    } else {
+        None
+    };
+
+    Config {
+        host_envoy: host.and_then(Host::envoy_version),
+        host_xds: xds,
+        module_server,
+        request_log,
+        oidc_hmac_key,
+        ..settings.translation.clone()
     }
 }

@@ -40,22 +40,22 @@ pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::
     })
 }
 
+/// Keeps the metrics of running and ready Envoys current, until `stop`.
 pub(super) async fn count_envoys(mut status: watch::Receiver<HostStatus>, metrics: Metrics, stop: CancellationToken) {
     loop {
-        let (running, ready) = {
-            let status = status.borrow_and_update();
-            let instances = || status.fleets.values().flat_map(|fleet| fleet.values());
-            (
-                instances().filter(|instance| instance.state.pid.is_some()).count(),
-                instances().filter(|instance| instance.ready).count(),
-            )
-        };
-        metrics.envoys(running, ready);
+        record_envoy_counts(&status.borrow_and_update(), &metrics);
         tokio::select! {
             () = stop.cancelled() => return,
             changed = status.changed() => if changed.is_err() { return },
         }
     }
+}
+
+fn record_envoy_counts(status: &HostStatus, metrics: &Metrics) {
+    let instances = || status.fleets.values().flat_map(|fleet| fleet.values());
+    let running = instances().filter(|instance| instance.state.pid.is_some()).count();
+    let ready = instances().filter(|instance| instance.ready).count();
+    metrics.envoys(running, ready);
 }
 
 /// The Envoys that should run for a translation.
@@ -77,15 +77,17 @@ pub(super) fn desired(
     let mut unknown: BTreeSet<String> = outcome.translation.kept_unplanned().collect();
     for (key, infra) in outcome.translation.infra() {
         match &infra.proxy {
-            // A fleet whose IR is invalid, or that has no listener yet, is left as it is.
             Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps_current_config(key) => {
                 let (proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
-                for what in left_out {
-                    warn!(ir_key = %key, "{what}");
+                for message in left_out {
+                    warn!(ir_key = %key, "{message}");
                 }
                 proxies.push(proxy);
             }
-            _ => drop(unknown.insert(key.to_string())),
+            // A fleet whose IR is invalid, or that has no listener yet, is left as it is.
+            _ => {
+                unknown.insert(key.to_string());
+            }
         }
     }
     DesiredFleets {

@@ -52,15 +52,17 @@ impl Listeners {
     }
 
     pub(super) fn addresses(&self) -> std::io::Result<BoundAddresses> {
-        let of = |listener: &Option<TcpListener>| listener.as_ref().map(TcpListener::local_addr).transpose();
-        let admin = self.admin.local_addr()?;
         Ok(BoundAddresses {
-            xds: of(&self.xds)?,
-            api: of(&self.api)?,
-            admin,
-            metrics: of(&self.metrics)?,
+            xds: bound_address(self.xds.as_ref())?,
+            api: bound_address(self.api.as_ref())?,
+            admin: self.admin.local_addr()?,
+            metrics: bound_address(self.metrics.as_ref())?,
         })
     }
+}
+
+fn bound_address(listener: Option<&TcpListener>) -> std::io::Result<Option<SocketAddr>> {
+    listener.map(TcpListener::local_addr).transpose()
 }
 
 async fn bind(address: SocketAddr, what: &str, flag: &str) -> anyhow::Result<TcpListener> {

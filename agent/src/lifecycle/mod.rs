@@ -51,11 +51,10 @@ impl Agent {
         }
         let listeners = Listeners::bind(&settings).await?;
         let addresses = listeners.addresses()?;
-        let host = settings
-            .host
-            .as_ref()
-            .map(|host| host::start(host, guard_program.clone()))
-            .transpose()?;
+        let host = match &settings.host {
+            Some(host_settings) => Some(host::start(host_settings, guard_program.clone())?),
+            None => None,
+        };
         let Components {
             latest,
             snapshots,
@@ -123,7 +122,9 @@ impl Agent {
         }
         let differences = self.settings.differences(&newer);
         if differences.is_empty() {
-            newer.warnings.iter().for_each(|warning| warn!("{warning}"));
+            for warning in &newer.warnings {
+                warn!("{warning}");
+            }
             self.settings = newer;
             return Ok(self);
         }

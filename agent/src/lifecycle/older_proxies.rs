@@ -42,24 +42,34 @@ impl Sightings {
 pub(super) async fn run(ledger: Ledger, peers: Option<Peers>, sender: watch::Sender<Arc<OlderProxies>>) {
     // A proxy that moves to another replica is found there by the next query.
     let linger = if peers.is_some() { LINGER + POLL } else { LINGER };
-    let (found, mut elsewhere) = watch::channel(Vec::new());
-    let track = async {
-        let mut sightings = Sightings::default();
-        loop {
-            let now = Instant::now();
-            let remote = elsewhere.borrow_and_update().clone();
-            let older = sightings.update(ledger.older_envoys().into_iter().chain(remote), now + linger, now);
-            if **sender.borrow() != older {
-                sender.send_replace(Arc::new(older));
-            }
-            tokio::select! {
-                () = ledger.older_connected() => {}
-                () = changed(&mut elsewhere) => {}
-                () = sleep_until((!sightings.0.is_empty()).then_some(now + RECHECK)) => {}
-            }
+    let (found, at_peers) = watch::channel(Vec::new());
+    tokio::join!(track(ledger, at_peers, linger, sender), poll(peers, found));
+}
+
+/// Publishes the older proxies in `ledger` and `at_peers`. Each counts for `linger` after it was last seen.
+async fn track(
+    ledger: Ledger,
+    mut at_peers: watch::Receiver<Vec<Sighting>>,
+    linger: Duration,
+    sender: watch::Sender<Arc<OlderProxies>>,
+) {
+    let mut sightings = Sightings::default();
+    loop {
+        let now = Instant::now();
+        let remote = at_peers.borrow_and_update().clone();
+        let connected = ledger.older_envoys().into_iter().chain(remote);
+        let older = sightings.update(connected, now + linger, now);
+        if **sender.borrow() != older {
+            sender.send_replace(Arc::new(older));
         }
-    };
-    tokio::join!(track, poll(peers, found));
+
+        let recheck_at = (!sightings.0.is_empty()).then_some(now + RECHECK);
+        tokio::select! {
+            () = ledger.older_connected() => {}
+            () = changed(&mut at_peers) => {}
+            () = sleep_until(recheck_at) => {}
+        }
+    }
 }
 
 /// Queries the other replicas for their older proxies.
@@ -69,12 +79,14 @@ async fn poll(peers: Option<Peers>, found: watch::Sender<Vec<Sighting>>) {
         let PeerResponses {
             proxies, is_complete, ..
         } = peers.responses().await;
-        let versions = proxies
-            .into_iter()
-            .filter_map(|(key, proxy)| Some((key, EnvoyVersion::parse(proxy.envoy.as_deref()?)?)));
-        let mut older: Vec<Sighting> = versions
-            .filter(|(_, version)| *version < EnvoyVersion::DEFAULT)
-            .collect();
+        let mut older: Vec<Sighting> = Vec::new();
+        for (key, proxy) in proxies {
+            if let Some(version) = proxy.envoy.as_deref().and_then(EnvoyVersion::parse)
+                && version < EnvoyVersion::DEFAULT
+            {
+                older.push((key, version));
+            }
+        }
         // A replica that didn't respond may still have its proxies.
         if !is_complete {
             older.extend(found.borrow().iter().cloned());
