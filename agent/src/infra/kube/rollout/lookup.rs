@@ -10,6 +10,7 @@ use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ApiResource, DynamicObject, ListParams};
 use kube::{Api, Client, Resource};
 use serde_json::Value;
+use tracing::debug;
 
 use crate::infra::kube::fleet_status::Unfinished;
 
@@ -25,8 +26,14 @@ pub(in crate::infra::kube) struct Lookup {
     pub(super) unfinished_for: Duration,
 }
 
-/// A lookup, and the failure that it found.
-pub(in crate::infra::kube) type LookupResult = (Lookup, Option<RolloutFailure>);
+/// What a lookup found.
+#[derive(Debug)]
+pub(in crate::infra::kube) struct LookupResult {
+    pub(super) lookup: Lookup,
+    pub(super) failure: Option<RolloutFailure>,
+    /// Whether all its lists succeeded. If not, `failure` may lack the cause.
+    pub(super) is_complete: bool,
+}
 
 impl Lookup {
     /// Reads why the workload doesn't finish.
@@ -37,28 +44,41 @@ impl Lookup {
             generation: _,
             progress,
         } = &self.workload;
+
         let selected = ListParams::default().labels(progress.selector());
         let pods = list::<Pod>(client.clone(), namespace, &selected, decode_pod).await;
         let pods = pods.map_err(|why| format!("the agent can't list the pods in namespace {namespace}: {why}"));
+        let mut is_complete = pods.is_ok();
         let observed = Observation {
             pods: pods.as_deref().map_err(String::as_str),
             events: &[],
             seconds: self.unfinished_for.as_secs().cast_signed(),
+            // This fails only for a clock that is set before 1970.
             now: UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed(),
         };
+
         let mut events = Vec::new();
         if let Some(uid) = progress.needs_events(uid, &observed) {
             let about = ListParams::default().fields(&format!("involvedObject.uid={uid},type=Warning"));
-            // Without Events, the pod is reported later, as one that doesn't start.
-            events = list::<Event>(client, namespace, &about, decode_event)
-                .await
-                .unwrap_or_default();
+            match list::<Event>(client, namespace, &about, decode_event).await {
+                Ok(listed) => events = listed,
+                // Without Events, the pod is reported later, as one that doesn't start.
+                Err(error) => {
+                    debug!(ir_key = %self.fleet, error, "can't list the Events of proxies that don't start");
+                    is_complete = false;
+                }
+            }
         }
+
         let failure = progress.failure(&Observation {
             events: &events,
             ..observed
         });
-        (self, failure)
+        LookupResult {
+            lookup: self,
+            failure,
+            is_complete,
+        }
     }
 }
 

@@ -46,6 +46,8 @@ struct Tracked {
     /// When to look it up; `None` during a lookup.
     due: Option<Instant>,
     failure: Option<RolloutFailure>,
+    /// Whether `failure` is a cause that a complete lookup found.
+    has_known_cause: bool,
 }
 
 impl Tracked {
@@ -55,6 +57,7 @@ impl Tracked {
             since: now,
             due: Some(now),
             failure: None,
+            has_known_cause: false,
         }
     }
 
@@ -132,8 +135,14 @@ impl Rollouts {
         Some(self.next_round.map_or(due, |round| round.max(due)))
     }
 
-    /// Records the result of a lookup, unless the workload has changed since.
-    pub(super) fn done(&mut self, (lookup, failure): LookupResult, now: Instant) {
+    /// Records the result of a lookup, unless the workload has changed since. A lookup with a failed list doesn't
+    /// replace a known cause.
+    pub(super) fn done(&mut self, result: LookupResult, now: Instant) {
+        let LookupResult {
+            lookup,
+            failure,
+            is_complete,
+        } = result;
         let Lookup {
             fleet,
             workload,
@@ -152,7 +161,11 @@ impl Rollouts {
         }
 
         tracked.due = now.checked_add((unfinished_for / 10).clamp(ROUND, MAX_PAUSE));
+        if !is_complete && tracked.has_known_cause {
+            return;
+        }
         self.has_changed |= tracked.failure != failure;
+        tracked.has_known_cause = is_complete && failure.is_some();
         tracked.failure = failure;
     }
 

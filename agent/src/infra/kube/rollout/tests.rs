@@ -10,7 +10,7 @@ use gateway_shared::status::live::{LiveFleet, LiveFleets, LiveWorkload};
 use gateway_shared::status::rollout::{FailureReason, RolloutFailure};
 use serde_json::json;
 
-use super::{MAX_LOOKUPS, ROUND, Rollouts};
+use super::{Lookup, LookupResult, MAX_LOOKUPS, ROUND, Rollouts};
 use crate::infra::kube::fleet_status::Unfinished;
 
 fn unfinished(fleets: usize, generation: i64) -> BTreeMap<Arc<str>, Unfinished> {
@@ -46,6 +46,26 @@ fn live(available: i32) -> Option<LiveFleets> {
     )
 }
 
+fn complete(lookup: Lookup, failure: Option<RolloutFailure>) -> LookupResult {
+    LookupResult {
+        lookup,
+        failure,
+        is_complete: true,
+    }
+}
+
+/// Finishes the next lookup with this result.
+fn finish_lookup(rollouts: &mut Rollouts, failure: Option<RolloutFailure>, is_complete: bool) {
+    let now = rollouts.wake_at().unwrap();
+    let lookup = rollouts.next(now).remove(0);
+    let result = LookupResult {
+        lookup,
+        failure,
+        is_complete,
+    };
+    rollouts.done(result, now);
+}
+
 fn published(rollouts: &mut Rollouts) -> Option<RolloutFailure> {
     rollouts.changed_status().unwrap()["0"].rollout.clone()
 }
@@ -57,16 +77,44 @@ fn failure_is_published_until_the_workload_changes_and_a_late_result_is_dropped(
     let failure = Some(RolloutFailure::new(FailureReason::ImagePull, "no image"));
     rollouts.observe(live(0), unfinished(1, 1), BTreeMap::new(), now);
     let lookup = rollouts.next(now).remove(0);
-    rollouts.done((lookup, failure.clone()), now);
+    rollouts.done(complete(lookup, failure.clone()), now);
     assert_eq!(published(&mut rollouts), failure);
     assert_eq!(rollouts.changed_status(), None);
 
     let late = rollouts.next(now + ROUND).remove(0);
     rollouts.observe(None, unfinished(1, 2), BTreeMap::new(), now + ROUND);
-    rollouts.done((late, failure), now + ROUND);
+    rollouts.done(complete(late, failure), now + ROUND);
     assert_eq!(published(&mut rollouts), None);
     rollouts.observe(None, BTreeMap::new(), BTreeMap::new(), now + ROUND);
     assert_eq!(rollouts.wake_at(), None);
+}
+
+#[test]
+fn lookup_with_a_failed_list_keeps_the_known_cause() {
+    let mut rollouts = Rollouts::default();
+    let known = Some(RolloutFailure::new(FailureReason::ImagePull, "no image"));
+    rollouts.observe(live(0), unfinished(1, 1), BTreeMap::new(), Instant::now());
+    finish_lookup(&mut rollouts, known.clone(), true);
+    assert_eq!(published(&mut rollouts), known);
+
+    for failure in [None, Some(RolloutFailure::new(FailureReason::Other, "unknown"))] {
+        finish_lookup(&mut rollouts, failure, false);
+        assert_eq!(rollouts.changed_status(), None);
+    }
+
+    finish_lookup(&mut rollouts, None, true);
+    assert_eq!(published(&mut rollouts), None);
+}
+
+#[test]
+fn lookup_with_a_failed_list_is_published_while_no_cause_is_known() {
+    let mut rollouts = Rollouts::default();
+    rollouts.observe(live(0), unfinished(1, 1), BTreeMap::new(), Instant::now());
+    for reason in [FailureReason::Other, FailureReason::Quota] {
+        let failure = Some(RolloutFailure::new(reason, "from the workload"));
+        finish_lookup(&mut rollouts, failure.clone(), false);
+        assert_eq!(published(&mut rollouts), failure);
+    }
 }
 
 #[test]
