@@ -2,9 +2,6 @@
 
 use tracing::{Level, debug, error, info, warn};
 
-/// The end of the notice about skipped lines from a guard that an older agent started. Such a guard doesn't flag it.
-const OLDER_SKIP_NOTICE: &str = "Envoy log lines skipped because they arrived too fast; see Envoy's log file";
-
 /// The output of one Envoy process.
 #[derive(Debug, Default)]
 pub(super) struct EnvoyLog {
@@ -43,9 +40,6 @@ impl EnvoyLog {
         } else if !is_stderr {
             // An access log entry.
             Level::INFO
-        } else if line.ends_with(OLDER_SKIP_NOTICE) {
-            self.level = Some(Level::DEBUG);
-            Level::WARN
         } else {
             // Before Envoy's first message, a line is a startup error.
             self.level.unwrap_or(Level::WARN)
@@ -75,7 +69,6 @@ mod tests {
 
     #[test]
     fn a_continuation_line_has_the_level_of_its_first_line() {
-        let skipped = format!("7 {OLDER_SKIP_NOTICE}");
         let mut log = EnvoyLog::default();
         for (is_stderr, line, level) in [
             (true, "'x-key', 'from a message that began earlier'", Level::DEBUG),
@@ -93,8 +86,6 @@ mod tests {
             (true, "  - name: base", Level::INFO),
             (true, "[12:00][7][warning][config] [a.cc:1] rejected:", Level::WARN),
             (true, "the reason", Level::WARN),
-            (true, &skipped, Level::WARN),
-            (true, "value: \"hush\"", Level::DEBUG),
             (
                 true,
                 "[12:00][7][critical][backtrace] [a.cc:1] Caught Segmentation fault",
