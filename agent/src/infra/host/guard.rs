@@ -328,7 +328,8 @@ async fn drain(admin: AdminClient, limit: Duration) {
         }
     }
     while started.elapsed() < limit {
-        if !matches!(admin.stat("server.total_connections").await, Ok(Some(1..))) {
+        // After a failed request the count is unknown, so the drain continues. The caller notices if Envoy exits.
+        if let Ok(None | Some(0)) = admin.stat("server.total_connections").await {
             return;
         }
         tokio::time::sleep(DRAIN_POLL).await;
@@ -476,4 +477,45 @@ pub fn exec_envoy(guard: u32, program: &Path, arguments: &[std::ffi::OsString]) 
     }
     let error = std::process::Command::new(program).args(arguments).exec();
     anyhow::anyhow!("can't run {}: {error}", program.display())
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::io::AsyncWriteExt as _;
+    use tokio::net::TcpListener;
+
+    use super::*;
+    use crate::program::test_waiting::completed;
+
+    /// Reads one request and responds with `body`. Without one, it closes the connection instead.
+    async fn respond(listener: &TcpListener, body: Option<&str>) {
+        let (stream, _) = listener.accept().await.unwrap();
+        let (read, mut write) = stream.into_split();
+        let mut lines = BufReader::new(read).lines();
+        while !lines.next_line().await.unwrap().unwrap().is_empty() {}
+        if let Some(body) = body {
+            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            write.write_all(response.as_bytes()).await.unwrap();
+        }
+    }
+
+    #[tokio::test]
+    async fn drain_continues_after_a_failed_request_for_the_connection_count() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = AdminAddress::Port(listener.local_addr().unwrap());
+        let long = Duration::from_mins(10);
+        let envoy = async {
+            for body in [
+                Some("OK\n"),
+                Some("OK\n"),
+                None,
+                Some("server.total_connections: 1\n"),
+                Some("server.total_connections: 0\n"),
+            ] {
+                respond(&listener, body).await;
+            }
+        };
+        let exchange = async { tokio::join!(drain(AdminClient::new(address, long), long), envoy) };
+        completed("a drain that lasts until no connection is open", exchange).await;
+    }
 }
