@@ -74,29 +74,57 @@ impl SecretReader {
     }
 }
 
-/// Fetches the existing Secrets that `objects` refer to and that `known` lacks because nothing referred to them before.
-pub async fn unread_secrets(client: &Client, objects: &[AnyObject], known: &Resources) -> Vec<AnyObject> {
-    let Some(watched) = WATCHED.iter().find(|watched| watched.kind == Secret::KIND) else {
-        return Vec::new();
+/// Fetches the existing Secrets that `objects` refer to, and whose data `known` lacks because nothing referred to them
+/// before.
+///
+/// # Errors
+/// A message, when one of them exists and can't be read.
+pub async fn unread_secrets(
+    client: &Client,
+    objects: &[AnyObject],
+    known: &Resources,
+) -> Result<Vec<AnyObject>, String> {
+    let mut unread = BTreeSet::new();
+    for object in objects {
+        unread.extend(referenced_by_object(object, ObjectKind::Secret));
+    }
+    // A Secret that nothing refers to is stored with its name only.
+    unread.retain(|key| !known.secrets().get(key).is_some_and(|secret| has_data(secret)));
+
+    let reads = unread.into_iter().map(|key| read_unreferenced(client, known, key));
+    let mut results = futures::stream::iter(reads).buffer_unordered(MAX_CONCURRENT_READS);
+    let mut secrets = Vec::new();
+    while let Some(result) = results.next().await {
+        if let Some(secret) = result? {
+            secrets.push(secret);
+        }
+    }
+    Ok(secrets)
+}
+
+fn has_data(secret: &Secret) -> bool {
+    !secret.data.is_empty() || !secret.string_data.is_empty()
+}
+
+/// Fetches one Secret for [`unread_secrets`]; `None` if a translation would not find it.
+async fn read_unreferenced(client: &Client, known: &Resources, key: ObjectKey) -> Result<Option<AnyObject>, String> {
+    let watched = WATCHED.iter().find(|watched| watched.kind == Secret::KIND);
+    let (Some(watched), Some(version)) = (watched, watched.and_then(WatchedKind::fixed_version)) else {
+        return Ok(None);
     };
-    let named = objects
-        .iter()
-        .flat_map(|object| referenced_by_object(object, ObjectKind::Secret));
-    let unread: BTreeSet<ObjectKey> = named.filter(|key| known.secrets().get(key).is_none()).collect();
-    let read = unread.into_iter().map(|key| async move {
-        let source = watched.source(Some(Arc::clone(&key.namespace)));
-        let api = watched.api::<UntypedObject>(client, watched.fixed_version()?, &source);
-        let found = tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name))
-            .await
-            .ok()?
-            .ok()??;
-        decode(watched, found.value)?.result.ok()
-    });
-    futures::stream::iter(read)
-        .buffer_unordered(MAX_CONCURRENT_READS)
-        .filter_map(std::future::ready)
-        .collect()
-        .await
+    let source = watched.source(Some(Arc::clone(&key.namespace)));
+    let api = watched.api::<UntypedObject>(client, version, &source);
+
+    let exists = known.secrets().get(&key).is_some();
+    let found = match tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await {
+        Ok(Ok(found)) => found,
+        // The watches don't have it either, so the agent would report it as missing after the change too.
+        _ if !exists => None,
+        Ok(Err(error)) => return Err(format!("the agent can't read Secret {key}: {error}")),
+        Err(_) => return Err(format!("the API server did not send Secret {key} to the agent in time")),
+    };
+    // The store ignores a Secret that doesn't decode too.
+    Ok(found.and_then(|raw| decode(watched, raw.value)?.result.ok()))
 }
 
 /// Says which of `objects`, or of the Secrets and ConfigMaps that they refer to, differs between `known` and the API
@@ -183,6 +211,79 @@ async fn read(client: &Client, watched: &WatchedKind, key: &ObjectKey, health: &
                 failure => health.record_failure(&source, failure),
             }
             None
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_shared::api::gateway_api::gateway::Gateway;
+    use serde_json::{Value, json};
+
+    use super::*;
+
+    fn secret(data: Value) -> Value {
+        json!({"apiVersion": "v1", "kind": "Secret", "metadata": {"namespace": "shop", "name": "cert"}, "data": data})
+    }
+
+    /// The stored objects, with the Secret `shop/cert` that has this `data`.
+    fn known_with(data: Value) -> Resources {
+        let secret: Secret = serde_json::from_value(secret(data)).unwrap();
+        [AnyObject::from(secret)].into_iter().collect()
+    }
+
+    /// The certificates fetched for a Gateway that refers to `shop/cert`, from an API server that responds with `code`.
+    async fn fetched(code: u16, known: &Resources) -> Result<Vec<Vec<u8>>, String> {
+        let respond = move |_: hyper::Request<kube::client::Body>| {
+            let body = match code {
+                200 => secret(json!({"tls.crt": "YWE="})),
+                404 => json!({"kind": "Status", "status": "Failure", "reason": "NotFound", "code": code}),
+                _ => json!({"kind": "Status", "status": "Failure", "code": code}),
+            };
+            let body = kube::client::Body::from(body.to_string().into_bytes());
+            std::future::ready(hyper::Response::builder().status(code).body(body))
+        };
+        let client = Client::new(tower::service_fn(respond), "default");
+        let listener =
+            json!({"name": "l", "port": 1, "protocol": "HTTPS", "tls": {"certificateRefs": [{"name": "cert"}]}});
+        let gateway = json!({
+            "metadata": {"namespace": "shop", "name": "edge"},
+            "spec": {"gatewayClassName": "eg", "listeners": [listener]},
+        });
+        let gateway: Gateway = serde_json::from_value(gateway).unwrap();
+
+        let secrets = unread_secrets(&client, &[gateway.into()], known).await?;
+        let resources: Resources = secrets.into_iter().collect();
+        let certificates = resources
+            .secrets()
+            .iter()
+            .map(|secret| secret.value("tls.crt").unwrap().to_vec());
+        Ok(certificates.collect())
+    }
+
+    #[tokio::test]
+    async fn secret_is_fetched_for_a_preview_unless_its_data_is_stored() {
+        let certificate = Ok(vec![b"aa".to_vec()]);
+        assert_eq!(fetched(200, &Resources::default()).await, certificate);
+        assert_eq!(fetched(200, &known_with(json!({}))).await, certificate);
+        assert_eq!(
+            fetched(200, &known_with(json!({"tls.crt": "YmI="}))).await,
+            Ok(Vec::new())
+        );
+    }
+
+    #[tokio::test]
+    async fn failed_read_of_a_secret_for_a_preview_is_an_error() {
+        for code in [403, 500] {
+            let error = fetched(code, &known_with(json!({}))).await.unwrap_err();
+            assert!(error.starts_with("the agent can't read Secret shop/cert: "), "{error}");
+        }
+    }
+
+    #[tokio::test]
+    async fn secret_that_the_watches_lack_is_missing_in_a_preview_if_its_read_fails() {
+        for code in [400, 403, 404] {
+            assert_eq!(fetched(code, &Resources::default()).await, Ok(Vec::new()), "{code}");
         }
     }
 }
