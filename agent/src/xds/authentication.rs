@@ -108,14 +108,13 @@ pub fn audience(config: &Config) -> String {
 pub fn account(translation: &Translation, ir_key: &str) -> Option<FleetAccount> {
     let (_, infra) = translation.infra().find(|(key, _)| ***key == *ir_key)?;
     let proxy = infra.proxy.as_ref()?;
-    let provider = proxy
-        .config
-        .as_ref()
-        .and_then(|config| config.spec.provider.as_ref()?.kubernetes.as_ref());
-    let configured = provider.and_then(|kubernetes| kubernetes.envoy_service_account.as_ref()?.name.clone());
+    let configured_name = proxy.config.as_ref().and_then(|config| {
+        let kubernetes = config.spec.provider.as_ref()?.kubernetes.as_ref()?;
+        kubernetes.envoy_service_account.as_ref()?.name.clone()
+    });
     Some(FleetAccount {
         namespace: proxy.namespace.clone(),
-        name: configured.unwrap_or_else(|| proxy.name.clone()),
+        name: configured_name.unwrap_or_else(|| proxy.name.clone()),
     })
 }
 
@@ -130,22 +129,29 @@ pub fn token_identity(status: Option<TokenReviewStatus>, audience: &str) -> Resu
         user,
         audiences,
     } = status.unwrap_or_default();
-    if let Some(error) = error.filter(|error| !error.is_empty()) {
+    if let Some(error) = error
+        && !error.is_empty()
+    {
         return Err(TokenError::Invalid(error));
     }
     if authenticated != Some(true) {
         return Err(TokenError::Invalid("it is not valid".to_owned()));
     }
     // An API server without audience support returns none; the token could then be meant for anyone.
-    if !audiences.unwrap_or_default().iter().any(|it| it == audience) {
+    if !audiences.unwrap_or_default().iter().any(|granted| granted == audience) {
         return Err(TokenError::Invalid(format!("its audience is not {audience}")));
     }
+    service_account_identity(user.unwrap_or_default())
+}
+
+/// The service account and the pod of an authenticated `user`.
+fn service_account_identity(user: UserInfo) -> Result<TokenIdentity, TokenError> {
     let UserInfo {
         username,
         groups: _,
         uid: _,
         extra,
-    } = user.unwrap_or_default();
+    } = user;
     let username = username.unwrap_or_default();
     let account = username
         .strip_prefix(SERVICE_ACCOUNT_PREFIX)
@@ -182,21 +188,19 @@ pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAc
             claimed: node.id.to_string(),
         });
     }
-    let owns = match (fleet, node.ir_key.split_once('/')) {
-        (Some(fleet), _) => fleet.namespace == *namespace && fleet.name == *account,
-        (None, Some((of, gateway))) => of == namespace && gateway == account,
-        (None, None) => false,
+    let runs_fleet = match fleet {
+        Some(fleet) => fleet.namespace == *namespace && fleet.name == *account,
+        // The default account has the namespace and the name of the Gateway, as the IR key does.
+        None => node.ir_key.split_once('/') == Some((namespace.as_str(), account.as_str())),
     };
-    if owns {
-        return Ok(());
+    if !runs_fleet {
+        return Err(TokenError::OtherFleet {
+            namespace: namespace.clone(),
+            account: account.clone(),
+            claimed: node.ir_key.to_string(),
+        });
     }
-    let namespace = namespace.clone();
-    let account = account.clone();
-    Err(TokenError::OtherFleet {
-        namespace,
-        account,
-        claimed: node.ir_key.to_string(),
-    })
+    Ok(())
 }
 
 /// The token of a request. Envoy's credential injector sends the content of the token's file as it is, without a
@@ -204,7 +208,8 @@ pub fn admit(bearer: &TokenIdentity, node: &NodeIdentity, fleet: Option<&FleetAc
 fn token(metadata: &MetadataMap) -> Option<&str> {
     let header = metadata.get("authorization")?.to_str().ok()?;
     let token = match header.split_once(' ') {
-        Some((scheme, token)) => scheme.eq_ignore_ascii_case("bearer").then(|| token.trim())?,
+        Some((scheme, token)) if scheme.eq_ignore_ascii_case("bearer") => token.trim(),
+        Some(_) => return None,
         None => header.trim(),
     };
     (!token.is_empty()).then_some(token)
@@ -279,33 +284,39 @@ impl ProxyAuthenticator {
         node: &NodeIdentity,
     ) -> Result<(), Status> {
         let token = token(metadata).ok_or_else(|| unauthenticated(TokenError::NoToken))?;
-        let lifetime = |result: &Result<_, _>| {
-            if result.is_ok() {
-                lifetimes.accepted
-            } else {
-                lifetimes.failed
-            }
+        let identity = self.identify(token, lifetimes).await?;
+        let fleet_account = (self.fleets)(&node.ir_key);
+        admit(&identity, node, fleet_account.as_ref()).map_err(unauthenticated)
+    }
+
+    /// The identity of `token`, from a cached review or a new one.
+    async fn identify(&self, token: &str, lifetimes: Lifetimes) -> Result<TokenIdentity, Status> {
+        let lifetime = |result: &Result<TokenIdentity, Status>| match result {
+            Ok(_) => lifetimes.accepted,
+            Err(_) => lifetimes.failed,
         };
         let mut review = {
             let mut reviews = self.reviews.lock().unwrap_or_else(PoisonError::into_inner);
             reviews.review(token, Instant::now(), lifetime, || self.start_review(token))
         };
-        let result = review
-            .wait_for(Option::is_some)
-            .await
-            .ok()
-            .and_then(|result| result.clone());
-        let bearer = result.unwrap_or_else(|| Err(unverified("it was cancelled")))?;
-        admit(&bearer, node, (self.fleets)(&node.ir_key).as_ref()).map_err(unauthenticated)
+
+        match review.wait_for(Option::is_some).await.as_deref() {
+            Ok(Some(result)) => result.clone(),
+            Ok(None) | Err(_) => Err(unverified("it was cancelled")),
+        }
     }
 
     /// Reviews `token` in a task, so that the result is cached even if the proxy's call times out first.
     fn start_review(&self, token: &str) -> Pending<TokenIdentity, Status> {
         let review = (self.review)(token.to_owned());
-        let (result, pending) = watch::channel(None);
+        let (sender, pending) = watch::channel(None);
         tokio::spawn(async move {
-            let answer = review.await.map_err(|why| unverified(&why));
-            result.send_replace(Some(answer.and_then(|answer| answer.map_err(unauthenticated))));
+            let result = match review.await {
+                Ok(Ok(identity)) => Ok(identity),
+                Ok(Err(refusal)) => Err(unauthenticated(refusal)),
+                Err(why) => Err(unverified(&why)),
+            };
+            sender.send_replace(Some(result));
         });
         pending
     }
@@ -356,7 +367,9 @@ mod tests {
             namespace: namespace.into(),
             name: name.into(),
         });
-        match token_identity(Some(status), AUDIENCE).and_then(|it| admit(&it, &node(id, ir_key), fleet.as_ref())) {
+        match token_identity(Some(status), AUDIENCE)
+            .and_then(|bearer| admit(&bearer, &node(id, ir_key), fleet.as_ref()))
+        {
             Ok(()) => "admitted".to_owned(),
             Err(refusal) => refusal.to_string(),
         }
@@ -475,7 +488,7 @@ mod tests {
                 *count.lock().unwrap() += 1;
                 let result = result.clone();
                 let mut responds = responds.clone();
-                Box::pin(async move { responds.wait_for(|it| *it).await.map(|_| result).unwrap() })
+                Box::pin(async move { responds.wait_for(|responds| *responds).await.map(|_| result).unwrap() })
             };
             let authentication = ProxyAuthenticator::new(Arc::new(review), Arc::new(|_: &str| None));
             let token = authorization_header("token");
@@ -485,7 +498,10 @@ mod tests {
             assert!(futures::FutureExt::now_or_never(batch()).is_none());
             let concurrent = futures::future::join5(batch(), batch(), batch(), batch(), async { respond.send(true) });
             let (a, b, c, d, _) = concurrent.await;
-            assert_eq!([a, b, c, d, batch().await].map(|it| it.is_ok()), [is_accepted; 5]);
+            assert_eq!(
+                [a, b, c, d, batch().await].map(|checked| checked.is_ok()),
+                [is_accepted; 5]
+            );
             assert!(
                 authentication
                     .check_log(&token, &node("edge-1", "bank/vault"))

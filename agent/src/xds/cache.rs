@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -58,21 +58,23 @@ impl Snapshot {
         let key = (kind, Arc::clone(&resource.name));
         let mut references = self.references.lock().unwrap_or_else(PoisonError::into_inner);
         let clusters = self.table.of(ResourceType::Cluster);
-        let found = references.entry(key).or_insert_with(|| {
-            mentioned(&resource.body, |name| {
-                clusters.get(name).map(|cluster| Arc::clone(&cluster.name))
-            })
-            .into()
-        });
+        let found = references
+            .entry(key)
+            .or_insert_with(|| mentioned_names(resource, clusters).into());
         Arc::clone(found)
     }
 
     /// The route configurations that `listener` asks for.
     pub fn routes_of(&self, listener: &Resource) -> Vec<Arc<Resource>> {
         let routes = self.table.of(ResourceType::Route);
-        let names = mentioned(&listener.body, |name| routes.get(name).map(|it| Arc::clone(&it.name)));
+        let names = mentioned_names(listener, routes);
         names.iter().filter_map(|name| routes.get(name).cloned()).collect()
     }
+}
+
+/// The names of the `candidates` that `resource` mentions.
+fn mentioned_names(resource: &Resource, candidates: &ResourcesOfType) -> Vec<Arc<str>> {
+    mentioned(&resource.body, |name| Some(Arc::clone(&candidates.get(name)?.name)))
 }
 
 /// What a publication did.
@@ -80,10 +82,22 @@ impl Snapshot {
 pub enum PublishResult {
     /// The content is unchanged.
     Unchanged,
-    /// Everyone who follows this key sees the new snapshot.
+    /// Every follower of this key sees the new snapshot.
     Replaced,
     /// The key had no snapshot before.
     Created,
+}
+
+impl PublishResult {
+    const fn new(had_snapshot: bool, is_changed: bool) -> Self {
+        if !had_snapshot {
+            Self::Created
+        } else if is_changed {
+            Self::Replaced
+        } else {
+            Self::Unchanged
+        }
+    }
 }
 
 /// The snapshots of all fleets. Clones share their content.
@@ -121,33 +135,26 @@ impl SnapshotCache {
         table: Arc<XdsResources>,
         at: SystemTime,
     ) -> PublishResult {
-        let snapshot = |table, at| {
-            Some(Arc::new(Snapshot {
-                envoy,
-                ..Snapshot::new(Arc::clone(ir_key), table, at)
-            }))
-        };
         self.with_slots(|slots| {
             let slot = slots.entry(Arc::clone(ir_key)).or_insert_with(Slot::empty);
             let was_live = std::mem::replace(&mut slot.live, true);
-            let same = slot.sender.borrow().clone().filter(|current| current.table == table);
-            if let Some(current) = same {
-                // Older proxies may be waiting for this table.
-                if envoy < current.envoy {
-                    slot.sender.send_replace(snapshot(table, current.published_at));
+
+            let (published_at, is_changed) = match slot.snapshot() {
+                Some(current) if current.table == table => {
+                    // An equal table is sent again only for older proxies, which may be waiting for it.
+                    if envoy >= current.envoy {
+                        return PublishResult::new(was_live, false);
+                    }
+                    (current.published_at, false)
                 }
-                return if was_live {
-                    PublishResult::Unchanged
-                } else {
-                    PublishResult::Created
-                };
-            }
-            slot.sender.send_replace(snapshot(table, at));
-            if was_live {
-                PublishResult::Replaced
-            } else {
-                PublishResult::Created
-            }
+                _ => (at, true),
+            };
+            let snapshot = Snapshot {
+                envoy,
+                ..Snapshot::new(Arc::clone(ir_key), table, published_at)
+            };
+            slot.sender.send_replace(Some(Arc::new(snapshot)));
+            PublishResult::new(was_live, is_changed)
         })
     }
 
@@ -171,12 +178,7 @@ impl SnapshotCache {
 
     /// The current snapshot of `ir_key`.
     pub fn get(&self, ir_key: &str) -> Option<Arc<Snapshot>> {
-        self.with_slots(|slots| {
-            slots
-                .get(ir_key)
-                .filter(|slot| slot.live)
-                .and_then(|slot| slot.sender.borrow().clone())
-        })
+        self.with_slots(|slots| slots.get(ir_key).filter(|slot| slot.live).and_then(Slot::snapshot))
     }
 
     /// Completes when a proxy has applied the current snapshot of `ir_key`, or at once if none is connected.
@@ -225,6 +227,10 @@ impl Slot {
             live: false,
         }
     }
+
+    fn snapshot(&self) -> Option<Arc<Snapshot>> {
+        self.sender.borrow().clone()
+    }
 }
 
 #[cfg(test)]
@@ -254,7 +260,10 @@ mod tests {
         assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Replaced);
         assert_eq!(follower.has_changed().ok(), Some(true));
         assert_eq!(
-            follower.borrow_and_update().as_ref().map(|it| it.table.clone()),
+            follower
+                .borrow_and_update()
+                .as_ref()
+                .map(|snapshot| snapshot.table.clone()),
             Some(table(b"2"))
         );
         assert_eq!(cache.publish(&key(), table(b"2"), AT), PublishResult::Unchanged);
@@ -290,7 +299,10 @@ mod tests {
         assert!(cache.remove("infra/edge", AT));
         assert!(!cache.remove("infra/edge", AT));
         assert_eq!(
-            connected.borrow().as_ref().map(|it| XdsResources::clone(&it.table)),
+            connected
+                .borrow()
+                .as_ref()
+                .map(|snapshot| XdsResources::clone(&snapshot.table)),
             Some(XdsResources::default())
         );
         assert!(cache.get("infra/edge").is_none());
@@ -307,7 +319,7 @@ mod tests {
         cache.remove("infra/edge", AT);
         assert_eq!(cache.publish(&key(), table(b"1"), AT), PublishResult::Created);
         assert_eq!(
-            connected.borrow().as_ref().map(|it| it.table.clone()),
+            connected.borrow().as_ref().map(|snapshot| snapshot.table.clone()),
             Some(table(b"1"))
         );
     }

@@ -128,12 +128,12 @@ impl FakeEnvoy {
     pub(super) fn change(&mut self, kind: ResourceType, add: &[&str], drop: &[&str]) -> Vec<String> {
         let list = self.names.entry(kind).or_default();
         list.retain(|name| !drop.contains(&name.as_str()));
-        list.extend(
-            add.iter()
-                .filter(|name| !list.iter().any(|it| it == *name))
-                .map(ToString::to_string)
-                .collect::<Vec<_>>(),
-        );
+        let new_names: Vec<String> = add
+            .iter()
+            .map(ToString::to_string)
+            .filter(|name| !list.contains(name))
+            .collect();
+        list.extend(new_names);
         for name in drop {
             self.loaded.entry(kind).or_default().remove(*name);
         }
@@ -204,9 +204,9 @@ impl FakeEnvoy {
             let names = self.names.get(&kind);
             let wanted = |name: &str| {
                 matches!(kind, Cluster | Listener)
-                    || names.is_some_and(|it| it.iter().any(|it| it == name || it == "*"))
+                    || names.is_some_and(|names| names.iter().any(|subscribed| subscribed == name || subscribed == "*"))
             };
-            for resource in push.resources.iter().filter(|it| wanted(&it.name)) {
+            for resource in push.resources.iter().filter(|resource| wanted(&resource.name)) {
                 has.insert(resource.name.to_string(), resource.version_info());
             }
             for name in &push.removals {
@@ -233,7 +233,10 @@ impl FakeEnvoy {
         match self.dialect {
             XdsVariant::Delta => {
                 let first = self.stream.subscribed(kind).is_none();
-                let has = self.loaded.get(&kind).filter(|_| first).cloned().unwrap_or_default();
+                let has = match self.loaded.get(&kind) {
+                    Some(loaded) if first => loaded.clone(),
+                    _ => BTreeMap::new(),
+                };
                 let request = DeltaDiscoveryRequest {
                     resource_names_subscribe: owned(add),
                     resource_names_unsubscribe: owned(drop),

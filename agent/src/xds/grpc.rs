@@ -36,8 +36,11 @@ struct Reader {
 }
 
 impl Reader {
+    /// The next message; `None` if the body ends before it does.
     async fn message<R: Message + Default>(&mut self, limit: usize) -> Option<Result<R, Status>> {
-        let [compressed, length @ ..] = <[u8; 5]>::try_from(self.read(5).await?).ok()?;
+        // Each message has a prefix of five bytes: a compression flag and its length.
+        let prefix: [u8; 5] = self.read(5).await?.try_into().ok()?;
+        let [compressed, length @ ..] = prefix;
         let length = usize::try_from(u32::from_be_bytes(length)).ok()?;
         if compressed != 0 {
             return Some(Err(Status::unimplemented("compressed requests are not supported")));
@@ -51,10 +54,12 @@ impl Reader {
         Some(decoded.map_err(|error| Status::invalid_argument(error.to_string())))
     }
 
+    /// The next `length` bytes; `None` if the body ends first.
     async fn read(&mut self, length: usize) -> Option<Vec<u8>> {
         let mut bytes = Vec::with_capacity(length.min(RESERVED));
         while bytes.len() < length {
             if self.rest.is_empty() {
+                // An error is a broken connection. The proxy reconnects, as after the end of the body.
                 self.rest = self.data.next().await?.ok()?;
             }
             let taken = self.rest.len().min(length - bytes.len());
@@ -74,29 +79,55 @@ pub(super) fn response<M>(outgoing: mpsc::Receiver<Result<M, Status>>) -> Respon
 where
     M: Iterator<Item = Bytes> + Send + 'static,
 {
-    let frames = stream::unfold(Some((outgoing, None::<M>)), |state| async move {
-        let (mut outgoing, mut pieces) = state?;
-        let status = loop {
-            if let Some(piece) = pieces.as_mut().and_then(Iterator::next) {
-                return Some((Frame::data(piece), Some((outgoing, pieces))));
-            }
-            drop(pieces);
-            match outgoing.recv().await {
-                Some(Ok(next)) => pieces = Some(next),
-                Some(Err(status)) => break status,
-                None => break Status::ok(""),
-            }
-        };
-        let mut trailers = HeaderMap::new();
-        // The code is added first, and only details can be invalid.
-        drop(status.add_header(&mut trailers));
-        Some((Frame::trailers(trailers), None))
+    let writer = Writer { outgoing, pieces: None };
+    // The state is `None` after the trailers.
+    let frames = stream::unfold(Some(writer), |writer| async move {
+        let mut writer = writer?;
+        let frame = writer.next_frame().await;
+        if frame.is_trailers() {
+            Some((frame, None))
+        } else {
+            Some((frame, Some(writer)))
+        }
     });
     let mut response = Response::new(Body::new(StreamBody::new(frames.map(Ok::<_, Infallible>))));
     response
         .headers_mut()
         .insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     response
+}
+
+struct Writer<M> {
+    outgoing: mpsc::Receiver<Result<M, Status>>,
+    /// What is left of the message that is being sent.
+    pieces: Option<M>,
+}
+
+impl<M: Iterator<Item = Bytes>> Writer<M> {
+    /// The next piece of a message, or the trailers that end the response.
+    async fn next_frame(&mut self) -> Frame<Bytes> {
+        loop {
+            if let Some(pieces) = &mut self.pieces
+                && let Some(piece) = pieces.next()
+            {
+                return Frame::data(piece);
+            }
+            // An idle stream must not keep the memory of its last message.
+            self.pieces = None;
+            match self.outgoing.recv().await {
+                Some(Ok(message)) => self.pieces = Some(message),
+                Some(Err(status)) => return trailers(&status),
+                None => return trailers(&Status::ok("")),
+            }
+        }
+    }
+}
+
+fn trailers(status: &Status) -> Frame<Bytes> {
+    let mut trailers = HeaderMap::new();
+    // The code is added first, and only details can be invalid.
+    drop(status.add_header(&mut trailers));
+    Frame::trailers(trailers)
 }
 
 #[cfg(test)]
@@ -111,7 +142,7 @@ mod tests {
             .map(|chunk| Ok::<_, Infallible>(chunk.to_vec()))
             .collect();
         requests(Body::from_stream(stream::iter(chunks)), 9)
-            .map(|it| it.map_err(|it| it.code()))
+            .map(|request| request.map_err(|status| status.code()))
             .take(2)
             .collect()
             .await

@@ -78,7 +78,7 @@ impl TypeDelivery {
         let answered = self
             .timings
             .iter_mut()
-            .find(|it| it.version == version && it.acknowledged.is_none());
+            .find(|timing| timing.version == version && timing.acknowledged.is_none());
         match answered {
             Some(timing) => timing.acknowledged = Some(at),
             None => self.push_timing(ResponseTiming {
@@ -207,8 +207,15 @@ impl Ledger {
 
     /// The IR key and version of each connected proxy that is older than the default version.
     pub fn older_envoys(&self) -> Vec<(Arc<str>, EnvoyVersion)> {
-        let older = |NodeDelivery { node, .. }: &NodeDelivery| Some((Arc::clone(&node.ir_key), node.older_envoy()?));
-        self.with(|streams| streams.open.values().filter_map(older).collect())
+        let mut older = Vec::new();
+        self.with(|streams| {
+            for NodeDelivery { node, .. } in streams.open.values() {
+                if let Some(version) = node.older_envoy() {
+                    older.push((Arc::clone(&node.ir_key), version));
+                }
+            }
+        });
+        older
     }
 
     /// Waits until such a proxy has connected since the last call. Supports only one waiter at a time.
@@ -222,9 +229,10 @@ impl Ledger {
         self.with(|streams| {
             for delivery in streams.open.values() {
                 let key = (Arc::clone(&delivery.node.ir_key), Arc::clone(&delivery.node.id));
-                match nodes.get_mut(&key) {
-                    Some(merged) => merged.merge(delivery),
-                    None => drop(nodes.insert(key, delivery.clone())),
+                if let Some(merged) = nodes.get_mut(&key) {
+                    merged.merge(delivery);
+                } else {
+                    nodes.insert(key, delivery.clone());
                 }
             }
         });
@@ -238,8 +246,7 @@ impl Ledger {
 
     /// How many streams have an unresolved NACK.
     pub fn rejecting(&self) -> usize {
-        let rejects = |delivery: &&NodeDelivery| delivery.types.values().any(|of_type| of_type.rejected.is_some());
-        self.with(|streams| streams.open.values().filter(rejects).count())
+        self.with(|streams| streams.open.values().filter(|stream| stream.has_rejection()).count())
     }
 
     fn with<T>(&self, work: impl FnOnce(&mut Streams) -> T) -> T {
@@ -248,6 +255,10 @@ impl Ledger {
 }
 
 impl NodeDelivery {
+    fn has_rejection(&self) -> bool {
+        self.types.values().any(|delivery| delivery.rejected.is_some())
+    }
+
     /// Merges in the state of a newer stream of the same proxy.
     fn merge(&mut self, younger: &Self) {
         let Self {
@@ -262,8 +273,9 @@ impl NodeDelivery {
         if snapshot.is_some() {
             self.snapshot.clone_from(snapshot);
         }
-        self.types
-            .extend(types.iter().map(|(kind, delivery)| (*kind, delivery.clone())));
+        for (kind, delivery) in types {
+            self.types.insert(*kind, delivery.clone());
+        }
     }
 }
 
@@ -275,7 +287,7 @@ impl StreamEntry {
 
     /// Records a NACK for `kind`.
     pub fn record_nack(&self, kind: ResourceType, rejection: NackedResponse) {
-        self.update(kind, |page| page.rejected = Some(rejection));
+        self.update(kind, |delivery| delivery.rejected = Some(rejection));
         self.ledger.nacked.notify_one();
     }
 
@@ -324,12 +336,14 @@ mod tests {
         delivery.send(sent("b", 2));
         delivery.acknowledge("b".into(), at(3));
         delivery.acknowledge("c".into(), at(4));
-        let passages = delivery.timings.iter().map(|it| (it.sent, it.acknowledged));
+        let passages = delivery.timings.iter().map(|timing| (timing.sent, timing.acknowledged));
         assert_eq!(
             passages.collect::<Vec<_>>(),
             [(at(1), None), (at(2), Some(at(3))), (at(4), Some(at(4)))]
         );
-        (0..100).for_each(|second| delivery.send(sent("d", second)));
+        for second in 0..100 {
+            delivery.send(sent("d", second));
+        }
         assert_eq!(delivery.timings.len(), MAX_TIMINGS);
     }
 
@@ -347,7 +361,7 @@ mod tests {
         };
         stream.record_nack(ResourceType::Route, rejection);
         assert_eq!(ledger.rejecting(), 1);
-        stream.update(ResourceType::Route, |it| it.rejected = None);
+        stream.update(ResourceType::Route, |delivery| delivery.rejected = None);
         assert_eq!(ledger.rejecting(), 0);
     }
 
@@ -358,11 +372,14 @@ mod tests {
         let first = ledger.connect(node("b"), true, at);
         let second = ledger.connect(node("b"), true, at);
         let _other = ledger.connect(node("a"), false, at);
-        first.update(ResourceType::Cluster, |it| it.subscribed = 1);
-        second.update(ResourceType::Route, |it| it.subscribed = 2);
+        first.update(ResourceType::Cluster, |delivery| delivery.subscribed = 1);
+        second.update(ResourceType::Route, |delivery| delivery.subscribed = 2);
         let read = ledger.read();
-        assert_eq!(read.iter().map(|it| &*it.node.id).collect::<Vec<_>>(), ["a", "b"]);
-        assert_eq!(read.last().map(|it| it.types.len()), Some(2));
+        assert_eq!(
+            read.iter().map(|delivery| &*delivery.node.id).collect::<Vec<_>>(),
+            ["a", "b"]
+        );
+        assert_eq!(read.last().map(|delivery| delivery.types.len()), Some(2));
         drop((first, second));
         assert_eq!(ledger.read().len(), 1);
     }

@@ -79,7 +79,7 @@ mod tests {
             ..Node::default()
         };
         let identity = NodeIdentity::from_node(Some(&node)).ok();
-        assert_eq!(identity.map(|it| it.ir_key), Some(Arc::from("infra/edge")));
+        assert_eq!(identity.map(|identity| identity.ir_key), Some(Arc::from("infra/edge")));
     }
 
     #[test]
@@ -100,7 +100,7 @@ mod tests {
             ..Node::default()
         };
         let identity = NodeIdentity::from_node(Some(&node)).ok();
-        assert_eq!(identity.and_then(|it| it.envoy).as_deref(), Some("1.39.2"));
+        assert_eq!(identity.and_then(|identity| identity.envoy).as_deref(), Some("1.39.2"));
     }
 
     #[test]

@@ -111,16 +111,21 @@ impl XdsServer {
             Status::unimplemented("resources are served on streams only; set api_type to GRPC or DELTA_GRPC")
                 .into_http::<Body>()
         };
-        let router = SERVICES.iter().fold(
-            Routes::default().into_axum_router(),
-            |router, (package, name, of, only)| {
-                let path = |verb: &str| format!("/envoy.service.{package}.v3.{name}DiscoveryService/{verb}{of}");
-                router
-                    .route(&path("Stream"), self.method::<DiscoveryRequest>(*only))
-                    .route(&path("Delta"), self.method::<DeltaDiscoveryRequest>(*only))
-                    .route(&path("Fetch"), post(fetch))
-            },
-        );
+        let mut router = Routes::default().into_axum_router();
+        for (package, name, resources, only) in SERVICES {
+            let service = format!("/envoy.service.{package}.v3.{name}DiscoveryService");
+            router = router
+                .route(
+                    &format!("{service}/Stream{resources}"),
+                    self.method::<DiscoveryRequest>(only),
+                )
+                .route(
+                    &format!("{service}/Delta{resources}"),
+                    self.method::<DeltaDiscoveryRequest>(only),
+                )
+                .route(&format!("{service}/Fetch{resources}"), post(fetch));
+        }
+
         let routes = Routes::from(router);
         match self.options.request_log.clone() {
             Some(log) => routes.add_service(request_log::server(log, self.options.authentication.clone())),

@@ -22,10 +22,13 @@ use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
 use super::token_buckets;
 use crate::program::waiting::{sleep_until, with_jitter};
-use crate::xds::protocol::hold::Hold;
 use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::xds::protocol::wire::ResponseChunks;
 use crate::xds::protocol::{delta, sotw};
+
+/// The most responses with token buckets that wait to be sent, so that a client that doesn't read can't make the queue
+/// grow.
+const MAX_TOKEN_BUCKET_RESPONSES: usize = 4 * LogClass::ALL.len();
 
 /// A request of either xDS variant.
 pub(super) trait Request: prost::Message + Default + 'static {
@@ -137,28 +140,24 @@ async fn run<R: Request>(
         return Ok(());
     };
     let node = NodeIdentity::from_node(first.node()).map_err(|error| Status::invalid_argument(error.to_string()))?;
-    if let Some(authentication) = &shared.authentication
-        && let Err(refused) = authentication.check(metadata, &node).await
-    {
-        shared.metrics.stream_refused();
-        tracing::warn!(node = %node.id, ir_key = %node.ir_key, why = refused.message(), "xDS stream failed authentication");
-        return Err(refused);
-    }
+    authenticate(shared, metadata, &node).await?;
+
     let mut session = Session::<R>::new(shared, only, node);
     session.on_request(&first)?;
-    // It lists every extension and resource that the proxy has.
+    // The first request is large: it lists every extension and resource that the proxy has.
     drop(first);
     let mut follower = shared.cache.follow(&session.node.ir_key);
     session.on_snapshot(&mut follower);
 
-    let old = Instant::now() + with_jitter(shared.age);
+    let max_age_at = Instant::now() + with_jitter(shared.age);
+    // Whether the state machine had nothing to send, and nothing has happened since.
     let mut idle = false;
     loop {
         let deadline = session.stream.next_deadline();
-        let end = if idle && session.stream.is_quiet() {
-            old
+        let close_at = if idle && session.stream.is_quiet() {
+            max_age_at
         } else {
-            old + shared.grace
+            max_age_at + shared.grace
         };
         tokio::select! {
             request = requests.next() => match request {
@@ -171,8 +170,9 @@ async fn run<R: Request>(
                 Err(_) => return Ok(()),
             },
             permit = responses.reserve(), if !idle => {
+                // An error means that the proxy is gone.
                 let Ok(permit) = permit else { return Ok(()) };
-                match session.next().transpose()? {
+                match session.next_response().transpose()? {
                     Some(response) => permit.send(Ok(response)),
                     None => {
                         session.update_ledger();
@@ -183,7 +183,7 @@ async fn run<R: Request>(
             }
             () = sleep_until(deadline), if idle => {}
             () = responses.closed() => return Ok(()),
-            () = sleep_until(Some(end)) => {
+            () = sleep_until(Some(close_at)) => {
                 tracing::debug!(node = %session.node.id, "closing an xDS stream that reached its maximum age; the proxy will reconnect");
                 return Ok(());
             }
@@ -193,6 +193,18 @@ async fn run<R: Request>(
         }
         idle = false;
     }
+}
+
+/// Checks the stream's token, if proxies authenticate with one.
+async fn authenticate(shared: &SessionContext, metadata: &MetadataMap, node: &NodeIdentity) -> Result<(), Status> {
+    if let Some(authentication) = &shared.authentication
+        && let Err(refused) = authentication.check(metadata, node).await
+    {
+        shared.metrics.stream_refused();
+        tracing::warn!(node = %node.id, ir_key = %node.ir_key, why = refused.message(), "xDS stream failed authentication");
+        return Err(refused);
+    }
+    Ok(())
 }
 
 fn log_invalid_request(status: &Status) {
@@ -243,28 +255,21 @@ impl<R: Request> Session<R> {
 
     fn on_request(&mut self, request: &R) -> Result<(), Status> {
         if self.only.is_none() && request.type_url() == TOKEN_BUCKET_TYPE_URL {
-            self.token_buckets.extend(request.token_buckets());
-            // A client that doesn't read can't make the queue grow.
-            self.token_buckets
-                .drain(..self.token_buckets.len().saturating_sub(4 * LogClass::ALL.len()));
+            self.queue_token_buckets(request);
             return Ok(());
         }
         let Some(kind) = self.kind(request.type_url())? else {
             return Ok(());
         };
-        let event = request.apply(&mut self.stream, kind, Instant::now());
+
+        let reply = request.apply(&mut self.stream, kind, Instant::now());
         let at = SystemTime::now();
         let subscribed = self.stream.subscribed(kind).unwrap_or(0);
-        let settled = self.stream.rejected(kind).next().is_none();
         self.ledger_entry
             .update(kind, |delivery| delivery.subscribed = subscribed);
-        match event {
-            Some(ProxyReply::Accepted { kind, version }) => self.ledger_entry.update(kind, |delivery| {
-                delivery.acknowledge(version, at);
-                if settled {
-                    delivery.rejected = None;
-                }
-            }),
+
+        match reply {
+            Some(ProxyReply::Accepted { kind, version }) => self.record_ack(kind, version, at),
             Some(ProxyReply::Rejected {
                 kind,
                 version,
@@ -280,29 +285,52 @@ impl<R: Request> Session<R> {
                     text,
                     "Envoy rejected an xDS update (NACK) and keeps its previous configuration"
                 );
-                let resources = self
-                    .stream
-                    .rejected(kind)
-                    .map(|(name, rejected)| RejectedResource {
-                        name: Arc::clone(name),
-                        text: Arc::clone(&rejected.text),
-                        version: format!("{:016x}", rejected.version),
-                    })
-                    .collect();
-                self.rejecting.insert(kind);
-                self.ledger_entry.record_nack(
-                    kind,
-                    NackedResponse {
-                        version,
-                        text,
-                        at,
-                        resources,
-                    },
-                );
+                self.record_nack(kind, version, text, at);
             }
             Some(ProxyReply::Stale { .. }) | None => {}
         }
         Ok(())
+    }
+
+    /// Queues the response to a request for token buckets. A full queue drops its oldest response.
+    fn queue_token_buckets(&mut self, request: &R) {
+        if let Some(response) = request.token_buckets() {
+            self.token_buckets.push_back(response);
+        }
+        if self.token_buckets.len() > MAX_TOKEN_BUCKET_RESPONSES {
+            self.token_buckets.pop_front();
+        }
+    }
+
+    /// Writes an ACK to the ledger. It clears the type's rejection, unless a resource is still rejected.
+    fn record_ack(&self, kind: ResourceType, version: String, at: SystemTime) {
+        let has_rejected_resource = self.stream.rejected(kind).next().is_some();
+        self.ledger_entry.update(kind, |delivery| {
+            delivery.acknowledge(version, at);
+            if !has_rejected_resource {
+                delivery.rejected = None;
+            }
+        });
+    }
+
+    /// Writes a NACK to the ledger, with all resources of its type that are rejected.
+    fn record_nack(&mut self, kind: ResourceType, version: String, text: String, at: SystemTime) {
+        let mut resources = Vec::new();
+        for (name, rejected) in self.stream.rejected(kind) {
+            resources.push(RejectedResource {
+                name: Arc::clone(name),
+                text: Arc::clone(&rejected.text),
+                version: format!("{:016x}", rejected.version),
+            });
+        }
+        let rejection = NackedResponse {
+            version,
+            text,
+            at,
+            resources,
+        };
+        self.rejecting.insert(kind);
+        self.ledger_entry.record_nack(kind, rejection);
     }
 
     /// The type a request is for; `None` for a type we don't serve, which is never answered.
@@ -331,15 +359,15 @@ impl<R: Request> Session<R> {
         let Some(snapshot) = follower.borrow_and_update().clone() else {
             return;
         };
-        if self
-            .node
-            .older_envoy()
-            .is_some_and(|envoy| Some(envoy) < snapshot.envoy)
+        if let Some(proxy_version) = self.node.older_envoy()
+            && let Some(oldest_allowed) = snapshot.envoy
+            && proxy_version < oldest_allowed
         {
             // Its connection causes a translation for its version.
             tracing::debug!(node = %self.node.id, "the snapshot is for a newer Envoy; the proxy waits for the next one");
             return;
         }
+
         self.ledger_entry.snapshot(&snapshot.version);
         self.metrics.snapshot_delivered(&self.node.id);
         self.stream.on_snapshot(snapshot);
@@ -352,7 +380,8 @@ impl<R: Request> Session<R> {
         }
     }
 
-    fn next(&mut self) -> Option<Outgoing> {
+    /// The next response to send, if there is one. It is recorded in the ledger.
+    fn next_response(&mut self) -> Option<Outgoing> {
         if let Some(response) = self.token_buckets.pop_front() {
             return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
@@ -367,55 +396,66 @@ impl<R: Request> Session<R> {
             delivery.subscribed = subscribed;
             delivery.send(sent);
         });
-        let pieces = ResponseChunks::of(push, R::VARIANT).map(Box::new);
+        let pieces = ResponseChunks::for_push(push, R::VARIANT).map(Box::new);
         Some(pieces.ok_or_else(|| Status::resource_exhausted("the response is larger than 4 GiB")))
     }
 
-    /// Writes the held changes to the ledger, and clears rejections that no longer apply: a reverted change leaves
-    /// nothing to send, so no ACK would clear them.
+    /// Brings the ledger up to date when there is nothing more to send.
     fn update_ledger(&mut self) {
+        self.clear_resolved_rejections();
+        self.record_settled_types();
+        self.record_held_changes();
+    }
+
+    /// Clears rejections that no longer apply: a reverted change leaves nothing to send, so no ACK would clear them.
+    fn clear_resolved_rejections(&mut self) {
         let stream = &self.stream;
         for kind in self.rejecting.extract_if(.., |kind| !stream.is_rejecting(*kind)) {
             self.ledger_entry.update(kind, |delivery| delivery.rejected = None);
         }
+    }
+
+    /// Records the types with which the proxy is up to date as acknowledged, even if no response was needed.
+    fn record_settled_types(&self) {
         for kind in ResourceType::ALL {
-            if let Some(version) = stream.settled(kind) {
-                self.ledger_entry.update(kind, |delivery| {
-                    delivery.is_unsettled = false;
-                    if delivery
-                        .acknowledged
-                        .as_ref()
-                        .is_none_or(|known| known.version != version)
-                    {
-                        delivery.acknowledge(version, SystemTime::now());
-                    }
-                });
-            }
+            let Some(version) = self.stream.settled(kind) else {
+                continue;
+            };
+            self.ledger_entry.update(kind, |delivery| {
+                delivery.is_unsettled = false;
+                let acknowledged_version = delivery.acknowledged.as_ref().map(|acked| &acked.version);
+                if acknowledged_version != Some(&version) {
+                    delivery.acknowledge(version, SystemTime::now());
+                }
+            });
         }
-        let line = |(kind, name, hold): (ResourceType, &Arc<str>, &Hold)| {
-            (
-                kind,
-                HeldChange {
-                    name: Arc::clone(name),
-                    removal: hold.removal,
-                    because: hold.because.to_string(),
-                },
-            )
-        };
-        let held: Vec<_> = self.stream.held().map(line).collect();
+    }
+
+    /// Writes the held changes to the ledger, if they differ from those last written.
+    fn record_held_changes(&mut self) {
+        let mut held = Vec::new();
+        for (kind, name, hold) in self.stream.held() {
+            let change = HeldChange {
+                name: Arc::clone(name),
+                removal: hold.removal,
+                because: hold.because.to_string(),
+            };
+            held.push((kind, change));
+        }
         if held == self.held {
             return;
         }
-        for kind in ResourceType::ALL
-            .into_iter()
-            .filter(|kind| self.stream.subscribed(*kind).is_some())
-        {
-            let of_kind = held
+
+        for kind in ResourceType::ALL {
+            if self.stream.subscribed(kind).is_none() {
+                continue;
+            }
+            let changes = held
                 .iter()
-                .filter(|(it, _)| *it == kind)
-                .map(|(_, held)| held.clone())
+                .filter(|(held_kind, _)| *held_kind == kind)
+                .map(|(_, change)| change.clone())
                 .collect();
-            self.ledger_entry.update(kind, |delivery| delivery.held = of_kind);
+            self.ledger_entry.update(kind, |delivery| delivery.held = changes);
         }
         self.held = held;
     }

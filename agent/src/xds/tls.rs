@@ -82,22 +82,20 @@ pub fn serve(
             });
         }
         Transport::Tls { certificates, proxies } => {
-            let peers = match proxies {
+            let client_certificates = match proxies {
                 ProxyCredentials::ClientCertificate => ClientCertPolicy::Required,
                 ProxyCredentials::ServiceAccountToken => ClientCertPolicy::NotRequested,
             };
-            let peers = watch::channel(peers).1;
-            let of_certificates = metrics.certificates.clone();
-            let observe = move |loaded: Option<&TlsFiles>| of_certificates.loaded(loaded);
+            // The policy never changes, so the sender isn't kept.
+            let (_, client_certificates) = watch::channel(client_certificates);
+            let certificate_metrics = metrics.certificates.clone();
+            let on_load = move |loaded: Option<&TlsFiles>| certificate_metrics.loaded(loaded);
             let (current, refresh) =
-                load_and_watch_observed(certificates, peers, Clock::System, stop.clone(), observe)?;
+                load_and_watch_observed(certificates, client_certificates, Clock::System, stop.clone(), on_load)?;
             tasks.spawn_essential("certificate reloader", refresh);
-            let connections = incoming(
-                listener,
-                open(current),
-                move || metrics.handshake_failed(),
-                stop.clone(),
-            );
+
+            let on_failed_handshake = move || metrics.handshake_failed();
+            let connections = incoming(listener, open(current), on_failed_handshake, stop.clone());
             let serving = async move { report(server.serve_connections(connections, ended.cancelled_owned()).await) };
             tasks.spawn_essential(SERVER, serving);
         }

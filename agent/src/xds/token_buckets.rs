@@ -3,6 +3,7 @@
 use envoy_types::pb::envoy::service::discovery::v3::{
     DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse, Resource,
 };
+use envoy_types::pb::google::protobuf::Any;
 use gateway_shared::xds::request_log::{LogClass, TOKEN_BUCKET_TYPE_URL};
 use prost::{Message as _, Name as _};
 
@@ -30,32 +31,37 @@ pub(super) fn delta(request: &DeltaDiscoveryRequest) -> Option<Vec<u8>> {
         nonce: VERSION.to_owned(),
         ..DeltaDiscoveryResponse::default()
     };
-    (!response.resources.is_empty()).then(|| response.encode_to_vec())
+    if response.resources.is_empty() {
+        return None;
+    }
+    Some(response.encode_to_vec())
 }
 
 /// The encoded response to a state-of-the-world request; `None` if it only acknowledges one.
 pub(super) fn sotw(request: &DiscoveryRequest) -> Option<Vec<u8>> {
     let resources: Vec<Resource> = resources(&request.resource_names).collect();
     // The nonce records what was sent, so that a request for more buckets differs from an ACK.
-    let nonce = resources
-        .iter()
-        .map(|it| it.name.as_str())
-        .collect::<Vec<_>>()
-        .join(",");
-    let wrap = |it: &Resource| envoy_types::pb::google::protobuf::Any {
-        type_url: Resource::type_url(),
-        value: it.encode_to_vec(),
+    let names: Vec<&str> = resources.iter().map(|bucket| bucket.name.as_str()).collect();
+    let nonce = names.join(",");
+    if resources.is_empty() || nonce == request.response_nonce {
+        return None;
+    }
+
+    let response = DiscoveryResponse {
+        version_info: VERSION.to_owned(),
+        resources: resources.iter().map(to_any).collect(),
+        type_url: TOKEN_BUCKET_TYPE_URL.to_owned(),
+        nonce,
+        ..DiscoveryResponse::default()
     };
-    (!resources.is_empty() && nonce != request.response_nonce).then(|| {
-        let response = DiscoveryResponse {
-            version_info: VERSION.to_owned(),
-            resources: resources.iter().map(wrap).collect(),
-            type_url: TOKEN_BUCKET_TYPE_URL.to_owned(),
-            nonce,
-            ..DiscoveryResponse::default()
-        };
-        response.encode_to_vec()
-    })
+    Some(response.encode_to_vec())
+}
+
+fn to_any(resource: &Resource) -> Any {
+    Any {
+        type_url: Resource::type_url(),
+        value: resource.encode_to_vec(),
+    }
 }
 
 #[cfg(test)]

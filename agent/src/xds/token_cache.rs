@@ -17,8 +17,30 @@ pub(super) type Pending<T, E> = watch::Receiver<Option<Result<T, E>>>;
 /// The latest review of each token, by the token's SHA-256 hash.
 #[derive(Debug)]
 pub(super) struct TokenCache<T, E> {
-    reviews: HashMap<Vec<u8>, (Instant, Pending<T, E>)>,
+    reviews: HashMap<Vec<u8>, Review<T, E>>,
     swept_at: Option<Instant>,
+}
+
+#[derive(Debug)]
+struct Review<T, E> {
+    started: Instant,
+    result: Pending<T, E>,
+}
+
+impl<T, E> Review<T, E> {
+    /// Whether it is still running, or its result is younger than its `lifetime`.
+    fn is_usable(&self, now: Instant, lifetime: impl FnOnce(&Result<T, E>) -> Duration) -> bool {
+        // The channel is closed once the review's task has ended.
+        let is_running = self.result.has_changed().is_ok();
+        match &*self.result.borrow() {
+            Some(result) => now.duration_since(self.started) < lifetime(result),
+            None => is_running,
+        }
+    }
+
+    fn is_accepted(&self) -> bool {
+        matches!(*self.result.borrow(), Some(Ok(_)))
+    }
 }
 
 impl<T, E> Default for TokenCache<T, E> {
@@ -41,20 +63,20 @@ impl<T, E> TokenCache<T, E> {
         start: impl FnOnce() -> Pending<T, E>,
     ) -> Pending<T, E> {
         let key = ring::digest::digest(&ring::digest::SHA256, token.as_bytes());
-        if let Some((at, review)) = self.reviews.get(key.as_ref()) {
-            let is_running = review.has_changed().is_ok();
-            if review
-                .borrow()
-                .as_ref()
-                .map_or(is_running, |result| now.duration_since(*at) < lifetime(result))
-            {
-                return review.clone();
-            }
+        if let Some(review) = self.reviews.get(key.as_ref())
+            && review.is_usable(now, lifetime)
+        {
+            return review.result.clone();
         }
+
         self.make_room(now);
-        let review = start();
-        self.reviews.insert(key.as_ref().to_vec(), (now, review.clone()));
-        review
+        let result = start();
+        let review = Review {
+            started: now,
+            result: result.clone(),
+        };
+        self.reviews.insert(key.as_ref().to_vec(), review);
+        result
     }
 
     /// Drops expired entries. A full cache drops a quarter: first the tokens that weren't accepted, which any client
@@ -62,12 +84,13 @@ impl<T, E> TokenCache<T, E> {
     fn make_room(&mut self, now: Instant) {
         if self.swept_at.is_none_or(|at| now.duration_since(at) >= LONGEST_USE) {
             self.swept_at = Some(now);
-            self.reviews.retain(|_, (at, _)| now.duration_since(*at) < LONGEST_USE);
+            self.reviews
+                .retain(|_, review| now.duration_since(review.started) < LONGEST_USE);
         }
         if self.reviews.len() >= CAPACITY {
-            let mut all: Vec<_> = self.reviews.drain().collect();
-            all.sort_by_cached_key(|(_, (at, review))| (matches!(*review.borrow(), Some(Ok(_))), *at));
-            self.reviews.extend(all.into_iter().skip(CAPACITY / 4));
+            let mut reviews: Vec<_> = self.reviews.drain().collect();
+            reviews.sort_by_cached_key(|(_, review)| (review.is_accepted(), review.started));
+            self.reviews.extend(reviews.into_iter().skip(CAPACITY / 4));
         }
     }
 }

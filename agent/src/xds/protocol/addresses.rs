@@ -26,29 +26,42 @@ pub(super) fn address_conflicts(
     updates: &[Arc<Resource>],
     removals: &[Arc<str>],
 ) -> AddressConflicts {
-    let mut moves = AddressConflicts::default();
+    let mut conflicts = AddressConflicts::default();
     if updates.is_empty() || known.is_empty() {
-        return moves;
+        return conflicts;
     }
-    let holders = known.iter().filter(|it| !removals.contains(&it.name));
-    let holders: BTreeMap<Vec<u8>, &Arc<str>> = holders.filter_map(|it| Some((address(it)?, &it.name))).collect();
-    for update in updates {
-        let holder = address(update).and_then(|address| holders.get(&address).copied());
-        let Some(holder) = holder.filter(|holder| **holder != update.name) else {
-            continue;
-        };
-        if !updates.iter().any(|it| it.name == *holder) {
-            moves.wait.push((Arc::clone(&update.name), Arc::clone(holder)));
-        } else if !moves.remove_first.contains(holder) {
-            moves.remove_first.push(Arc::clone(holder));
+
+    let mut holders: BTreeMap<Vec<u8>, &Arc<str>> = BTreeMap::new();
+    for listener in known.iter() {
+        if !removals.contains(&listener.name)
+            && let Some(address) = address(listener)
+        {
+            holders.insert(address, &listener.name);
         }
     }
-    moves
+
+    for update in updates {
+        let Some(holder) = address(update).and_then(|address| holders.get(&address).copied()) else {
+            continue;
+        };
+        if *holder == update.name {
+            continue;
+        }
+        let is_holder_updated = updates.iter().any(|other| other.name == *holder);
+        if !is_holder_updated {
+            conflicts.wait.push((Arc::clone(&update.name), Arc::clone(holder)));
+        } else if !conflicts.remove_first.contains(holder) {
+            conflicts.remove_first.push(Arc::clone(holder));
+        }
+    }
+    conflicts
 }
 
 /// Where a listener listens, in a form that can be compared.
 fn address(resource: &Resource) -> Option<Vec<u8>> {
-    Some(Listener::decode(&*resource.body).ok()?.address?.encode_to_vec())
+    // The agent encoded the body itself, so it decodes.
+    let listener = Listener::decode(&*resource.body).ok()?;
+    Some(listener.address?.encode_to_vec())
 }
 
 #[cfg(test)]
@@ -77,9 +90,9 @@ mod tests {
 
     fn conflicts(known: &[(&str, u32)], updates: &[(&str, u32)], removals: &[&str]) -> (String, String) {
         let mut table = ResourcesOfType::default();
-        known
-            .iter()
-            .for_each(|(name, port)| table.insert(listener(name, *port)));
+        for (name, port) in known {
+            table.insert(listener(name, *port));
+        }
         let updates: Vec<_> = updates.iter().map(|(name, port)| listener(name, *port)).collect();
         let removals: Vec<_> = removals.iter().map(|name| Arc::from(*name)).collect();
         let AddressConflicts { remove_first, wait } = address_conflicts(&table, &updates, &removals);

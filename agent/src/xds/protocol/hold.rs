@@ -17,6 +17,26 @@ pub struct Hold {
     pub until: Option<Instant>,
 }
 
+impl Hold {
+    /// The hold on an update.
+    pub(super) const fn on_update(because: HoldReason, until: Option<Instant>) -> Self {
+        Self {
+            removal: false,
+            because,
+            until,
+        }
+    }
+
+    /// The hold on a removal.
+    pub(super) const fn on_removal(because: HoldReason, until: Option<Instant>) -> Self {
+        Self {
+            removal: true,
+            because,
+            until,
+        }
+    }
+}
+
 /// What a change waits for.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum HoldReason {

@@ -2,6 +2,7 @@
 
 pub(super) mod addresses;
 pub mod delta;
+mod gate;
 pub mod hold;
 mod names;
 pub mod push;

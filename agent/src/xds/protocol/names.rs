@@ -30,7 +30,7 @@ impl NameSet {
     pub(super) fn iter(&self) -> impl Iterator<Item = &Arc<str>> {
         self.table
             .iter()
-            .map(|it| &it.name)
+            .map(|resource| &resource.name)
             .filter(|name| !self.fewer.contains(*name))
             .chain(&self.more)
     }
@@ -51,21 +51,30 @@ impl NameSet {
         let Some(resource) = self.table.get(name) else {
             return self.more.take(name);
         };
-        self.fewer
-            .insert(Arc::clone(&resource.name))
-            .then(|| Arc::clone(&resource.name))
+        let was_in_set = self.fewer.insert(Arc::clone(&resource.name));
+        was_in_set.then(|| Arc::clone(&resource.name))
     }
 
     /// Stores the same set as its difference from `newer`. The cost is proportional to the changes of the table.
     pub(super) fn rebase(&mut self, newer: &ResourcesOfType) {
         for change in self.table.changes(newer) {
-            let (name, listed, unlisted) = match change {
-                XdsResourceChange::Updated(resource) if self.table.get(&resource.name).is_some() => continue,
-                XdsResourceChange::Updated(resource) => (&resource.name, &mut self.more, &mut self.fewer),
-                XdsResourceChange::Removed(name) => (name, &mut self.fewer, &mut self.more),
-            };
-            if !listed.remove(name) {
-                unlisted.insert(Arc::clone(name));
+            match change {
+                XdsResourceChange::Updated(resource) => {
+                    if self.table.get(&resource.name).is_some() {
+                        // Only its content has changed.
+                        continue;
+                    }
+                    let is_in_set = self.more.remove(&resource.name);
+                    if !is_in_set {
+                        self.fewer.insert(Arc::clone(&resource.name));
+                    }
+                }
+                XdsResourceChange::Removed(name) => {
+                    let is_in_set = !self.fewer.remove(name);
+                    if is_in_set {
+                        self.more.insert(Arc::clone(name));
+                    }
+                }
             }
         }
         self.table = newer.clone();
@@ -96,7 +105,7 @@ mod tests {
                 }
                 assert_eq!(names.iter().map(ToString::to_string).collect::<BTreeSet<_>>(), plain);
                 assert_eq!(names.len(), plain.len());
-                assert!((0..6).map(|it| it.to_string()).all(|it| names.contains(&it) == plain.contains(&it)));
+                assert!((0..6).map(|n| n.to_string()).all(|name| names.contains(&name) == plain.contains(&name)));
             }
         }
     }

@@ -11,10 +11,20 @@ use std::sync::Arc;
 /// Messages nest about a dozen levels deep in what Envoy is sent; deeper "messages" are text that happens to parse.
 const MAX_DEPTH: u32 = 48;
 
+/// The wire types of protobuf, which are the low three bits of a field's tag.
+const VARINT: u64 = 0;
+const FIXED_64: u64 = 1;
+const LENGTH_DELIMITED: u64 = 2;
+const FIXED_32: u64 = 5;
+
 /// The names in `body` that `known` recognises, sorted, each once.
 pub fn mentioned(body: &[u8], known: impl Fn(&str) -> Option<Arc<str>>) -> Vec<Arc<str>> {
     let mut found = BTreeSet::new();
-    walk(body, MAX_DEPTH, &mut |text| found.extend(known(text)));
+    walk(body, MAX_DEPTH, &mut |text| {
+        if let Some(name) = known(text) {
+            found.insert(name);
+        }
+    });
     found.into_iter().collect()
 }
 
@@ -57,22 +67,25 @@ fn is_message(bytes: &[u8]) -> bool {
 /// The first field of `bytes` (its content, if it is length delimited) and what follows it.
 fn next_field(bytes: &[u8]) -> Option<(Option<&[u8]>, &[u8])> {
     let (tag, rest) = varint(bytes)?;
-    if tag >> 3 == 0 {
+    let field_number = tag >> 3;
+    let wire_type = tag & 7;
+    if field_number == 0 {
         return None;
     }
-    match tag & 7 {
-        0 => varint(rest).map(|(_, rest)| (None, rest)),
-        1 => rest.split_at_checked(8).map(|(_, rest)| (None, rest)),
-        2 => {
+    match wire_type {
+        VARINT => varint(rest).map(|(_, rest)| (None, rest)),
+        FIXED_64 => Some((None, rest.get(8..)?)),
+        FIXED_32 => Some((None, rest.get(4..)?)),
+        LENGTH_DELIMITED => {
             let (length, rest) = varint(rest)?;
             let (value, rest) = rest.split_at_checked(usize::try_from(length).ok()?)?;
             Some((Some(value), rest))
         }
-        5 => rest.split_at_checked(4).map(|(_, rest)| (None, rest)),
         _ => None,
     }
 }
 
+/// The variable-length integer at the start of `bytes`, and what follows it.
 fn varint(bytes: &[u8]) -> Option<(u64, &[u8])> {
     let mut value = 0u64;
     let mut rest = bytes;
@@ -149,10 +162,10 @@ mod tests {
     fn names_are_found_in_actions_weights_mirrors_and_filters() {
         let clusters = ["auth", "mirror", "ns/one", "ns/two", "ns/three"];
         let found = mentioned(&configuration(), |name| {
-            clusters.iter().find(|it| **it == name).map(|it| Arc::from(*it))
+            clusters.contains(&name).then(|| Arc::from(name))
         });
         assert_eq!(
-            found.iter().map(|it| &**it).collect::<Vec<_>>(),
+            found.iter().map(|name| &**name).collect::<Vec<_>>(),
             ["auth", "mirror", "ns/one", "ns/two"]
         );
     }

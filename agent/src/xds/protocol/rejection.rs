@@ -31,10 +31,7 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
             rest_applied: true,
         };
     }
-    let list = PER_RESOURCE_PREFIXES
-        .iter()
-        .find_map(|start| text.trim_start().strip_prefix(start));
-    if let Some(list) = list {
+    if let Some(list) = per_resource_errors(text) {
         // Each entry is `NAME: message`, separated by ", " or a line break; a message may contain either.
         let rejected_names: Vec<_> = names.iter().filter(|name| is_entry(list, name)).cloned().collect();
         if !rejected_names.is_empty() {
@@ -51,16 +48,21 @@ pub fn read(text: &str, names: &[Arc<str>]) -> ParsedNack {
     }
 }
 
+/// The list of errors in `text`, if Envoy processed the response resource by resource.
+fn per_resource_errors(text: &str) -> Option<&str> {
+    let text = text.trim_start();
+    PER_RESOURCE_PREFIXES
+        .iter()
+        .find_map(|prefix| text.strip_prefix(prefix))
+}
+
 /// Whether `text` rejects the listener `name` because its port is in use, which may be temporary.
 pub fn is_port_in_use(text: &str, name: &str) -> bool {
     // Each listener has a line of its own, unless there is only one.
-    let mut lines = text.lines().filter(|line| taken_address(line).is_some());
-    lines.any(|line| {
-        is_word(line, name)
-            || !PER_RESOURCE_PREFIXES
-                .iter()
-                .any(|start| text.trim_start().starts_with(start))
-    })
+    let is_about_one_listener = per_resource_errors(text).is_none();
+    text.lines()
+        .filter(|line| taken_address(line).is_some())
+        .any(|line| is_about_one_listener || is_word(line, name))
 }
 
 /// Whether `name` heads one of the entries of `list`.
@@ -73,18 +75,22 @@ fn is_entry(list: &str, name: &str) -> bool {
 
 /// Whether `name` occurs in `text` other than as part of a longer name.
 fn is_word(text: &str, name: &str) -> bool {
-    let inside_a_name = |c: char| c.is_alphanumeric() || matches!(c, '/' | '-' | '_' | '.');
-    !name.is_empty()
-        && text.match_indices(name).any(|(at, _)| {
-            let (before, after) = around(text, at, name.len());
-            let after = after
-                .strip_prefix('.')
-                .filter(|rest| !rest.starts_with(inside_a_name))
-                .unwrap_or(after);
-            !before.ends_with(inside_a_name) && !after.starts_with(inside_a_name)
-        })
+    if name.is_empty() {
+        return false;
+    }
+    text.match_indices(name).any(|(at, _)| {
+        let (before, after) = around(text, at, name.len());
+        // A dot continues the name only if more of a name follows. Otherwise it ends a sentence.
+        let after = after.strip_prefix('.').unwrap_or(after);
+        !before.ends_with(is_name_character) && !after.starts_with(is_name_character)
+    })
 }
 
+fn is_name_character(character: char) -> bool {
+    character.is_alphanumeric() || matches!(character, '/' | '-' | '_' | '.')
+}
+
+/// The text before and after the `length` bytes at `at`.
 fn around(text: &str, at: usize, length: usize) -> (&str, &str) {
     (
         text.get(..at).unwrap_or_default(),
@@ -97,7 +103,7 @@ mod tests {
     use super::*;
 
     fn parse(text: &str, names: &[&str]) -> (Vec<String>, bool) {
-        let names: Vec<Arc<str>> = names.iter().map(|it| Arc::from(*it)).collect();
+        let names: Vec<Arc<str>> = names.iter().map(|name| Arc::from(*name)).collect();
         let ParsedNack {
             rejected_names,
             rest_applied,

@@ -15,26 +15,30 @@ pub fn on_request(
     request: &DiscoveryRequest,
     now: Instant,
 ) -> Option<ProxyReply> {
-    let (state, first) = stream.type_state(kind);
-    let fresh = request.response_nonce.is_empty() || request.response_nonce == state.last_nonce;
-    let answered = !request.response_nonce.is_empty() && !first;
-    if first || fresh {
-        let shift = state.subscription.replace(kind, &request.resource_names);
+    let (state, is_first) = stream.type_state(kind);
+    let has_nonce = !request.response_nonce.is_empty();
+
+    // A request that answers an older response may list outdated names.
+    let is_current = !has_nonce || request.response_nonce == state.last_nonce;
+    if is_first || is_current {
+        let change = state.subscription.replace(kind, &request.resource_names);
         // A client that subscribes by name may have dropped a resource since that version and want it again (xDS
         // protocol, "ACK/NACK and resource type instance version").
         if !state.subscription.is_wildcard() {
             state.resumes = None;
-        } else if first && !request.version_info.is_empty() {
+        } else if is_first && !request.version_info.is_empty() {
             state.resumes = Some(request.version_info.clone());
         }
-        state.owes_response |= shift.wildcard_began;
-        stream.apply_subscription_change(kind, shift);
+        state.owes_response |= change.wildcard_began;
+        stream.apply_subscription_change(kind, change);
         stream.resume(kind);
-        if first {
+        if is_first {
             stream.catch_up(kind);
         }
     }
-    if !answered {
+
+    // The nonce of a first request is from an earlier stream.
+    if is_first || !has_nonce {
         return None;
     }
     let error = request.error_detail.as_ref().map(|status| status.message.as_str());

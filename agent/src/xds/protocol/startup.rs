@@ -39,12 +39,20 @@ impl Startup {
             Self::Loading if are_acknowledged => *self = Self::Warming(now + DNS_WAIT),
             Self::Warming(until) if until <= now => {
                 *self = Self::Overdue;
-                let waiting = clusters.iter().filter(|it| without_dns_wait(it).is_some());
-                return waiting.map(|it| Arc::clone(&it.name)).collect();
+                let waiting = clusters.iter().filter(|cluster| without_dns_wait(cluster).is_some());
+                return waiting.map(|cluster| Arc::clone(&cluster.name)).collect();
             }
             _ => {}
         }
         Vec::new()
+    }
+
+    /// When the wait for DNS ends, if the proxy is in it.
+    pub(super) const fn deadline(self) -> Option<Instant> {
+        match self {
+            Self::Warming(until) => Some(until),
+            Self::Loading | Self::Overdue | Self::Done => None,
+        }
     }
 
     /// `cluster` as the proxy is to get it. The version is unchanged, so that it isn't replaced after a reconnect.

@@ -96,21 +96,28 @@ const PORT_PAUSE: Duration = Duration::from_secs(1);
 const PORT_PAUSE_LIMIT: Duration = Duration::from_secs(30);
 
 impl RejectedVersion {
-    /// The rejection of `after`, which had already been rejected `before` times.
-    fn new(after: &Resource, text: &Arc<str>, before: u32, now: Instant) -> Self {
-        let pause = PORT_PAUSE.saturating_mul(1 << before.min(5)).min(PORT_PAUSE_LIMIT);
-        let retry = if rejection::is_port_in_use(text, &after.name) {
-            ResendPolicy::At(now + pause)
+    /// The rejection of `resource`, which had already been rejected `times_before` times.
+    fn new(resource: &Resource, text: &Arc<str>, times_before: u32, now: Instant) -> Self {
+        let retry = if rejection::is_port_in_use(text, &resource.name) {
+            let pause = PORT_PAUSE.saturating_mul(1 << times_before.min(5));
+            ResendPolicy::At(now + pause.min(PORT_PAUSE_LIMIT))
         } else {
             ResendPolicy::Never
         };
-        let times = before.saturating_add(1);
         Self {
-            version: after.version,
+            version: resource.version,
             at: now,
             text: Arc::clone(text),
             retry,
-            times,
+            times: times_before.saturating_add(1),
+        }
+    }
+
+    /// When it is retried, if that is scheduled.
+    const fn retry_at(&self) -> Option<Instant> {
+        match self.retry {
+            ResendPolicy::At(at) => Some(at),
+            ResendPolicy::Never | ResendPolicy::Due => None,
         }
     }
 
@@ -236,25 +243,8 @@ impl XdsStream {
 
     /// When to call [`Self::poll`] again though nothing happened.
     pub fn next_deadline(&self) -> Option<Instant> {
-        let held = self
-            .types
-            .values()
-            .flat_map(|state| state.held.values())
-            .filter_map(|hold| hold.until);
-        let rejected = self.types.values().flat_map(|state| state.rejected.values());
-        let retries = rejected.filter_map(|it| {
-            if let ResendPolicy::At(at) = it.retry {
-                Some(at)
-            } else {
-                None
-            }
-        });
-        let start = if let Startup::Warming(until) = self.startup {
-            Some(until)
-        } else {
-            None
-        };
-        held.chain(retries).chain(start).min()
+        let deadlines = self.types.values().flat_map(TypeState::deadlines);
+        deadlines.chain(self.startup.deadline()).min()
     }
 
     /// What is not sent yet, and why.
@@ -274,45 +264,29 @@ impl XdsStream {
 
     /// Whether a rejection of `kind` is still current: a resource is rejected, or bisection is still looking for one.
     pub fn is_rejecting(&self, kind: ResourceType) -> bool {
-        self.types.get(&kind).is_some_and(|state| {
-            let searching = state.suspects.iter().any(|group| !group.names.is_empty()) || !state.in_flight.is_empty();
-            searching || !state.rejected.is_empty()
-        })
+        self.types.get(&kind).is_some_and(TypeState::has_unaccepted_changes)
     }
 
     /// How many resources of `kind` the proxy subscribes to; `None` if it never asked for the type.
     pub fn subscribed(&self, kind: ResourceType) -> Option<usize> {
         let state = self.types.get(&kind)?;
-        let all = self
-            .snapshot
-            .as_ref()
-            .map_or(0, |snapshot| snapshot.table.of(kind).len());
-        Some(if state.subscription.is_wildcard() {
-            all
-        } else {
-            state.subscription.named()
-        })
+        if !state.subscription.is_wildcard() {
+            return Some(state.subscription.name_count());
+        }
+        match &self.snapshot {
+            Some(snapshot) => Some(snapshot.table.of(kind).len()),
+            None => Some(0),
+        }
     }
 
     /// The current version of `kind`, if the proxy is fully up to date with it: nothing is in flight, held or rejected.
     /// A proxy that reconnects up to date gets there without any ACK on this stream.
     pub fn settled(&self, kind: ResourceType) -> Option<String> {
         let state = self.types.get(&kind)?;
-        let TypeState {
-            dirty,
-            requested,
-            owes_response,
-            in_flight,
-            rejected,
-            suspects,
-            held,
-            resumes,
-            ..
-        } = state;
-        let open =
-            !dirty.is_empty() || !requested.is_empty() || *owes_response || resumes.is_some() || !held.is_empty();
-        let disputed = !in_flight.is_empty() || !rejected.is_empty() || suspects.iter().any(|it| !it.names.is_empty());
-        let snapshot = self.snapshot.as_ref().filter(|_| !open && !disputed)?;
+        if state.has_unsent_changes() || state.has_unaccepted_changes() {
+            return None;
+        }
+        let snapshot = self.snapshot.as_ref()?;
         Some(snapshot.table.of(kind).version_info())
     }
 
@@ -337,7 +311,7 @@ impl XdsStream {
     }
 
     /// Applies a subscription change: marks newly subscribed names dirty and forgets unsubscribed ones.
-    pub(super) fn apply_subscription_change(&mut self, kind: ResourceType, shift: SubscriptionChange) {
+    pub(super) fn apply_subscription_change(&mut self, kind: ResourceType, change: SubscriptionChange) {
         let Some(state) = self.types.get_mut(&kind) else { return };
         let table = self.snapshot.as_ref().map(|snapshot| snapshot.table.of(kind));
         let SubscriptionChange {
@@ -345,28 +319,28 @@ impl XdsStream {
             removed,
             wildcard_began,
             wildcard_ended,
-        } = shift;
-        if let (Some(table), false) = (table, added.is_empty()) {
+        } = change;
+
+        if let Some(table) = table
+            && !added.is_empty()
+        {
             state.subscription.rebase(table);
         }
+
         if wildcard_ended {
-            let gone: Vec<_> = state.known.iter().map(|it| Arc::clone(&it.name)).collect();
-            let gone = gone.into_iter().chain(std::mem::take(&mut state.dirty));
-            for name in gone.filter(|name| !state.subscription.wants(name)).collect::<Vec<_>>() {
-                state.forget(&name);
-            }
+            state.forget_unsubscribed();
         }
         for name in removed {
             if state.subscription.is_wildcard() {
                 // The client can't know whether the wildcard still covers this name: resend the resource, or its
                 // removal.
-                state.requested.insert(Arc::clone(&name));
-                state.dirty.insert(name);
+                state.resend(name);
             } else {
                 state.forget(&name);
             }
         }
-        if let (true, Some(table)) = (wildcard_began, table) {
+
+        if wildcard_began && let Some(table) = table {
             state.compare_all(table);
         }
         state.dirty.extend(added);
@@ -384,17 +358,10 @@ impl XdsStream {
         let Some(state) = self.types.get_mut(&kind) else {
             return ProxyReply::Stale { kind };
         };
-        let Some(position) = state.in_flight.iter().position(|flight| flight.nonce == nonce) else {
+        let Some(flight) = state.take_answered(nonce, variant) else {
             return ProxyReply::Stale { kind };
         };
-        if variant == XdsVariant::Sotw {
-            // An answer in SotW is about the whole state, so it settles the responses before it as well.
-            state.in_flight.drain(..position);
-        }
-        let position = if variant == XdsVariant::Sotw { 0 } else { position };
-        let Some(flight) = state.in_flight.remove(position) else {
-            return ProxyReply::Stale { kind };
-        };
+
         match error {
             None => {
                 if matches!(kind, ResourceType::Listener | ResourceType::Cluster) {
@@ -417,9 +384,7 @@ impl XdsStream {
             }
         }
     }
-}
 
-impl XdsStream {
     /// Retries rejected secrets. Envoy validates a secret together with the TLS settings that use it, and those may
     /// have just changed.
     fn offer_secrets_again(&mut self) {
@@ -434,6 +399,57 @@ impl XdsStream {
 }
 
 impl TypeState {
+    /// When each hold ends, and each retry is due.
+    fn deadlines(&self) -> impl Iterator<Item = Instant> {
+        let holds = self.held.values().filter_map(|hold| hold.until);
+        let retries = self.rejected.values().filter_map(RejectedVersion::retry_at);
+        holds.chain(retries)
+    }
+
+    /// Whether the proxy may still have to be sent something.
+    fn has_unsent_changes(&self) -> bool {
+        !self.dirty.is_empty()
+            || !self.requested.is_empty()
+            || self.owes_response
+            || self.resumes.is_some()
+            || !self.held.is_empty()
+    }
+
+    /// Whether something that was sent is still in flight, was rejected, or is suspected of a rejection.
+    fn has_unaccepted_changes(&self) -> bool {
+        let has_suspects = self.suspects.iter().any(|group| !group.names.is_empty());
+        has_suspects || !self.in_flight.is_empty() || !self.rejected.is_empty()
+    }
+
+    /// The changes of all responses in flight, oldest first.
+    pub(super) fn changes_in_flight(&self) -> impl Iterator<Item = &SentChange> {
+        self.in_flight.iter().flat_map(|flight| &flight.items)
+    }
+
+    /// Whether a response in flight changes the resource `name`.
+    pub(super) fn is_in_flight(&self, name: &str) -> bool {
+        self.changes_in_flight().any(|item| &*item.name == name)
+    }
+
+    /// Sends the resource `name`, or its removal, even if it is unchanged.
+    pub(super) fn resend(&mut self, name: Arc<str>) {
+        self.requested.insert(Arc::clone(&name));
+        self.dirty.insert(name);
+    }
+
+    /// Removes the response `nonce` from those in flight, and returns it.
+    fn take_answered(&mut self, nonce: &str, variant: XdsVariant) -> Option<InFlightResponse> {
+        let position = self.in_flight.iter().position(|flight| flight.nonce == nonce)?;
+        match variant {
+            XdsVariant::Delta => self.in_flight.remove(position),
+            XdsVariant::Sotw => {
+                // An answer in SotW is about the whole state, so it settles the responses before it as well.
+                self.in_flight.drain(..position);
+                self.in_flight.pop_front()
+            }
+        }
+    }
+
     /// Marks the changed resources that the client subscribes to as dirty.
     fn mark_dirty<'a>(&mut self, changes: impl Iterator<Item = XdsResourceChange<'a>>) {
         for change in changes {
@@ -450,16 +466,15 @@ impl TypeState {
     /// Marks as dirty everything in which the client differs from `table`; used on its first request and on the first
     /// snapshot.
     pub(super) fn compare_all(&mut self, table: &ResourcesOfType) {
-        if self
-            .resumes
-            .take()
-            .is_some_and(|version| version == table.version_info())
+        if let Some(resumed_version) = self.resumes.take()
+            && resumed_version == table.version_info()
         {
             self.known = table.clone();
             self.owes_response = false;
             self.dirty.clear();
             return;
         }
+
         self.recognise(table);
         let known = std::mem::take(&mut self.known);
         self.mark_dirty(known.changes(table));
@@ -470,19 +485,36 @@ impl TypeState {
 
     /// Fills in the content of resources the client has from an earlier stream, where `table` has the same version.
     pub(super) fn recognise(&mut self, table: &ResourcesOfType) {
-        let unknown = self.known.iter().filter(|it| it.body.is_empty());
-        let same = |it: &Arc<Resource>| table.get(&it.name).filter(|ours| ours.version == it.version).cloned();
-        for ours in unknown.filter_map(same).collect::<Vec<_>>() {
-            self.known.insert(ours);
+        let mut recognised = Vec::new();
+        for placeholder in self.known.iter().filter(|known| known.body.is_empty()) {
+            if let Some(resource) = table.get(&placeholder.name)
+                && resource.version == placeholder.version
+            {
+                recognised.push(Arc::clone(resource));
+            }
+        }
+        for resource in recognised {
+            self.known.insert(resource);
         }
     }
 
     /// Marks rejected resources whose retry is due as dirty.
     pub(super) fn retry_due(&mut self, now: Instant) {
         for (name, rejected) in &mut self.rejected {
-            if matches!(rejected.retry, ResendPolicy::At(at) if at <= now) {
+            if rejected.retry_at().is_some_and(|at| at <= now) {
                 rejected.retry = ResendPolicy::Due;
                 self.dirty.insert(Arc::clone(name));
+            }
+        }
+    }
+
+    /// Forgets the resources that only an ended wildcard subscription covered.
+    fn forget_unsubscribed(&mut self) {
+        let mut names: Vec<_> = self.known.iter().map(|known| Arc::clone(&known.name)).collect();
+        names.extend(std::mem::take(&mut self.dirty));
+        for name in names {
+            if !self.subscription.wants(&name) {
+                self.forget(&name);
             }
         }
     }
@@ -510,8 +542,8 @@ impl TypeState {
         } = flight;
         let updated: Vec<_> = items
             .iter()
-            .filter(|it| it.after.is_some())
-            .map(|it| Arc::clone(&it.name))
+            .filter(|item| item.after.is_some())
+            .map(|item| Arc::clone(&item.name))
             .collect();
         if updated.is_empty() {
             return Vec::new();
@@ -520,44 +552,45 @@ impl TypeState {
             rejected_names,
             rest_applied,
         } = rejection::read(text, &updated);
+
         let text: Arc<str> = Arc::from(text);
-        let mut unsettled = Vec::new();
+        let mut unapplied_updates = Vec::new();
         for item in items {
-            let is_guilty = rejected_names.contains(&item.name);
-            if rest_applied && !is_guilty {
+            let is_named = rejected_names.contains(&item.name);
+            let was_applied = rest_applied && !is_named;
+            if was_applied || !self.subscription.wants(&item.name) {
                 continue;
             }
-            if !self.subscription.wants(&item.name) {
-                continue;
-            }
-            let sent_since = self
-                .in_flight
-                .iter()
-                .flat_map(|flight| &flight.items)
-                .any(|it| it.name == item.name);
-            if sent_since {
+
+            if self.is_in_flight(&item.name) {
                 // A newer response with this resource is in flight; its ACK or NACK decides.
-            } else if let (true, Some(after)) = (is_guilty, &item.after) {
-                let rejected = RejectedVersion::new(after, &text, item.rejections, now);
+            } else if is_named && let Some(resource) = &item.after {
+                let rejected = RejectedVersion::new(resource, &text, item.rejections, now);
                 self.rejected.insert(Arc::clone(&item.name), rejected);
             } else {
                 self.dirty.insert(Arc::clone(&item.name));
                 if item.after.is_some() {
-                    unsettled.push(Arc::clone(&item.name));
+                    unapplied_updates.push(Arc::clone(&item.name));
                 }
             }
             self.revert(item);
         }
+
         if rejected_names.is_empty() {
-            let half = unsettled.len().div_ceil(2).max(1);
-            for names in unsettled.chunks(half) {
-                self.suspects.push_back(Suspects {
-                    names: names.iter().cloned().collect(),
-                    since: now,
-                });
-            }
+            self.suspect_in_halves(&unapplied_updates, now);
         }
         rejected_names
+    }
+
+    /// Adds `names` as two groups of suspects, which are resent one after the other.
+    fn suspect_in_halves(&mut self, names: &[Arc<str>], now: Instant) {
+        let half_length = names.len().div_ceil(2).max(1);
+        for half in names.chunks(half_length) {
+            self.suspects.push_back(Suspects {
+                names: half.iter().cloned().collect(),
+                since: now,
+            });
+        }
     }
 
     /// Takes back what a rejected response changed, unless a later one already changed it again.
@@ -566,7 +599,7 @@ impl TypeState {
             .in_flight
             .iter_mut()
             .flat_map(|flight| &mut flight.items)
-            .find(|it| it.name == item.name);
+            .find(|later| later.name == item.name);
         if let Some(later) = later {
             later.before = item.before;
             return;

@@ -44,7 +44,7 @@ impl Subscription {
     }
 
     /// How many resources are asked for by name.
-    pub fn named(&self) -> usize {
+    pub fn name_count(&self) -> usize {
         self.names.len()
     }
 
@@ -64,57 +64,75 @@ impl Subscription {
         subscribe: &[String],
         unsubscribe: &[String],
     ) -> SubscriptionChange {
-        let mut shift = SubscriptionChange::default();
-        let before = self.wildcard;
+        let was_wildcard = self.wildcard;
         if first && subscribe.is_empty() && kind.is_wildcard_by_default() {
             self.wildcard = true;
         }
+
+        let mut added = Vec::new();
         for name in subscribe {
             if name == WILDCARD {
                 self.wildcard = true;
             } else {
-                shift.added.push(self.names.insert(name));
+                added.push(self.names.insert(name));
             }
         }
+
+        let mut removed = Vec::new();
         for name in unsubscribe {
             if name == WILDCARD {
                 self.wildcard = false;
             } else if let Some(name) = self.names.take(name.as_str()) {
-                shift.removed.push(name);
+                removed.push(name);
             }
         }
-        shift.wildcard_began = self.wildcard && !before;
-        shift.wildcard_ended = before && !self.wildcard;
-        shift
+
+        SubscriptionChange {
+            added,
+            removed,
+            wildcard_began: self.wildcard && !was_wildcard,
+            wildcard_ended: was_wildcard && !self.wildcard,
+        }
     }
 
     /// A SotW request: `names` is all that is asked for. An empty list means everything for listeners and clusters as
     /// long as the stream never gave a name, and nothing otherwise.
     pub fn replace(&mut self, kind: ResourceType, names: &[String]) -> SubscriptionChange {
-        let mut shift = SubscriptionChange::default();
-        let before = self.wildcard;
+        let was_wildcard = self.wildcard;
         self.ever_named |= !names.is_empty();
         self.wildcard = if names.is_empty() {
             kind.is_wildcard_by_default() && !self.ever_named
         } else {
             names.iter().any(|name| name == WILDCARD)
         };
+
         let wanted: BTreeSet<&str> = names
             .iter()
             .map(String::as_str)
             .filter(|name| *name != WILDCARD)
             .collect();
-        shift
-            .removed
-            .extend(self.names.iter().filter(|name| !wanted.contains(&***name)).cloned());
-        shift.removed.iter().for_each(|name| drop(self.names.take(name)));
-        for name in wanted {
-            if !self.names.contains(name) {
-                shift.added.push(self.names.insert(name));
+        let mut removed = Vec::new();
+        for name in self.names.iter() {
+            if !wanted.contains(&**name) {
+                removed.push(Arc::clone(name));
             }
         }
-        shift.wildcard_began = self.wildcard && !before;
-        shift.wildcard_ended = before && !self.wildcard;
-        shift
+        for name in &removed {
+            self.names.take(name);
+        }
+
+        let mut added = Vec::new();
+        for name in wanted {
+            if !self.names.contains(name) {
+                added.push(self.names.insert(name));
+            }
+        }
+
+        SubscriptionChange {
+            added,
+            removed,
+            wildcard_began: self.wildcard && !was_wildcard,
+            wildcard_ended: was_wildcard && !self.wildcard,
+        }
     }
 }

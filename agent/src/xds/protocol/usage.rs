@@ -24,37 +24,62 @@ const fn users_of(kind: ResourceType) -> &'static [ResourceType] {
 impl XdsStream {
     /// The old versions of rejected resources that may keep resources of `kind` in use.
     pub(super) fn usages(&mut self, kind: ResourceType) -> Vec<Usage> {
-        let kept = |user: &ResourceType| {
-            let state = self.types.get(user);
-            let names = state
-                .into_iter()
-                .flat_map(|state| state.rejected.keys().filter_map(|it| state.known.get(it)));
-            names.map(|old| (*user, Arc::clone(old))).collect::<Vec<_>>()
-        };
-        let kept: Vec<_> = users_of(kind).iter().flat_map(kept).collect();
-        self.usages.retain(|it| {
-            let state = self
-                .types
-                .get(&it.kind)
-                .filter(|state| state.rejected.contains_key(&it.name));
-            state
-                .and_then(|state| state.known.get(&it.name))
-                .is_some_and(|old| old.version == it.version)
-        });
-        kept.into_iter().map(|(user, old)| self.usage(user, &old)).collect()
+        self.drop_outdated_usages();
+
+        let mut usages = Vec::new();
+        for user_kind in users_of(kind) {
+            for old in self.old_versions_in_use(*user_kind) {
+                usages.push(self.usage(*user_kind, &old));
+            }
+        }
+        usages
     }
 
+    /// Removes from the cache the versions that the proxy doesn't keep because of a rejection any more.
+    fn drop_outdated_usages(&mut self) {
+        self.usages.retain(|usage| {
+            let Some(state) = self.types.get(&usage.kind) else {
+                return false;
+            };
+            let known_version = state.known.get(&usage.name).map(|known| known.version);
+            state.rejected.contains_key(&usage.name) && known_version == Some(usage.version)
+        });
+    }
+
+    /// The resources of `kind` that the proxy keeps because it rejected their replacements.
+    fn old_versions_in_use(&self, kind: ResourceType) -> Vec<Arc<Resource>> {
+        let Some(state) = self.types.get(&kind) else {
+            return Vec::new();
+        };
+        state
+            .rejected
+            .keys()
+            .filter_map(|name| state.known.get(name).cloned())
+            .collect()
+    }
+
+    /// The shared form of `name`, if the proxy has a resource of any type with that name.
+    fn known_name(&self, name: &str) -> Option<Arc<str>> {
+        let resource = self.types.values().find_map(|state| state.known.get(name))?;
+        Some(Arc::clone(&resource.name))
+    }
+
+    /// What `old` refers to, from the cache if possible.
     fn usage(&mut self, kind: ResourceType, old: &Resource) -> Usage {
-        let same = |it: &&Usage| it.kind == kind && it.name == old.name && it.version == old.version;
-        if let Some(usage) = self.usages.iter().find(same) {
+        let cached = self
+            .usages
+            .iter()
+            .find(|usage| usage.kind == kind && usage.name == old.name && usage.version == old.version);
+        if let Some(usage) = cached {
             return usage.clone();
         }
-        let lookup = |name: &str| {
-            self.types
-                .values()
-                .find_map(|state| Some(Arc::clone(&state.known.get(name)?.name)))
+
+        let names = if old.body.is_empty() {
+            None
+        } else {
+            let names = mentioned(&old.body, |name| self.known_name(name));
+            Some(Arc::new(names.into_iter().collect()))
         };
-        let names = (!old.body.is_empty()).then(|| Arc::new(mentioned(&old.body, lookup).into_iter().collect()));
         let usage = Usage {
             kind,
             name: Arc::clone(&old.name),
@@ -90,11 +115,11 @@ mod tests {
                 .stream
                 .usages(Cluster)
                 .first()
-                .and_then(|it| it.names.clone())
+                .and_then(|usage| usage.names.clone())
                 .unwrap()
         };
         let first = found(&mut client);
-        assert_eq!(first.iter().map(|it| &**it).collect::<Vec<_>>(), ["a"]);
+        assert_eq!(first.iter().map(|name| &**name).collect::<Vec<_>>(), ["a"]);
         assert_eq!(client.publish(&["route r bad a"]), ["cluster -b"]);
         client.ack_all();
         client.wait(Duration::from_secs(60));

@@ -15,6 +15,9 @@ use super::stream::XdsVariant;
 /// Small resources are copied into pieces of about this size, in bytes.
 const CHUNK_BYTES: usize = 16 * 1024;
 
+/// The size of the prefix of a gRPC message: a compression flag and a length.
+const PREFIX_BYTES: usize = 5;
+
 /// The field `resources` of both kinds of response.
 const RESOURCES: u32 = 2;
 /// The fields of the `Resource` in a Delta response.
@@ -47,7 +50,7 @@ struct Layout {
 
 impl ResponseChunks {
     /// The message for `push`; `None` if it exceeds gRPC's limit of 4 GiB.
-    pub fn of(push: Push, variant: XdsVariant) -> Option<Self> {
+    pub fn for_push(push: Push, variant: XdsVariant) -> Option<Self> {
         let Push {
             kind,
             nonce,
@@ -74,15 +77,15 @@ impl ResponseChunks {
             .encode_to_vec(),
         };
         let layout = Layout { variant, kind };
-        let length = head.len()
-            + resources
-                .iter()
-                .map(|it| field_len(RESOURCES, layout.entry_len(it)))
-                .sum::<usize>();
-        let mut buffer = Vec::with_capacity(length.min(CHUNK_BYTES) + 5);
-        // It is not compressed.
-        buffer.push(0);
-        buffer.extend(u32::try_from(length).ok()?.to_be_bytes());
+
+        let resources_length: usize = resources
+            .iter()
+            .map(|resource| field_len(RESOURCES, layout.entry_len(resource)))
+            .sum();
+        let length = head.len() + resources_length;
+
+        let mut buffer = Vec::with_capacity(length.min(CHUNK_BYTES) + PREFIX_BYTES);
+        buffer.extend(message_prefix(length)?);
         buffer.extend(head);
         Some(Self {
             layout,
@@ -94,12 +97,7 @@ impl ResponseChunks {
 
     /// A message that is already encoded; `None` if it exceeds gRPC's limit.
     pub fn encoded(message: &[u8], variant: XdsVariant) -> Option<Self> {
-        let buffer = [
-            &[0],
-            u32::try_from(message.len()).ok()?.to_be_bytes().as_slice(),
-            message,
-        ]
-        .concat();
+        let buffer = [message_prefix(message.len())?.as_slice(), message].concat();
         // Without resources, the layout is never used.
         let layout = Layout {
             variant,
@@ -112,6 +110,14 @@ impl ResponseChunks {
             resources: Vec::new().into_iter(),
         })
     }
+}
+
+/// The gRPC prefix of an uncompressed message of `length` bytes; `None` if that exceeds gRPC's limit.
+fn message_prefix(length: usize) -> Option<[u8; PREFIX_BYTES]> {
+    let mut prefix = [0; PREFIX_BYTES];
+    let [_is_compressed, length_bytes @ ..] = &mut prefix;
+    *length_bytes = u32::try_from(length).ok()?.to_be_bytes();
+    Some(prefix)
 }
 
 impl Iterator for ResponseChunks {
@@ -146,10 +152,10 @@ impl Layout {
     }
 
     fn value_len(self, resource: &Resource) -> usize {
-        let name = self
-            .appended_name(resource)
-            .map(|name| field_len(ROUTE_CONFIGURATION_NAME, name.len()));
-        resource.body.len() + name.unwrap_or_default()
+        match self.appended_name(resource) {
+            Some(name) => resource.body.len() + field_len(ROUTE_CONFIGURATION_NAME, name.len()),
+            None => resource.body.len(),
+        }
     }
 
     fn any_len(self, resource: &Resource) -> usize {
@@ -216,7 +222,7 @@ mod tests {
                     resources: resources.clone(),
                     removals,
                 };
-                let pieces: Vec<Bytes> = ResponseChunks::of(push, variant).unwrap().collect();
+                let pieces: Vec<Bytes> = ResponseChunks::for_push(push, variant).unwrap().collect();
                 assert!(pieces.iter().any(|piece| piece.as_ptr() == resources[5].body.as_ptr()));
                 let bytes = pieces.concat();
                 assert_eq!(bytes[..5], (bytes.len() as u64 - 5).to_be_bytes()[3..]);

@@ -95,25 +95,25 @@ async fn stream_results(channel: &Channel, token: Option<&str>, ir_key: &str) ->
         .await
         .unwrap()
         .into_inner();
-    streams.push(ended(stream.message().await.map(|it| it.map(drop))));
+    streams.push(ended(stream.message().await.map(|message| message.map(drop))));
     let mut stream = ads
         .delta_aggregated_resources(with_token(delta(), token))
         .await
         .unwrap()
         .into_inner();
-    streams.push(ended(stream.message().await.map(|it| it.map(drop))));
+    streams.push(ended(stream.message().await.map(|message| message.map(drop))));
     let mut stream = cds
         .stream_clusters(with_token(sotw(), token))
         .await
         .unwrap()
         .into_inner();
-    streams.push(ended(stream.message().await.map(|it| it.map(drop))));
+    streams.push(ended(stream.message().await.map(|message| message.map(drop))));
     let mut stream = cds
         .delta_clusters(with_token(delta(), token))
         .await
         .unwrap()
         .into_inner();
-    streams.push(ended(stream.message().await.map(|it| it.map(drop))));
+    streams.push(ended(stream.message().await.map(|message| message.map(drop))));
     streams
 }
 

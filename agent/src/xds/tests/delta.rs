@@ -239,7 +239,7 @@ fn a_rejected_version_is_not_repeated() {
         client
             .stream
             .rejected(Route)
-            .map(|(name, it)| (&**name, &*it.text))
+            .map(|(name, rejected)| (&**name, &*rejected.text))
             .collect::<Vec<_>>(),
         [("r", "bad")]
     );

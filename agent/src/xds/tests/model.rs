@@ -57,8 +57,10 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 
 fn expected(table: &XdsResources, kind: ResourceType, asked: &[&str]) -> BTreeMap<String, String> {
     let wanted = |name: &str| matches!(kind, Cluster | Listener) || asked.contains(&name);
-    let resources = table.of(kind).iter().filter(|it| wanted(&it.name));
-    resources.map(|it| (it.name.to_string(), it.version_info())).collect()
+    let resources = table.of(kind).iter().filter(|resource| wanted(&resource.name));
+    resources
+        .map(|resource| (resource.name.to_string(), resource.version_info()))
+        .collect()
 }
 
 fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
@@ -92,7 +94,7 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
             Step::Ask(kind, name) | Step::Leave(kind, name) => {
                 let name = NAMES.get(*name).copied().unwrap_or("a");
                 let list = asked.entry(*kind).or_default();
-                list.retain(|it| *it != name);
+                list.retain(|known| *known != name);
                 if matches!(step, Step::Ask(..)) {
                     list.push(name);
                     client.subscribe(*kind, &[name]);

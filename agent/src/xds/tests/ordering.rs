@@ -18,7 +18,7 @@ fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
     let names = |kind: &str| -> Vec<String> {
         lines
             .iter()
-            .filter_map(|it| it.strip_prefix(kind)?.split(' ').nth(1))
+            .filter_map(|line| line.strip_prefix(kind)?.split(' ').nth(1))
             .map(str::to_owned)
             .collect()
     };
