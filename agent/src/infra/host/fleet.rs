@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use tracing::info;
+use tracing::{error, info};
 
 use super::instance::{self, InstanceStatus};
 use super::launch::{InstanceDir, Launch};
@@ -56,11 +56,10 @@ pub(super) async fn run(
         tokio::select! {
             result = desired.changed(), if has_sender => has_sender = result.is_ok(),
             _ = changed.changed() => {}
-            Some(ended) = instances.tasks.join_next() => {
-                if let Ok(digest) = ended {
-                    instances.running.remove(&digest);
-                }
-            }
+            Some(ended) = instances.tasks.join_next() => match ended {
+                Ok(digest) => drop(instances.running.remove(&digest)),
+                Err(error) => error!(%error, "internal error while supervising an Envoy process"),
+            },
         }
     }
 }

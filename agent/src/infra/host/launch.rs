@@ -1,8 +1,10 @@
 //! A guard's parameters for running one Envoy, and the paths of their files.
 
+use std::fs::DirEntry;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use tracing::warn;
 
 /// How to run one Envoy. The agent writes it once into the instance's directory; the guard reads it at its start.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -121,13 +123,20 @@ impl InstanceDir {
     }
 }
 
-/// The directories in `parent`.
+/// The directories in `parent`; none if it can't be listed, which is logged.
 fn subdirectories(parent: &Path) -> Vec<PathBuf> {
-    let Ok(entries) = std::fs::read_dir(parent) else {
-        return Vec::new();
-    };
-    let paths = entries.flatten().map(|entry| entry.path());
-    paths.filter(|path| path.is_dir()).collect()
+    let entries: std::io::Result<Vec<DirEntry>> = std::fs::read_dir(parent).and_then(Iterator::collect);
+    match entries {
+        Ok(entries) => entries
+            .iter()
+            .map(DirEntry::path)
+            .filter(|path| path.is_dir())
+            .collect(),
+        Err(error) => {
+            warn!(dir = %parent.display(), %error, "can't list the Envoy processes of a previous agent");
+            Vec::new()
+        }
+    }
 }
 
 #[cfg(test)]

@@ -24,7 +24,7 @@ use anyhow::Context as _;
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
-use tracing::info;
+use tracing::{error, info, warn};
 
 use self::envoy_binary::EnvoyBinary;
 pub use self::fleet::FleetStatus;
@@ -239,8 +239,9 @@ impl HostReconciler {
                 }
                 _ = changed.changed() => {}
                 Some(ended) = self.tasks.join_next() => {
-                    if let Ok(key) = ended {
-                        self.fleets.remove(&key);
+                    match ended {
+                        Ok(key) => drop(self.fleets.remove(&key)),
+                        Err(error) => error!(%error, "internal error while supervising the Envoy of a Gateway"),
                     }
                     // A fleet may have become desired again while its last Envoy was stopping.
                     let latest = desired.borrow().clone();
@@ -259,8 +260,9 @@ impl HostReconciler {
             fleet.desired.send_replace(None);
         }
         while let Some(ended) = self.tasks.join_next().await {
-            if let Ok(key) = ended {
-                info!(ir_key = %key, "Envoy stopped");
+            match ended {
+                Ok(key) => info!(ir_key = %key, "Envoy stopped"),
+                Err(error) => error!(%error, "internal error while stopping the Envoy of a Gateway"),
             }
         }
         if self.has_strays {
@@ -316,8 +318,12 @@ impl HostReconciler {
             if !has_guard(&dir) {
                 continue;
             }
-            let Ok(launch) = dir.read_launch() else {
-                continue;
+            let launch = match dir.read_launch() {
+                Ok(launch) => launch,
+                Err(error) => {
+                    warn!(dir = %dir.path().display(), %error, "can't adopt a running Envoy process: can't read its launch file");
+                    continue;
+                }
             };
             if desired.may_include(&launch.ir_key) {
                 let ir_key = launch.ir_key.clone();

@@ -1,7 +1,8 @@
 //! Port ownership on this host: two Envoys on one port would share its connections, each with only half of the routes.
 
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::core::v3::address::Address;
@@ -32,11 +33,11 @@ pub struct PortOwners {
 impl PortOwners {
     /// Loads the owners that an earlier agent saved in this state directory.
     pub fn read(state_dir: PathBuf) -> Self {
-        let text = std::fs::read(state_dir.join(FILE)).unwrap_or_default();
-        Self {
-            owners: serde_json::from_slice(&text).unwrap_or_default(),
-            state_dir,
-        }
+        let owners = load(&state_dir).unwrap_or_else(|error| {
+            warn!(%error, "can't read the saved port assignments; a port that several Gateways use may change its owner");
+            BTreeMap::new()
+        });
+        Self { owners, state_dir }
     }
 
     /// Removes from `snapshots` the listeners whose port another fleet owns. A fleet keeps a port as long as it uses
@@ -74,6 +75,15 @@ impl PortOwners {
     fn save(&self) -> anyhow::Result<()> {
         let content = serde_json::to_vec(&self.owners)?;
         replace(&self.state_dir, FILE, &content)
+    }
+}
+
+/// The saved owners; none if no agent has saved any.
+fn load(state_dir: &Path) -> anyhow::Result<BTreeMap<Port, Arc<str>>> {
+    match std::fs::read(state_dir.join(FILE)) {
+        Ok(content) => Ok(serde_json::from_slice(&content)?),
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(BTreeMap::new()),
+        Err(error) => Err(error.into()),
     }
 }
 

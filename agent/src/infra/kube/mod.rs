@@ -240,7 +240,10 @@ impl EventLoop {
             () = changed(&mut self.latest) => self.on_translation(),
             () = changed(&mut self.leadership) => {}
             Some(ended) = self.actions.join_next_with_id() => self.on_actions_ended(ended),
-            Some(Ok(result)) = self.rollout_lookups.join_next() => self.rollouts.done(result, Instant::now()),
+            Some(ended) = self.rollout_lookups.join_next() => match ended {
+                Ok(result) => self.rollouts.done(result, Instant::now()),
+                Err(error) => tracing::error!(%error, "internal error while looking up why proxies don't start"),
+            },
             () = sleep_until(wake_at) => {}
         }
     }

@@ -1,6 +1,7 @@
 //! The last valid content of each file, saved in the state directory, so that an agent that starts with a broken file
 //! can use what an earlier agent read from it.
 
+use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
 use tracing::warn;
@@ -23,7 +24,14 @@ impl LastValidFiles {
 
     /// The last valid content of `path`.
     pub(super) fn load(&self, path: &Path) -> Option<Vec<u8>> {
-        std::fs::read(self.folder.as_ref()?.join(name(path))).ok()
+        match std::fs::read(self.folder.as_ref()?.join(name(path))) {
+            Ok(content) => Some(content),
+            Err(error) if error.kind() == ErrorKind::NotFound => None,
+            Err(error) => {
+                warn!(path = %path.display(), %error, "can't read the last valid copy of the file; the agent can't fall back to it");
+                None
+            }
+        }
     }
 
     /// Saves the content of `path`.
@@ -36,8 +44,11 @@ impl LastValidFiles {
 
     /// Deletes the copy of a file that is gone.
     pub(super) fn remove(&self, path: &Path) {
-        if let Some(folder) = &self.folder {
-            drop(std::fs::remove_file(folder.join(name(path))));
+        if let Some(folder) = &self.folder
+            && let Err(error) = std::fs::remove_file(folder.join(name(path)))
+            && error.kind() != ErrorKind::NotFound
+        {
+            warn!(path = %path.display(), %error, "can't delete the saved copy of the removed file from the state directory");
         }
     }
 }

@@ -199,7 +199,15 @@ async fn read(client: &Client, watched: &WatchedKind, key: &ObjectKey, health: &
         namespace: Some(Arc::clone(&key.namespace)),
     };
     let api = watched.api::<UntypedObject>(client, watched.fixed_version()?, &source);
-    match tokio::time::timeout(READ_TIMEOUT, api.get(&key.name)).await.ok()? {
+    let Ok(response) = tokio::time::timeout(READ_TIMEOUT, api.get(&key.name)).await else {
+        let message = format!(
+            "no response to a request for a Secret within {} s",
+            READ_TIMEOUT.as_secs()
+        );
+        health.record_failure(&source, WatchFailure::Failing(message));
+        return None;
+    };
+    match response {
         Ok(raw) => {
             health.record_success(&source);
             decode(watched, raw.value)
