@@ -25,31 +25,38 @@ pub fn write(path: &Path, texts: &BundleFiles, seconds: u64) -> Result<(), Failu
             format!("{} can't be written: {error}", path.display()),
         )
     };
-    let mut options = OpenOptions::new();
-    options.write(true).create_new(true);
-    #[cfg(unix)]
-    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
-    let file = options.open(path).map_err(failed)?;
+    let file = create_private_file(path).map_err(failed)?;
     let mut archive = tar::Builder::new(GzEncoder::new(file, Compression::default()));
-    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-    let folder = name
-        .split('.')
-        .next()
-        .filter(|name| !name.is_empty())
-        .unwrap_or("bundle");
-    let mut add = |name: &str, text: &str| {
+
+    let folder = folder_name(path);
+    for (name, text) in texts {
         let mut header = tar::Header::new_gnu();
         header.set_size(text.len() as u64);
         header.set_mode(0o600);
         header.set_mtime(seconds);
-        archive.append_data(&mut header, format!("{folder}/{name}"), text.as_bytes())
-    };
-    texts
-        .iter()
-        .try_for_each(|(name, text)| add(name, text))
-        .map_err(failed)?;
+        archive
+            .append_data(&mut header, format!("{folder}/{name}"), text.as_bytes())
+            .map_err(failed)?;
+    }
+
     archive.into_inner().and_then(GzEncoder::finish).map_err(failed)?;
     Ok(())
+}
+
+/// Creates a file that only its owner may read. Fails if it exists.
+fn create_private_file(path: &Path) -> std::io::Result<File> {
+    let mut options = OpenOptions::new();
+    options.write(true).create_new(true);
+    #[cfg(unix)]
+    std::os::unix::fs::OpenOptionsExt::mode(&mut options, 0o600);
+    options.open(path)
+}
+
+/// The folder that the archive `path` unpacks to: its file name without any extension.
+fn folder_name(path: &Path) -> &str {
+    let file_name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    let stem = file_name.split('.').next().unwrap_or_default();
+    if stem.is_empty() { "bundle" } else { stem }
 }
 
 /// Reads the files in the archive `path`.

@@ -66,9 +66,11 @@ impl BundleContents {
     }
 
     /// Adds a document, or records why it is missing.
-    pub(crate) fn add_document<T: Serialize>(&mut self, name: &str, answer: Result<&T, Failure>) {
+    pub(crate) fn add_document<T: Serialize>(&mut self, name: &str, answer: Result<T, Failure>) {
         match answer.map(serde_json::to_value) {
-            Ok(Ok(document)) => drop(self.documents.insert(name.to_owned(), document)),
+            Ok(Ok(document)) => {
+                self.documents.insert(name.to_owned(), document);
+            }
             Ok(Err(error)) => self.record_missing(name, error.to_string()),
             Err(failure) => self.record_missing(name, failure.to_string()),
         }
@@ -86,33 +88,23 @@ impl BundleContents {
             documents,
             mut missing,
         } = self;
-        let mut texts = BundleFiles::new();
-        let placeholders = &mut Placeholders::default();
-        let in_clear = from_files.unwrap_or_else(|| decoded(objects.iter().map(|(kind, it)| (*kind, it))).collect());
-        let before = object_states(in_clear, configuration.as_ref(), namespace, at);
+        let resources_in_clear = from_files.unwrap_or_else(|| decoded(&objects).collect());
+        let states_before = object_states(resources_in_clear, configuration.as_ref(), namespace, at);
 
         // Objects come first: messages are searched for the values that were redacted from them.
+        let placeholders = &mut Placeholders::default();
         objects::redact(&mut objects, placeholders);
+        let mut texts = object_lists(&objects);
+
         if let Some(configuration) = &mut configuration {
             fields::redact(configuration, placeholders);
             texts.insert(CONFIGURATION.to_owned(), pretty_json(configuration));
         }
         if let Some(mut bootstraps) = bootstraps {
-            bootstraps
-                .values_mut()
-                .for_each(|bootstrap| fields::redact(bootstrap, placeholders));
-            texts.insert(BOOTSTRAPS.to_owned(), pretty_json(&bootstraps));
-        }
-        for kind in ObjectKind::ALL {
-            let items: Vec<&Value> = objects
-                .iter()
-                .filter(|(of, _)| of == kind)
-                .map(|(_, object)| object)
-                .collect();
-            if !items.is_empty() {
-                let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
-                texts.insert(format!("{OBJECTS}/{}.json", kind.names().plural), pretty_json(&list));
+            for bootstrap in bootstraps.values_mut() {
+                fields::redact(bootstrap, placeholders);
             }
+            texts.insert(BOOTSTRAPS.to_owned(), pretty_json(&bootstraps));
         }
         for (name, mut document) in documents {
             messages::redact(&mut document, placeholders);
@@ -124,35 +116,40 @@ impl BundleContents {
         for (pod, log) in agent_logs {
             texts.insert(format!("control-plane/{pod}.log"), logs::of_agent(&log, placeholders));
         }
-        for item in missing.iter_mut() {
+        for item in &mut missing {
             item.why = redact_text(&item.why);
         }
 
-        let recorded = decoded(objects.iter().map(|(kind, it)| (*kind, it)))
-            .map(as_redacted)
-            .collect();
-        let after = object_states(recorded, configuration.as_ref(), namespace, at);
-        let altered: BTreeSet<_> = before
-            .symmetric_difference(&after)
-            .map(|(object, _)| object.clone())
-            .collect();
-        let subject = |[kind, namespace, name]: [String; 3]| ReportedObject {
-            kind,
-            namespace,
-            name,
-            generation: None,
-            origin: None,
-        };
+        let redacted_resources = decoded(&objects).map(as_redacted).collect();
+        let states_after = object_states(redacted_resources, configuration.as_ref(), namespace, at);
         RedactedBundle {
             texts,
             missing,
-            altered: altered.into_iter().map(subject).collect(),
+            altered: objects_with_another_state(&states_before, &states_after),
         }
     }
 }
 
+/// The files of the objects: one Kubernetes List for each kind that has any.
+fn object_lists(objects: &[(ObjectKind, Value)]) -> BundleFiles {
+    let mut files = BundleFiles::new();
+    for kind in ObjectKind::ALL {
+        let items: Vec<&Value> = objects
+            .iter()
+            .filter(|(object_kind, _)| object_kind == kind)
+            .map(|(_, object)| object)
+            .collect();
+        if !items.is_empty() {
+            let list = json!({"apiVersion": "v1", "kind": "List", "items": items});
+            files.insert(format!("{OBJECTS}/{}.json", kind.names().plural), pretty_json(&list));
+        }
+    }
+    files
+}
+
 /// The text of a JSON file.
 pub(crate) fn pretty_json(document: &impl Serialize) -> String {
+    // The documents are JSON values or plain data with strings as keys, which always serialize.
     serde_json::to_string_pretty(document).unwrap_or_default() + "\n"
 }
 
@@ -168,33 +165,55 @@ pub(super) fn as_redacted(object: AnyObject) -> AnyObject {
     }
 }
 
-fn decoded<'v>(manifests: impl Iterator<Item = (ObjectKind, &'v Value)>) -> impl Iterator<Item = AnyObject> {
-    manifests.filter_map(|(kind, manifest)| decode::object(kind, manifest).ok())
+/// The valid objects among `manifests`. One that redaction makes invalid loses its state, and is reported as altered.
+fn decoded(manifests: &[(ObjectKind, Value)]) -> impl Iterator<Item = AnyObject> {
+    manifests
+        .iter()
+        .filter_map(|(kind, manifest)| decode::object(*kind, manifest).ok())
 }
 
-/// The kind, namespace and name of each object, with its state and finding code.
+/// The parts of an object's row in `status` that redaction should leave unchanged.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ObjectState {
+    /// The object, without its generation and its file.
+    object: ReportedObject,
+    state_and_code: String,
+}
+
+/// The states that `resources` get from a control plane with `configuration` in `namespace`, at the time `at`.
 fn object_states(
     mut resources: Resources,
     configuration: Option<&Value>,
     namespace: &str,
     at: Timestamp,
-) -> BTreeSet<([String; 3], String)> {
+) -> BTreeSet<ObjectState> {
     resources.set_now(at);
-    let read = configuration.and_then(|it| offline::configuration_in(CONFIGURATION, &it.to_string()).ok());
+    // The states are only compared with each other. An invalid configuration is reported when the bundle is opened.
+    let configuration = configuration.and_then(|json| offline::configuration_in(CONFIGURATION, &json.to_string()).ok());
     let settings = Config {
         controller_namespace: namespace.to_owned(),
-        ..read.unwrap_or_default().settings
+        ..configuration.unwrap_or_default().settings
     };
     let outcome = pipeline::run(&resources, &settings, &mut pipeline::Cache::default());
-    let rows = status(
-        &ExplainContext::new(&outcome, &Sources::default(), None),
-        &Filter::default(),
-    )
-    .items
-    .into_iter();
-    rows.map(|row| {
-        let state = format!("{} {}", row.state.name(), row.code.unwrap_or_default());
-        ([row.object.kind, row.object.namespace, row.object.name], state)
-    })
-    .collect()
+    let sources = Sources::default();
+    let list = status(&ExplainContext::new(&outcome, &sources, None), &Filter::default());
+
+    let mut states = BTreeSet::new();
+    for row in list.items {
+        states.insert(ObjectState {
+            state_and_code: format!("{} {}", row.state.name(), row.code.unwrap_or_default()),
+            object: ReportedObject {
+                generation: None,
+                origin: None,
+                ..row.object
+            },
+        });
+    }
+    states
+}
+
+/// The objects whose states differ between `before` and `after`, each once.
+fn objects_with_another_state(before: &BTreeSet<ObjectState>, after: &BTreeSet<ObjectState>) -> Vec<ReportedObject> {
+    let objects: BTreeSet<&ReportedObject> = before.symmetric_difference(after).map(|state| &state.object).collect();
+    objects.into_iter().cloned().collect()
 }

@@ -26,7 +26,7 @@ use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::facts::{ExplainContext, concern};
 use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::graph::{Graph, Node};
+use gateway_shared::reports::graph::Graph;
 use gateway_shared::reports::proxies::{GatewaySelector, ProxyList};
 use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::report::{Recording, Report, ReportedObject};
@@ -36,6 +36,7 @@ use gateway_shared::resources::{Resources, decode};
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
 use gateway_shared::translate::secrets::redacted::redacted;
+use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
@@ -51,6 +52,12 @@ use crate::exit::{Exit, Failure};
 use crate::offline::{self, Configuration};
 
 const WITH_PROXIES: &str = "to include them, create the bundle with `bundle --with-proxies`";
+
+/// One file of the folder [`OBJECTS`].
+#[derive(Deserialize)]
+struct ObjectList {
+    items: Vec<Value>,
+}
 
 /// An archive that can be queried.
 pub struct SupportBundle {
@@ -80,19 +87,15 @@ impl SupportBundle {
     pub fn open(path: &Path) -> Result<Self, Failure> {
         let texts = archive::read(path)?;
         let name = path.display().to_string();
-        let metadata = texts
-            .get(METADATA)
-            .and_then(|text| serde_json::from_str::<Recording>(text).ok());
-        let metadata = metadata.ok_or_else(|| {
-            Failure::new(
-                Exit::BadInput,
-                format!("{name} is not a support bundle created by `kubectl gateway bundle`"),
-            )
-        })?;
-        let configuration = texts
-            .get(CONFIGURATION)
-            .map(|text| offline::configuration_in(&format!("{name}: {CONFIGURATION}"), text));
-        let mut configuration = configuration.transpose()?.unwrap_or_default();
+        let Some(Ok(metadata)) = texts.get(METADATA).map(|text| serde_json::from_str::<Recording>(text)) else {
+            let message = format!("{name} is not a support bundle created by `kubectl gateway bundle`");
+            return Err(Failure::new(Exit::BadInput, message));
+        };
+
+        let mut configuration = match texts.get(CONFIGURATION) {
+            Some(text) => offline::configuration_in(&format!("{name}: {CONFIGURATION}"), text)?,
+            None => Configuration::default(),
+        };
         configuration.settings.input_lacks_control_plane = true;
         configuration
             .settings
@@ -109,47 +112,37 @@ impl SupportBundle {
 
     /// Parses one of the archive's JSON files.
     fn document<T: DeserializeOwned>(&self, file: &str) -> Result<Option<T>, Failure> {
-        let read = |text| serde_json::from_str(text);
-        let bad = |error| Failure::new(Exit::BadInput, format!("{}: {file} can't be read: {error}", self.name));
-        self.texts.get(file).map(|text| read(text).map_err(bad)).transpose()
+        let Some(text) = self.texts.get(file) else {
+            return Ok(None);
+        };
+        serde_json::from_str(text)
+            .map(Some)
+            .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {file} can't be read: {error}", self.name)))
     }
 
     /// The error for data that the archive lacks, with the recorded reasons as hints.
     fn missing_error(&self, what: &str) -> Failure {
-        let failure = Failure::new(Exit::Undetermined, format!("{} doesn't contain {what}", self.name));
-        self.metadata.missing.iter().fold(failure, |failure, it| {
-            failure.hint(format!("not collected: {}: {}", it.what, it.why))
-        })
+        let mut failure = Failure::new(Exit::Undetermined, format!("{} doesn't contain {what}", self.name));
+        for item in &self.metadata.missing {
+            failure = failure.hint(format!("not collected: {}: {}", item.what, item.why));
+        }
+        failure
     }
 
     /// The objects, with the clock and the versions of the proxies as they were when the archive was made.
     fn objects(&self) -> Resources {
-        let lists = self.texts.iter().filter(|(name, _)| name.starts_with(OBJECTS));
-        let lists = lists.filter_map(|(_, text)| serde_json::from_str::<Value>(text).ok());
-        let items = lists.filter_map(|mut list| match list.get_mut("items")?.take() {
-            Value::Array(items) => Some(items),
-            _ => None,
-        });
-        let objects = items.flatten().filter_map(|item| {
-            let kind = ObjectKind::named(item.get("kind")?.as_str()?)?;
-            decode::object(kind, &item).ok().map(as_redacted)
-        });
-        let mut resources: Resources = objects.collect();
+        let mut objects = Vec::new();
+        for file in self.texts.keys().filter(|file| file.starts_with(OBJECTS)) {
+            if let Ok(Some(list)) = self.document::<ObjectList>(file) {
+                objects.extend(list.items.iter().filter_map(decode_archived_object));
+            }
+        }
+        let mut resources: Resources = objects.into_iter().collect();
         resources.set_now(self.metadata.at);
-        let proxies = self
-            .document::<ProxyList>(PROXIES)
-            .ok()
-            .flatten()
-            .into_iter()
-            .flat_map(|list| list.items);
-        let versions = proxies.flat_map(|proxy| {
-            let version = proxy.envoy.as_deref().and_then(EnvoyVersion::parse);
-            proxy
-                .gateways
-                .into_iter()
-                .filter_map(move |gateway| Some((gateway, version?)))
-        });
-        resources.set_older_proxies(Arc::new(versions.collect()));
+
+        let proxies = self.document::<ProxyList>(PROXIES).ok().flatten();
+        let versions = proxies.map(envoy_versions).unwrap_or_default();
+        resources.set_older_proxies(Arc::new(versions.into_iter().collect()));
         resources
     }
 
@@ -165,9 +158,11 @@ impl SupportBundle {
 
     /// The translation result, or an error if the archive has no objects, for queries that need them.
     fn require_objects(&self) -> Result<&PipelineOutput, Failure> {
-        Some(self.outcome())
-            .filter(|outcome| !outcome.resources.is_empty())
-            .ok_or_else(|| self.missing_error("objects"))
+        let outcome = self.outcome();
+        if outcome.resources.is_empty() {
+            return Err(self.missing_error("objects"));
+        }
+        Ok(outcome)
     }
 
     /// The Gateways that a query selects.
@@ -185,19 +180,23 @@ impl SupportBundle {
         keys: impl Iterator<Item = &'k String>,
     ) -> Result<Vec<Arc<str>>, Failure> {
         let outcome = self.outcome();
-        let planned = gateways
-            .fleets(&ExplainContext::new(outcome, &Sources::default(), None))
-            .into_iter()
-            .map(|(key, _)| key);
-        let by_key = keys
-            .collect::<BTreeSet<_>>()
-            .into_iter()
-            .filter(|key| gateways.has(&key_of(key), &outcome.resources));
-        let fleets: Vec<Arc<str>> = planned.chain(by_key.map(|key| key.as_str().into())).collect();
-        match gateways.named().filter(|_| fleets.is_empty()) {
-            Some(key) => Err(self.missing_error(&format!("a served Gateway {key}"))),
-            None => Ok(fleets),
+        let sources = Sources::default();
+        let translated = gateways.fleets(&ExplainContext::new(outcome, &sources, None));
+        let mut fleets: Vec<Arc<str>> = translated.into_iter().map(|(key, _)| key).collect();
+
+        let distinct_keys: BTreeSet<&String> = keys.collect();
+        for key in distinct_keys {
+            if gateways.has(&parse_key(key), &outcome.resources) {
+                fleets.push(key.as_str().into());
+            }
         }
+
+        if fleets.is_empty()
+            && let Some(key) = gateways.named()
+        {
+            return Err(self.missing_error(&format!("a served Gateway {key}")));
+        }
+        Ok(fleets)
     }
 
     /// The archive's configuration, and the result of translating its objects.
@@ -217,15 +216,14 @@ impl SupportBundle {
 
     /// The names of the proxies that a query selects.
     fn proxy_names(&self, gateway: &str, selector: &str, proxy: &str) -> Result<BTreeSet<String>, Failure> {
-        let all = self
-            .proxies(ProxiesRequest {
-                gateway: gateway.to_owned(),
-                selector: selector.to_owned(),
-            })?
-            .items;
-        let names: BTreeSet<String> = all
+        let of_gateways = self.proxies(ProxiesRequest {
+            gateway: gateway.to_owned(),
+            selector: selector.to_owned(),
+        })?;
+        let names: BTreeSet<String> = of_gateways
+            .items
             .into_iter()
-            .map(|it| it.name)
+            .map(|row| row.name)
             .filter(|name| proxy.is_empty() || name == proxy)
             .collect();
         if names.is_empty() {
@@ -241,25 +239,25 @@ impl SupportBundle {
     /// # Errors
     /// When the archive was made without logs, or is damaged.
     pub fn logs(&self, request: &LogsRequest) -> Result<Vec<LogLines>, Failure> {
-        let others = request
-            .target
-            .as_ref()
-            .map(|target| self.unrelated_proxies(target))
-            .transpose()?
-            .unwrap_or_default();
-        let tail = usize::try_from(request.tail).unwrap_or(usize::MAX);
-        let last_lines = |(file, log): (&String, &String)| {
-            let proxy = file
-                .strip_prefix(LOGS)
-                .filter(|proxy| !others.contains(*proxy))?
-                .to_owned();
-            let older = log.lines().count().saturating_sub(tail);
-            Some(LogLines {
-                proxy,
-                lines: log.lines().skip(older).map(str::to_owned).collect(),
-            })
+        let unrelated = match &request.target {
+            Some(target) => self.unrelated_proxies(target)?,
+            None => BTreeSet::new(),
         };
-        let logs: Vec<LogLines> = self.texts.iter().filter_map(last_lines).collect();
+        let tail = usize::try_from(request.tail).unwrap_or(usize::MAX);
+
+        let mut logs = Vec::new();
+        for (file, log) in &self.texts {
+            if let Some(proxy) = file.strip_prefix(LOGS)
+                && !unrelated.contains(proxy)
+            {
+                let older_lines = log.lines().count().saturating_sub(tail);
+                logs.push(LogLines {
+                    proxy: proxy.to_owned(),
+                    lines: log.lines().skip(older_lines).map(str::to_owned).collect(),
+                });
+            }
+        }
+
         if logs.is_empty() {
             Err(self.missing_error("proxy logs").hint(WITH_PROXIES))
         } else {
@@ -270,25 +268,26 @@ impl SupportBundle {
     /// The proxies that are known to have nothing to do with `target`.
     fn unrelated_proxies(&self, target: &Target) -> Result<BTreeSet<String>, Failure> {
         let outcome = self.require_objects()?;
-        let sources = Sources::default();
-        let kind = parse_type_and_name(&target.kind, None).0;
+        let (kind, _) = parse_type_and_name(&target.kind, None);
         let key = ObjectKey::new(&target.namespace, target.name());
-        outcome
-            .resources
-            .get(kind.kind(), &key)
-            .ok_or_else(|| self.missing_error(&format!("a {} {key}", kind.kind())))?;
-        let fleets = concern::of_objects(&ExplainContext::new(outcome, &sources, None), [(kind, key)]);
-        let is_selected = |name: &String| {
-            outcome
-                .translation
-                .gateway(&key_of(name))
-                .is_some_and(|it| fleets.contains_key(&it.ir_key))
+        if outcome.resources.get(kind.kind(), &key).is_none() {
+            return Err(self.missing_error(&format!("a {} {key}", kind.kind())));
+        }
+
+        let sources = Sources::default();
+        let related_fleets = concern::of_objects(&ExplainContext::new(outcome, &sources, None), [(kind, key)]);
+        let is_related_gateway = |name: &String| {
+            let gateway = outcome.translation.gateway(&parse_key(name));
+            gateway.is_some_and(|gateway| related_fleets.contains_key(&gateway.ir_key))
         };
-        let all = self.proxies(ProxiesRequest::default())?.items.into_iter();
-        Ok(all
-            .filter(|proxy| !proxy.gateways.iter().any(is_selected))
-            .map(|proxy| proxy.name)
-            .collect())
+
+        let mut unrelated = BTreeSet::new();
+        for proxy in self.proxies(ProxiesRequest::default())?.items {
+            if !proxy.gateways.iter().any(is_related_gateway) {
+                unrelated.insert(proxy.name);
+            }
+        }
+        Ok(unrelated)
     }
 
     /// The traffic stats for the seconds before the archive was made.
@@ -299,6 +298,36 @@ impl SupportBundle {
         self.document(TRAFFIC)?
             .ok_or_else(|| self.missing_error("traffic statistics"))
     }
+
+    /// The recorded report for `question`, or else one that is made from the archived objects.
+    fn explain_object(
+        &self,
+        question: &ExplainQuery,
+        recorded_reports: &[Report],
+        context: &ExplainContext<'_>,
+    ) -> Result<Report, Failure> {
+        let ExplainQuery { kind, key, all } = question;
+        let subject = context.subject_of(*kind, &resolve(context, *kind, key));
+        let recorded = recorded_reports
+            .iter()
+            .find(|report| is_same_object(&report.object, &subject));
+
+        if let Some(recorded) = recorded.cloned() {
+            // The report was recorded with all layers, and `Report::new` applies `--all` to them.
+            return Ok(Report {
+                became: recorded.became,
+                policies: recorded.policies,
+                source: recorded.source,
+                ..Report::new(recorded.object, recorded.layers, *all)
+            });
+        }
+        // Archives don't hold extension resources, so it is unknown whether the object existed.
+        if *kind == EXTENSION {
+            return Err(self.missing_error(&format!("an explanation of {subject}")));
+        }
+        self.require_objects()?;
+        Ok(explain(question, context))
+    }
 }
 
 impl Queries for SupportBundle {
@@ -306,33 +335,9 @@ impl Queries for SupportBundle {
         let recorded_reports: Vec<Report> = self.document(REPORTS)?.unwrap_or_default();
         let sources = Sources::default();
         let context = ExplainContext::new(self.outcome(), &sources, None);
-        let answer = |question: &ExplainQuery| {
-            let ExplainQuery { kind, key, all } = question;
-            let key = resolve(&context, *kind, key);
-            let subject = context.subject_of(*kind, &key);
-            let is_it = |report: &&Report| report.object.kind == subject.kind && report.object.key() == subject.key();
-            match recorded_reports.iter().find(is_it).cloned() {
-                Some(Report {
-                    object,
-                    layers,
-                    became,
-                    policies,
-                    source,
-                    ..
-                }) => Ok(Report {
-                    became,
-                    policies,
-                    source,
-                    ..Report::new(object, layers, *all)
-                }),
-                // Archives don't hold extension resources, so it is unknown whether the object existed.
-                None if *kind == EXTENSION => Err(self.missing_error(&format!("an explanation of {subject}"))),
-                None => self.require_objects().map(|_| explain(question, &context)),
-            }
-        };
         local::questions(questions, &self.configuration.settings)?
             .iter()
-            .map(answer)
+            .map(|question| self.explain_object(question, &recorded_reports, &context))
             .collect()
     }
 
@@ -344,49 +349,44 @@ impl Queries for SupportBundle {
             at_once: _,
         } = &request;
         let filter = self.filter(targets, namespace.as_ref(), selector)?;
-        let was_listed = filter.objects.iter().all(|(kind, _)| kind.is_listed());
-        if let Some(list) = self.document::<StatusList>(STATUS)?.filter(|_| was_listed) {
+        // The recorded list has only the kinds that `status` shows by default.
+        let were_kinds_recorded = filter.objects.iter().all(|(kind, _)| kind.is_listed());
+        if let Some(list) = self.document::<StatusList>(STATUS)?
+            && were_kinds_recorded
+        {
             return Ok(list.only(&filter, &self.outcome().resources));
         }
+
         let sources = Sources::default();
-        Ok(status::status(
-            &ExplainContext::new(self.require_objects()?, &sources, None),
-            &filter,
-        ))
+        let context = ExplainContext::new(self.require_objects()?, &sources, None);
+        Ok(status::status(&context, &filter))
     }
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let sources = Sources::default();
-        let mut traced = local::trace(
-            &ExplainContext::new(self.require_objects()?, &sources, None),
-            request,
-            gateway,
-        )?;
+        let context = ExplainContext::new(self.require_objects()?, &sources, None);
+        let mut traced = local::trace(&context, request, gateway)?;
+
+        // With redacted values, another route may match than the one that the cause and the fix are about.
         if !traced.redacted.is_empty() {
-            // They are about a route that may not be the one that matches.
-            (traced.cause, traced.fix) = (None, Vec::new());
+            traced.cause = None;
+            traced.fix = Vec::new();
         }
-        let altered = self
-            .metadata
-            .altered
-            .iter()
-            .filter(|object| may_affect(object, &traced));
-        let notes: Vec<String> = altered
-            .map(|object| format!("redaction changes the status of {object}"))
-            .collect();
-        traced.redacted.extend(notes);
+        for object in &self.metadata.altered {
+            if may_affect(object, &traced) {
+                traced
+                    .redacted
+                    .push(format!("redaction changes the status of {object}"));
+            }
+        }
         Ok(traced)
     }
 
     fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
         let gateways = self.gateways(&request.gateway, &request.selector)?;
         let mut list: ProxyList = self.document(PROXIES)?.ok_or_else(|| self.missing_error("proxies"))?;
-        list.items.retain(|proxy| {
-            proxy
-                .gateways
-                .iter()
-                .any(|name| gateways.has(&key_of(name), &self.outcome().resources))
-        });
+        let is_selected = |name: &String| gateways.has(&parse_key(name), &self.outcome().resources);
+        list.items.retain(|proxy| proxy.gateways.iter().any(is_selected));
         Ok(list)
     }
 
@@ -402,23 +402,25 @@ impl Queries for SupportBundle {
         let mut list: ResourceList = self
             .document(file)?
             .ok_or_else(|| self.missing_error("the proxies' configuration"))?;
-        let of_gateways = self
+        let selected_proxies = self
             .proxies(ProxiesRequest {
                 gateway: gateway.clone(),
                 selector: selector.clone(),
             })?
             .items;
-        let keys = list
-            .items
-            .iter()
-            .map(|item| &item.fleet)
-            .chain(of_gateways.iter().flat_map(|it| &it.gateways));
-        let fleets = self.fleets(&self.gateways(gateway, selector)?, keys)?;
+        let fleet_keys = list.items.iter().map(|item| &item.fleet);
+        let gateway_keys = selected_proxies.iter().flat_map(|row| &row.gateways);
+        let fleets = self.fleets(&self.gateways(gateway, selector)?, fleet_keys.chain(gateway_keys))?;
+
+        // An unresponsive proxy whose Gateway is unknown may belong to the selected ones.
         let all_proxies = self.proxies(ProxiesRequest::default())?.items;
-        let is_selected =
-            |name: &String| (proxy.is_empty() || name == proxy) && of_gateways.iter().any(|it| it.name == *name);
-        list.unknown
-            .retain(|silent| is_selected(&silent.proxy) || all_proxies.iter().all(|it| it.name != silent.proxy));
+        list.unknown.retain(|unresponsive| {
+            let name = &unresponsive.proxy;
+            let is_selected =
+                (proxy.is_empty() || name == proxy) && selected_proxies.iter().any(|row| row.name == *name);
+            let has_known_gateway = all_proxies.iter().any(|row| row.name == *name);
+            is_selected || !has_known_gateway
+        });
         list.items.retain(|item| {
             fleets.iter().any(|fleet| **fleet == item.fleet)
                 && (proxy.is_empty() || item.proxies.contains(proxy))
@@ -431,14 +433,12 @@ impl Queries for SupportBundle {
         &self,
         request: BootstrapRequest,
     ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
-        let all: BTreeMap<String, Value> = self
+        let mut by_proxy: BTreeMap<String, Value> = self
             .document(BOOTSTRAPS)?
             .ok_or_else(|| self.missing_error("bootstraps").hint(WITH_PROXIES))?;
         let selected = self.proxy_names(&request.gateway, &request.selector, &request.proxy)?;
-        Ok((
-            all.into_iter().filter(|(proxy, _)| selected.contains(proxy)).collect(),
-            Vec::new(),
-        ))
+        by_proxy.retain(|proxy, _| selected.contains(proxy));
+        Ok((by_proxy, Vec::new()))
     }
 
     fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
@@ -447,8 +447,9 @@ impl Queries for SupportBundle {
         }
         let mut list: LogLevelList = self.document(LEVELS)?.ok_or_else(|| self.missing_error("log levels"))?;
         let selected = self.proxy_names(&request.gateway, "", &request.proxy)?;
-        list.items.retain(|it| selected.contains(&it.proxy));
-        list.unknown.retain(|it| selected.contains(&it.proxy));
+        list.items.retain(|levels| selected.contains(&levels.proxy));
+        list.unknown
+            .retain(|unresponsive| selected.contains(&unresponsive.proxy));
         Ok(list)
     }
 
@@ -470,65 +471,48 @@ impl Queries for SupportBundle {
             selector,
         } = &request;
         let recorded_graph: Option<Graph> = self.document(GRAPH)?;
-        if self.outcome().resources.is_empty() && targets.is_empty() && namespace.is_none() && selector.is_empty() {
+        let is_unfiltered = targets.is_empty() && namespace.is_none() && selector.is_empty();
+        if self.outcome().resources.is_empty() && is_unfiltered {
             return recorded_graph.ok_or_else(|| self.missing_error("a graph"));
         }
+
         let outcome = self
             .require_objects()
             .map_err(|failure| failure.hint("only the full graph is available: use -A without other filters"))?;
         let filter = self.filter(targets, namespace.as_ref(), selector)?;
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
-        let mut drawn = local::graph(&context, &filter, *limit);
-        let recorded_graph = recorded_graph.unwrap_or_default();
-        let recorded_nodes = recorded_graph.by_id();
-        for node in &mut drawn.nodes {
-            if let Some(Node {
-                state,
-                layer,
-                why,
-                code,
-                ..
-            }) = recorded_nodes.get(node.id.as_str())
-            {
-                (node.state, node.layer) = (*state, *layer);
-                (node.why, node.code) = (why.clone(), code.clone());
-            }
+        let mut graph = local::graph(&context, &filter, *limit);
+        if let Some(recorded_graph) = &recorded_graph {
+            copy_node_states(recorded_graph, &mut graph);
         }
-        Ok(drawn)
+        Ok(graph)
     }
 
     /// Previews applying `objects` to the archived state. Redacted values are assumed to be unchanged.
     fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
         let resources = &self.require_objects()?.resources;
-        let mut is_assumed = false;
-        let comparable = |object: &AnyObject| {
-            if let AnyObject::Secret(secret) = object {
-                let there = resources.secrets().get(&object.key());
-                return there
-                    .is_none_or(|there| there.data != redacted(secret).data)
-                    .then(|| object.clone());
+        let mut compared = Vec::new();
+        let mut assumes_secrets = false;
+        let mut assumes_redacted_values = false;
+        for object in objects {
+            if is_archived_secret(object, resources) {
+                assumes_secrets = true;
+            } else {
+                let (aligned, has_redacted_values) = with_archived_placeholders(object, resources);
+                assumes_redacted_values |= has_redacted_values;
+                compared.push(aligned);
             }
-            let recorded = resources
-                .get(object.kind(), &object.key())
-                .and_then(|it| it.manifest().ok());
-            let mut manifest = object.manifest().unwrap_or_default();
-            is_assumed |= recorded.is_some_and(|recorded| align(object.row(), &mut manifest, &recorded));
-            Some(decode::object(object.row(), &manifest).unwrap_or_else(|_| object.clone()))
-        };
-        let compared: Vec<AnyObject> = objects.iter().filter_map(comparable).collect();
-        let mut preview = preview(
-            resources,
-            &compared,
-            &self.configuration.settings,
-            &VisibleObjects::Everything,
-        );
-        if compared.len() < objects.len() {
+        }
+
+        let settings = &self.configuration.settings;
+        let mut preview = preview(resources, &compared, settings, &VisibleObjects::Everything);
+        if assumes_secrets {
             preview
                 .assumed
                 .push("Secret values are unchanged: the bundle doesn't have them".to_owned());
         }
-        if is_assumed {
+        if assumes_redacted_values {
             preview
                 .assumed
                 .push("redacted values are unchanged: the bundle doesn't have them".to_owned());
@@ -554,23 +538,84 @@ impl Queries for SupportBundle {
     }
 }
 
+/// Decodes an object of the archive. `None` for an extension resource, which isn't translated, and for an invalid
+/// object. The agent didn't serve that either, or else the metadata lists it as altered by redaction.
+fn decode_archived_object(manifest: &Value) -> Option<AnyObject> {
+    let kind = ObjectKind::named(manifest.get("kind")?.as_str()?)?;
+    decode::object(kind, manifest).ok().map(as_redacted)
+}
+
+/// The Envoy version of each proxy that has a known one, once for each of its Gateways.
+fn envoy_versions(proxies: ProxyList) -> Vec<(String, EnvoyVersion)> {
+    let mut versions = Vec::new();
+    for proxy in proxies.items {
+        if let Some(version) = proxy.envoy.as_deref().and_then(EnvoyVersion::parse) {
+            versions.extend(proxy.gateways.into_iter().map(|gateway| (gateway, version)));
+        }
+    }
+    versions
+}
+
+/// Gives the nodes of `graph` the states that they have in `recorded`.
+fn copy_node_states(recorded: &Graph, graph: &mut Graph) {
+    let recorded_nodes = recorded.by_id();
+    for node in &mut graph.nodes {
+        if let Some(recorded_node) = recorded_nodes.get(node.id.as_str()) {
+            node.state = recorded_node.state;
+            node.layer = recorded_node.layer;
+            node.why = recorded_node.why.clone();
+            node.code = recorded_node.code.clone();
+        }
+    }
+}
+
+/// Whether `object` is a Secret that, once redacted, has the data of the one in `archived`.
+fn is_archived_secret(object: &AnyObject, archived: &Resources) -> bool {
+    let AnyObject::Secret(secret) = object else {
+        return false;
+    };
+    let archived_secret = archived.secrets().get(&object.key());
+    archived_secret.is_some_and(|archived_secret| archived_secret.data == redacted(secret).data)
+}
+
+/// `object` with the placeholders of its archived version, and whether it got any. If that fails, `object` is compared
+/// as it is, which can only show more changes.
+fn with_archived_placeholders(object: &AnyObject, archived: &Resources) -> (AnyObject, bool) {
+    if matches!(object, AnyObject::Secret(_)) {
+        return (object.clone(), false);
+    }
+    let archived_object = archived.get(object.kind(), &object.key());
+    let archived_manifest = archived_object.and_then(|archived_object| archived_object.manifest().ok());
+
+    let mut manifest = object.manifest().unwrap_or_default();
+    let has_placeholders = match archived_manifest {
+        Some(archived_manifest) => align(object.row(), &mut manifest, &archived_manifest),
+        None => false,
+    };
+    let aligned = decode::object(object.row(), &manifest).unwrap_or_else(|_| object.clone());
+    (aligned, has_placeholders)
+}
+
+fn is_same_object(first: &ReportedObject, second: &ReportedObject) -> bool {
+    first.kind == second.kind && first.key() == second.key()
+}
+
 /// Whether `object` is a Route of the traced host, or another object in a namespace that the request passes.
 fn may_affect(object: &ReportedObject, traced: &Trace) -> bool {
-    let mut passed = traced
-        .considered
-        .iter()
-        .filter_map(|route| route.object.as_ref())
-        .chain(&traced.gateway);
+    let routes = traced.considered.iter().filter_map(|route| route.object.as_ref());
+    let mut on_the_way = routes.chain(&traced.gateway);
     if object.kind.ends_with("Route") {
-        return passed.any(|it| it.kind == object.kind && it.key() == object.key());
+        return on_the_way.any(|passed| is_same_object(passed, object));
     }
-    object.namespace.is_empty() || traced.gateway.is_none() || passed.any(|it| it.namespace == object.namespace)
+    object.namespace.is_empty()
+        || traced.gateway.is_none()
+        || on_the_way.any(|passed| passed.namespace == object.namespace)
 }
 
 /// Parses a `namespace/name` key.
-fn key_of(text: &str) -> ObjectKey {
-    text.split_once('/').map_or_else(
-        || ObjectKey::cluster(text),
-        |(namespace, name)| ObjectKey::new(namespace, name),
-    )
+fn parse_key(text: &str) -> ObjectKey {
+    match text.split_once('/') {
+        Some((namespace, name)) => ObjectKey::new(namespace, name),
+        None => ObjectKey::cluster(text),
+    }
 }

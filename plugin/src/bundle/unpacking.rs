@@ -35,7 +35,7 @@ pub(super) fn unpack(stream: impl Read) -> Result<BTreeMap<String, String>, Unpa
                 MAX_UNPACKED_BYTES >> 30
             )));
         }
-        // Its holes are not in the stream, so the limit doesn't add them up.
+        // The holes of a sparse file are not in the stream, so they would bypass the limit.
         if entry.header().entry_type().is_gnu_sparse() {
             return Err(Unreadable(io::Error::other("it contains a sparse file")));
         }
@@ -43,21 +43,31 @@ pub(super) fn unpack(stream: impl Read) -> Result<BTreeMap<String, String>, Unpa
             io::copy(&mut entry, &mut io::sink()).map_err(Unreadable)?;
             continue;
         }
-        let name = entry.path().map_err(Unreadable)?.to_string_lossy().into_owned();
-        let mut text = String::new();
-        let room = text.try_reserve_exact(usize::try_from(entry.size()).unwrap_or(usize::MAX));
-        room.map_err(|_| {
-            TooLarge(format!(
-                "{name}: there is not enough memory for its {} bytes",
-                entry.size()
-            ))
-        })?;
-        entry.read_to_string(&mut text).map_err(Unreadable)?;
-        let name = name.split_once('/').map_or(name.as_str(), |(_, name)| name).to_owned();
+        let path = entry.path().map_err(Unreadable)?.to_string_lossy().into_owned();
+        let text = read_text(&mut entry, &path)?;
+        let name = match path.split_once('/') {
+            Some((_folder, name)) => name,
+            None => &path,
+        };
         yaml::check_json(&text, MAX_JSON_VALUES).map_err(|limit| TooLarge(format!("{name}: {limit}")))?;
-        texts.insert(name, text);
+        texts.insert(name.to_owned(), text);
     }
     Ok(texts)
+}
+
+/// Reads the file `entry`. If there isn't enough memory, it fails instead of aborting the process.
+fn read_text(entry: &mut tar::Entry<'_, impl Read>, path: &str) -> Result<String, UnpackError> {
+    let size = entry.size();
+    let mut text = String::new();
+    if text
+        .try_reserve_exact(usize::try_from(size).unwrap_or(usize::MAX))
+        .is_err()
+    {
+        let why = format!("{path}: there is not enough memory for its {size} bytes");
+        return Err(UnpackError::TooLarge(why));
+    }
+    entry.read_to_string(&mut text).map_err(UnpackError::Unreadable)?;
+    Ok(text)
 }
 
 #[cfg(test)]
