@@ -69,26 +69,25 @@ pub(super) enum EventCause {
 }
 
 /// The problems that depend only on the translation. Only the leader reports them.
-pub(super) fn of_objects(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
-    let found = unenforced_policies(&outcome.resources, &outcome.translation).into_iter();
-    found
-        .map(|(object, text)| EventCause::NotEnforced {
+pub(super) fn policy_problems(outcome: &PipelineOutput) -> BTreeSet<EventCause> {
+    let mut problems = BTreeSet::new();
+    for (object, text) in unenforced_policies(&outcome.resources, &outcome.translation) {
+        problems.insert(EventCause::NotEnforced {
             object,
             text: text.into(),
-        })
-        .collect()
+        });
+    }
+    problems
 }
 
 /// The fleets whose proxies don't start. Only the leader reports them.
-pub(super) fn of_rollouts(live: &LiveFleets) -> impl Iterator<Item = EventCause> {
+pub(super) fn rollout_problems(live: &LiveFleets) -> impl Iterator<Item = EventCause> {
     live.iter().filter_map(|(key, fleet)| {
         let failure = fleet.rollout.as_ref()?;
-        let is_stuck = failure.stuck.is_some();
-        let text = failure.to_string().into();
         Some(EventCause::Rollout {
             ir_key: Arc::clone(key),
-            is_stuck,
-            text,
+            is_stuck: failure.stuck.is_some(),
+            text: failure.to_string().into(),
         })
     })
 }
@@ -102,53 +101,57 @@ pub(super) fn unenforced_rate_limits(outcome: &PipelineOutput, facts: &RateLimit
     };
     let text: Arc<str> =
         format!("spec.rateLimit.global: no rate limit service is connected, so requests {consequence}").into();
-    let places = PolicyAncestors {
+    let ancestors = PolicyAncestors {
         resources: &outcome.resources,
         translation: &outcome.translation,
     };
-    let written = outcome.resources.raw_objects().iter();
-    let limiting = written.filter(|object| configures_global_rate_limit(object) && !places.of(object).is_empty());
-    limiting
-        .map(|object| EventCause::NotEnforced {
-            object: object.id.clone(),
-            text: Arc::clone(&text),
-        })
-        .collect()
+
+    let mut problems = BTreeSet::new();
+    for policy in outcome.resources.raw_objects().iter() {
+        // A policy without ancestors applies to none of our Gateways.
+        if configures_global_rate_limit(policy) && !ancestors.of(policy).is_empty() {
+            problems.insert(EventCause::NotEnforced {
+                object: policy.id.clone(),
+                text: Arc::clone(&text),
+            });
+        }
+    }
+    problems
 }
 
-/// Rejected and held back configuration. The latter are the same on every replica, so only the leader
-/// (`is_leader`) reports them.
-pub(super) fn delivery_problems(
-    nodes: &[NodeDelivery],
-    outcome: &PipelineOutput,
-    is_leader: bool,
-) -> BTreeSet<EventCause> {
-    let mut complaints = BTreeSet::new();
+/// The configuration that this replica's proxies have rejected.
+pub(super) fn rejections(nodes: &[NodeDelivery]) -> BTreeSet<EventCause> {
+    let mut problems = BTreeSet::new();
     for node in nodes {
         for (kind, delivery) in &node.types {
             let Some(rejection) = &delivery.rejected else { continue };
-            let complaint = |resource, text: &str| EventCause::Rejected {
+            let problem = |resource, text: &str| EventCause::Rejected {
                 ir_key: Arc::clone(&node.node.ir_key),
                 kind: *kind,
                 resource,
                 text: text.into(),
             };
             if rejection.resources.is_empty() {
-                complaints.insert(complaint(None, &rejection.text));
+                problems.insert(problem(None, &rejection.text));
             }
-            let each = rejection.resources.iter();
-            complaints.extend(each.map(|it| complaint(Some(Arc::clone(&it.name)), &it.text)));
+            for resource in &rejection.resources {
+                problems.insert(problem(Some(Arc::clone(&resource.name)), &resource.text));
+            }
         }
     }
-    for (key, snapshot) in outcome.snapshots.iter().filter(|_| is_leader) {
-        if let Some(text) = snapshot.stale_reason() {
-            complaints.insert(EventCause::HeldBack {
-                ir_key: Arc::clone(key),
-                text: text.into(),
-            });
-        }
-    }
-    complaints
+    problems
+}
+
+/// The fleets whose new configuration is held back. They are the same on every replica, so only the leader reports
+/// them.
+pub(super) fn held_back_fleets(outcome: &PipelineOutput) -> impl Iterator<Item = EventCause> {
+    outcome.snapshots.iter().filter_map(|(key, snapshot)| {
+        let reason = snapshot.stale_reason()?;
+        Some(EventCause::HeldBack {
+            ir_key: Arc::clone(key),
+            text: reason.into(),
+        })
+    })
 }
 
 /// An Event to emit on one object.
@@ -173,10 +176,32 @@ impl PendingEvent {
 }
 
 impl EventCause {
-    /// The Events for this problem: on the object that caused it, if that can be proven, else on the fleet's
-    /// Gateways.
+    /// The Events for this problem, one for each object that it is reported on.
     pub(super) fn events(&self, outcome: &PipelineOutput) -> Vec<PendingEvent> {
-        let (ir_key, reason, note) = match self {
+        let note = truncate_note(self.note());
+        let mut events = Vec::new();
+        for regarding in self.objects(outcome) {
+            events.push(PendingEvent {
+                regarding,
+                reason: self.reason(),
+                note: note.clone(),
+            });
+        }
+        events
+    }
+
+    const fn reason(&self) -> &'static str {
+        match self {
+            Self::Rejected { .. } => "ConfigurationRejected",
+            Self::HeldBack { .. } => "ConfigurationHeldBack",
+            Self::NotEnforced { .. } => "NotEnforced",
+            Self::Rollout { is_stuck: true, .. } => "ProxyRolloutStuck",
+            Self::Rollout { is_stuck: false, .. } => "ProxyStartFailed",
+        }
+    }
+
+    fn note(&self) -> String {
+        match self {
             Self::Rejected {
                 ir_key,
                 kind,
@@ -187,70 +212,54 @@ impl EventCause {
                     Some(name) => format!("{kind:?} {name}"),
                     None => format!("resources of type {kind:?}"),
                 };
-                let note = format!(
-                    "The Envoy proxies of {ir_key} rejected {what} and keep their previous configuration: {text}"
-                );
-                (ir_key, "ConfigurationRejected", note)
+                format!("The Envoy proxies of {ir_key} rejected {what} and keep their previous configuration: {text}")
             }
-            Self::HeldBack { ir_key, text } => {
-                let note =
-                    format!("The new configuration can't be served; still serving the previous configuration: {text}");
-                (ir_key, "ConfigurationHeldBack", note)
+            Self::HeldBack { text, .. } => {
+                format!("The new configuration can't be served; still serving the previous configuration: {text}")
             }
-            Self::Rollout { ir_key, is_stuck, text } => {
-                let reason = if *is_stuck {
-                    "ProxyRolloutStuck"
-                } else {
-                    "ProxyStartFailed"
-                };
-                let note = truncate_note(format!("The Envoy proxies of {ir_key}: {text}"));
-                let objects = gateways(outcome, ir_key)
-                    .into_iter()
-                    .chain(envoy_proxy(outcome, ir_key));
-                return objects
-                    .map(|regarding| PendingEvent {
-                        regarding,
-                        reason,
-                        note: note.clone(),
-                    })
-                    .collect();
-            }
-            Self::NotEnforced { object, text } => {
-                let found = outcome.resources.raw_objects().with_id(object);
-                let uid = found.and_then(|found| found.metadata.uid.as_deref());
-                let mut regarding = reference(object.kind.names(), &object.key, uid);
-                if let Some((_, kind, name)) = split_extension_key(&object.key) {
-                    // An object of an extension server kind carries its own API version and kind.
-                    let version = found.and_then(|found| found.spec.get("apiVersion")?.as_str());
-                    regarding.api_version = version.map(str::to_owned);
-                    (regarding.kind, regarding.name) = (Some(kind.to_owned()), Some(name.to_owned()));
+            Self::NotEnforced { text, .. } => text.to_string(),
+            Self::Rollout { ir_key, text, .. } => format!("The Envoy proxies of {ir_key}: {text}"),
+        }
+    }
+
+    /// The objects that it is reported on: the one that caused it, if that can be proven, else the fleet's Gateways.
+    fn objects(&self, outcome: &PipelineOutput) -> Vec<ObjectReference> {
+        match self {
+            Self::Rejected { ir_key, text, .. } => match quoted_object(outcome, ir_key, text) {
+                Some(object) => vec![object],
+                None => gateways(outcome, ir_key),
+            },
+            Self::HeldBack { ir_key, .. } => gateways(outcome, ir_key),
+            Self::NotEnforced { object, .. } => vec![policy_reference(outcome, object)],
+            Self::Rollout { ir_key, .. } => {
+                let mut objects = gateways(outcome, ir_key);
+                if let Some(envoy_proxy) = envoy_proxy(outcome, ir_key) {
+                    objects.push(envoy_proxy);
                 }
-                return vec![PendingEvent {
-                    regarding,
-                    reason: "NotEnforced",
-                    note: truncate_note(text.to_string()),
-                }];
+                objects
             }
-        };
-        let note = truncate_note(note);
-        let cause = match self {
-            Self::Rejected { text, .. } => cause(outcome, ir_key, text),
-            Self::HeldBack { .. } | Self::Rollout { .. } | Self::NotEnforced { .. } => None,
-        };
-        let regarding = cause.map_or_else(|| gateways(outcome, ir_key), |cause| vec![cause]);
-        regarding
-            .into_iter()
-            .map(|regarding| PendingEvent {
-                regarding,
-                reason,
-                note: note.clone(),
-            })
-            .collect()
+        }
     }
 }
 
+/// The reference to a policy, or to an object of an extension server's kind.
+fn policy_reference(outcome: &PipelineOutput, id: &RawId) -> ObjectReference {
+    let object = outcome.resources.raw_objects().with_id(id);
+    let uid = object.and_then(|object| object.metadata.uid.as_deref());
+    let mut regarding = reference(id.kind.names(), &id.key, uid);
+
+    // An object of an extension server kind carries its own API version and kind.
+    if let Some((_, kind, name)) = split_extension_key(&id.key) {
+        let version = object.and_then(|object| object.spec.get("apiVersion")?.as_str());
+        regarding.api_version = version.map(str::to_owned);
+        regarding.kind = Some(kind.to_owned());
+        regarding.name = Some(name.to_owned());
+    }
+    regarding
+}
+
 /// The object that Envoy's error message is proven to quote.
-fn cause(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectReference> {
+fn quoted_object(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectReference> {
     let sources = Sources::default();
     let context = ExplainContext::new(outcome, &sources, None);
     let culprit = culprit(&context, ir_key, text).filter(|culprit| culprit.proven)?;
@@ -266,11 +275,15 @@ fn cause(outcome: &PipelineOutput, ir_key: &str, text: &str) -> Option<ObjectRef
 /// The EnvoyProxy of a fleet: that of its Gateway, or else of its class.
 fn envoy_proxy(outcome: &PipelineOutput, ir_key: &str) -> Option<ObjectReference> {
     let fleet = outcome.translation.fleets.get(ir_key)?;
-    let own = fleet
+    let envoy_proxies = outcome.resources.envoy_proxies();
+    let named_by_gateway = fleet
         .gateways
         .iter()
-        .find_map(|it| outcome.resources.envoy_proxies().get(it.own_envoy_proxy.as_ref()?));
-    let proxy = own.or_else(|| outcome.translation.classes.get(&fleet.class)?.envoy_proxy.as_ref())?;
+        .find_map(|gateway| envoy_proxies.get(gateway.own_envoy_proxy.as_ref()?));
+    let proxy = match named_by_gateway {
+        Some(proxy) => proxy,
+        None => outcome.translation.classes.get(&fleet.class)?.envoy_proxy.as_ref()?,
+    };
     Some(reference(
         EnvoyProxy::ROW.names(),
         &proxy.key(),
@@ -279,20 +292,19 @@ fn envoy_proxy(outcome: &PipelineOutput, ir_key: &str) -> Option<ObjectReference
 }
 
 fn gateways(outcome: &PipelineOutput, ir_key: &str) -> Vec<ObjectReference> {
-    let fleet = outcome.translation.fleets.get(ir_key);
-    let gateways = fleet
-        .into_iter()
-        .flat_map(|fleet| &fleet.gateways)
-        .map(|context| &context.gateway);
+    let Some(fleet) = outcome.translation.fleets.get(ir_key) else {
+        return Vec::new();
+    };
+    let gateways = fleet.gateways.iter().map(|context| &context.gateway);
     gateways
         .map(|gateway| reference(Gateway::ROW.names(), &gateway.key(), gateway.metadata.uid.as_deref()))
         .collect()
 }
 
-fn reference(of: KindNames, key: &ObjectKey, uid: Option<&str>) -> ObjectReference {
+fn reference(names: KindNames, key: &ObjectKey, uid: Option<&str>) -> ObjectReference {
     ObjectReference {
-        api_version: Some(of.api_version()),
-        kind: Some(of.kind.to_owned()),
+        api_version: Some(names.api_version()),
+        kind: Some(names.kind.to_owned()),
         namespace: Some(key.namespace.to_string()),
         name: Some(key.name.to_string()),
         uid: uid.map(str::to_owned),
@@ -302,11 +314,7 @@ fn reference(of: KindNames, key: &ObjectKey, uid: Option<&str>) -> ObjectReferen
 
 fn truncate_note(mut note: String) -> String {
     if note.len() > NOTE_LIMIT {
-        let end = (0..=NOTE_LIMIT)
-            .rev()
-            .find(|end| note.is_char_boundary(*end))
-            .unwrap_or(0);
-        note.truncate(end);
+        note.truncate(note.floor_char_boundary(NOTE_LIMIT));
         note.push('…');
     }
     note
@@ -315,37 +323,56 @@ fn truncate_note(mut note: String) -> String {
 /// Deduplicates and rate-limits problems.
 #[derive(Debug, Default)]
 pub(super) struct EventThrottle {
-    /// When each problem was last reported, and when it was last observed.
-    reported: BTreeMap<EventCause, (Instant, Instant)>,
-    window: Option<(Instant, usize)>,
+    reported: BTreeMap<EventCause, Reported>,
+    /// When the current [`WINDOW`] began.
+    window_start: Option<Instant>,
+    /// How many problems were due in it.
+    due_in_window: usize,
+}
+
+/// When a problem was last reported, and when it was last observed.
+#[derive(Debug)]
+struct Reported {
+    at: Instant,
+    last_seen: Instant,
 }
 
 impl EventThrottle {
-    /// The `complaints` that are due to be reported at `now`. Those over the rate limit are left for a later call.
-    pub(super) fn take_due(&mut self, complaints: BTreeSet<EventCause>, now: Instant) -> Vec<EventCause> {
-        let mut fresh = Vec::new();
-        for complaint in complaints {
-            if let Some((reported_at, last)) = self.reported.get_mut(&complaint)
-                && now.duration_since(*reported_at) < REPEAT_INTERVAL
+    /// The `problems` that are due to be reported at `now`. Those over the rate limit are left for a later call.
+    pub(super) fn take_due(&mut self, problems: BTreeSet<EventCause>, now: Instant) -> Vec<EventCause> {
+        let mut due = Vec::new();
+        for problem in problems {
+            if let Some(reported) = self.reported.get_mut(&problem)
+                && now.duration_since(reported.at) < REPEAT_INTERVAL
             {
-                *last = now;
+                reported.last_seen = now;
             } else if self.within_rate_limit(now) {
-                self.reported.insert(complaint.clone(), (now, now));
-                fresh.push(complaint);
+                self.reported.insert(
+                    problem.clone(),
+                    Reported {
+                        at: now,
+                        last_seen: now,
+                    },
+                );
+                due.push(problem);
             }
         }
         self.reported
-            .retain(|_, (_, last)| now.duration_since(*last) < RESOLVED_RETENTION);
-        fresh
+            .retain(|_, reported| now.duration_since(reported.last_seen) < RESOLVED_RETENTION);
+        due
     }
 
+    /// Counts one more problem, and returns whether it may be reported.
     fn within_rate_limit(&mut self, now: Instant) -> bool {
-        let (start, count) = self
-            .window
-            .filter(|(start, _)| now.duration_since(*start) < WINDOW)
-            .unwrap_or((now, 0));
-        self.window = Some((start, count + 1));
-        count < EVENTS_PER_WINDOW
+        if self
+            .window_start
+            .is_none_or(|start| now.duration_since(start) >= WINDOW)
+        {
+            self.window_start = Some(now);
+            self.due_in_window = 0;
+        }
+        self.due_in_window += 1;
+        self.due_in_window <= EVENTS_PER_WINDOW
     }
 }
 
@@ -364,7 +391,7 @@ mod tests {
         }
     }
 
-    fn all(texts: &[&str]) -> BTreeSet<EventCause> {
+    fn all_held_back(texts: &[&str]) -> BTreeSet<EventCause> {
         texts.iter().map(|text| held_back(text)).collect()
     }
 
@@ -406,7 +433,10 @@ spec:
             .map(|found| found.object)
             .collect();
         let outcome = pipeline::run(&resources, &Config::default(), &mut pipeline::Cache::default());
-        let notices: Vec<PendingEvent> = of_objects(&outcome).iter().flat_map(|it| it.events(&outcome)).collect();
+        let notices: Vec<PendingEvent> = policy_problems(&outcome)
+            .iter()
+            .flat_map(|problem| problem.events(&outcome))
+            .collect();
         let [
             PendingEvent {
                 regarding,
@@ -431,11 +461,11 @@ spec:
     fn lasting_problem_is_repeated_every_50_minutes() {
         let mut throttle = EventThrottle::default();
         let start = Instant::now();
-        assert_eq!(throttle.take_due(all(&["a"]), start), [held_back("a")]);
+        assert_eq!(throttle.take_due(all_held_back(&["a"]), start), [held_back("a")]);
         let mut times = 0;
         for minute in 1..=100 {
             times += throttle
-                .take_due(all(&["a"]), start + Duration::from_mins(minute))
+                .take_due(all_held_back(&["a"]), start + Duration::from_mins(minute))
                 .len();
         }
         assert_eq!(times, 2);
@@ -445,15 +475,20 @@ spec:
     fn recurring_problem_is_reported_again_only_after_ten_minutes_away() {
         let mut throttle = EventThrottle::default();
         let start = Instant::now();
-        throttle.take_due(all(&["a"]), start);
-        throttle.take_due(all(&[]), start + Duration::from_mins(1));
+        throttle.take_due(all_held_back(&["a"]), start);
+        throttle.take_due(all_held_back(&[]), start + Duration::from_mins(1));
         assert!(
             throttle
-                .take_due(all(&["a"]), start + Duration::from_mins(2))
+                .take_due(all_held_back(&["a"]), start + Duration::from_mins(2))
                 .is_empty()
         );
-        throttle.take_due(all(&[]), start + Duration::from_mins(13));
-        assert_eq!(throttle.take_due(all(&["a"]), start + Duration::from_mins(14)).len(), 1);
+        throttle.take_due(all_held_back(&[]), start + Duration::from_mins(13));
+        assert_eq!(
+            throttle
+                .take_due(all_held_back(&["a"]), start + Duration::from_mins(14))
+                .len(),
+            1
+        );
     }
 
     #[test]

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::reports::facts::evidence::MaybeKnown;
+use gateway_shared::reports::facts::evidence::{MaybeKnown, RateLimitFacts};
 use gateway_shared::status::live::LiveFleets;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
@@ -19,7 +19,7 @@ use crate::evidence::rate_limits::RateLimitStatus;
 use crate::translation::unprotected::UnprotectedRoutes;
 use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::Ledger;
-use causes::{EventCause, EventThrottle, PendingEvent, delivery_problems};
+use causes::{EventCause, EventThrottle, PendingEvent};
 
 /// How often to check for new problems.
 const PERIOD: Duration = Duration::from_secs(2);
@@ -70,99 +70,174 @@ impl EventWriter {
             rate_limits,
             unprotected,
         } = self;
-        let recorder = Recorder::new(
-            client,
-            Reporter {
-                controller,
-                instance: Some(pod),
-            },
-        );
+        let reporter = Reporter {
+            controller,
+            instance: Some(pod),
+        };
+        let mut publisher = Publisher {
+            recorder: Recorder::new(client, reporter),
+            is_failing: false,
+        };
         let mut throttle = EventThrottle::default();
-        let mut failed = false;
-        let mut of_objects: Option<(Arc<PublishedTranslation>, BTreeSet<EventCause>)> = None;
-        let mut uncounted = None;
-        let mut last_checked = Instant::now();
+        let mut leader_checks = LeaderChecks::new(rate_limits, live);
+
         while stop.run_until_cancelled(tokio::time::sleep(PERIOD)).await.is_some() {
             let Some(translated) = latest.borrow().clone() else {
                 continue;
             };
+
             let is_leader = *is_leader.borrow();
-            let mut complaints = delivery_problems(&ledger.read(), &translated.outcome, is_leader);
+            let mut problems = causes::rejections(&ledger.read());
             if is_leader {
-                if of_objects
-                    .as_ref()
-                    .is_none_or(|(seen, _)| !Arc::ptr_eq(seen, &translated))
-                {
-                    let looked_at = Arc::clone(&translated);
-                    let found = tokio::task::spawn_blocking(move || causes::of_objects(&looked_at.outcome)).await;
-                    of_objects = Some((Arc::clone(&translated), found.unwrap_or_default()));
-                }
-                complaints.extend(of_objects.iter().flat_map(|(_, found)| found.iter().cloned()));
-                if let Some(rate_limits) = rate_limits.as_ref().filter(|_| last_checked.elapsed() > SERVICE_PERIOD) {
-                    uncounted = Some(rate_limits.facts().await).filter(|facts| facts.connected == MaybeKnown::Is(0));
-                    last_checked = Instant::now();
-                }
-                let uncounted = uncounted
-                    .iter()
-                    .flat_map(|facts| causes::unenforced_rate_limits(&translated.outcome, facts));
-                complaints.extend(uncounted);
-                complaints.extend(live.borrow().iter().flat_map(|live| causes::of_rollouts(live)));
-                report_unprotected(&recorder, &unprotected, &mut failed).await;
+                problems.extend(leader_checks.problems(&translated).await);
+                publisher.report_unprotected(&unprotected).await;
             } else {
                 unprotected.drop_older_than(STANDBY_RETENTION);
             }
-            for complaint in throttle.take_due(complaints, Instant::now()) {
-                let outcome = Arc::clone(&translated.outcome);
-                // Finding the object that caused it scans every route.
-                let notices = tokio::task::spawn_blocking(move || complaint.events(&outcome)).await;
-                for notice in notices.unwrap_or_default() {
-                    drop(publish_event(&recorder, notice, &mut failed).await);
-                }
+
+            for problem in throttle.take_due(problems, Instant::now()) {
+                publisher.report(problem, &translated).await;
             }
         }
     }
 }
 
-/// Writes the Events of the routes that have waited longest. Unlike other problems, these are found only once, so a
-/// route is queued again if the API server is unavailable.
-async fn report_unprotected(recorder: &Recorder, routes: &UnprotectedRoutes, failed: &mut bool) {
-    for (found, route) in std::iter::from_fn(|| routes.pop()).take(UNPROTECTED_PER_PERIOD) {
-        match publish_event(recorder, PendingEvent::unprotected(&route), failed).await {
-            // For example in a namespace that is being deleted.
-            Err(kube::Error::Api(status)) if matches!(status.code, 403 | 404 | 422) => {}
-            Err(_) if found.elapsed() < RETRY_LIMIT => return routes.push(found, route),
-            Ok(()) | Err(_) => {}
+/// Finds the problems that are the same on every replica, and that only the leader reports.
+struct LeaderChecks {
+    rate_limits: Option<RateLimitStatus>,
+    live: Receiver<Option<Arc<LiveFleets>>>,
+    /// The last translation that was examined, and the problems of its policies.
+    examined: Option<(Arc<PublishedTranslation>, BTreeSet<EventCause>)>,
+    /// When the rate limit service was last checked.
+    service_checked: Instant,
+    /// The result of that check, if no service was connected.
+    disconnected_service: Option<RateLimitFacts>,
+}
+
+impl LeaderChecks {
+    fn new(rate_limits: Option<RateLimitStatus>, live: Receiver<Option<Arc<LiveFleets>>>) -> Self {
+        Self {
+            rate_limits,
+            live,
+            examined: None,
+            service_checked: Instant::now(),
+            disconnected_service: None,
+        }
+    }
+
+    async fn problems(&mut self, translated: &Arc<PublishedTranslation>) -> BTreeSet<EventCause> {
+        let mut problems = self.policy_problems(translated).await;
+        problems.extend(causes::held_back_fleets(&translated.outcome));
+
+        self.check_rate_limit_service().await;
+        if let Some(facts) = &self.disconnected_service {
+            problems.extend(causes::unenforced_rate_limits(&translated.outcome, facts));
+        }
+
+        if let Some(live) = &*self.live.borrow() {
+            problems.extend(causes::rollout_problems(live));
+        }
+        problems
+    }
+
+    /// The policies that aren't enforced. Each translation is examined once.
+    async fn policy_problems(&mut self, translated: &Arc<PublishedTranslation>) -> BTreeSet<EventCause> {
+        if let Some((examined, problems)) = &self.examined
+            && Arc::ptr_eq(examined, translated)
+        {
+            return problems.clone();
+        }
+        let outcome = Arc::clone(&translated.outcome);
+        let examining = tokio::task::spawn_blocking(move || causes::policy_problems(&outcome));
+        let problems = examining.await.unwrap_or_default();
+        self.examined = Some((Arc::clone(translated), problems.clone()));
+        problems
+    }
+
+    /// Updates `disconnected_service`, at most once in [`SERVICE_PERIOD`].
+    async fn check_rate_limit_service(&mut self) {
+        if let Some(rate_limits) = &self.rate_limits
+            && self.service_checked.elapsed() > SERVICE_PERIOD
+        {
+            let facts = rate_limits.facts().await;
+            let is_disconnected = facts.connected == MaybeKnown::Is(0);
+            self.disconnected_service = is_disconnected.then_some(facts);
+            self.service_checked = Instant::now();
         }
     }
 }
 
-/// Writes one Event. Of consecutive failures, only the first is logged.
-async fn publish_event(recorder: &Recorder, notice: PendingEvent, failed: &mut bool) -> kube::Result<()> {
-    let PendingEvent {
-        regarding,
-        reason,
-        note,
-    } = notice;
-    info!(
-        kind = regarding.kind,
-        namespace = regarding.namespace,
-        name = regarding.name,
-        reason,
-        "{note}"
-    );
-    let event = Event {
-        type_: EventType::Warning,
-        reason: reason.to_owned(),
-        note: Some(note),
-        action: ACTION.to_owned(),
-        secondary: None,
-    };
-    let written = recorder.publish(&event, &regarding).await;
-    if let Err(error) = &written
-        && !*failed
-    {
-        warn!(%error, "can't create an Event; the problem it reports is in the log");
+/// Writes Events to the API server and the log.
+struct Publisher {
+    recorder: Recorder,
+    /// Whether the last write failed.
+    is_failing: bool,
+}
+
+impl Publisher {
+    /// Writes the Events for `problem`.
+    async fn report(&mut self, problem: EventCause, translated: &PublishedTranslation) {
+        let outcome = Arc::clone(&translated.outcome);
+        // Finding the object that caused it scans every route.
+        let finding = tokio::task::spawn_blocking(move || problem.events(&outcome));
+        let events = finding.await.unwrap_or_default();
+        for event in events {
+            // `publish` logs the Event and a failure to write it. A problem that lasts is reported again.
+            drop(self.publish(event).await);
+        }
     }
-    *failed = written.is_err();
-    written
+
+    /// Writes the Events of the routes that have waited longest. Unlike other problems, these are found only once, so a
+    /// route is queued again if the API server is unavailable.
+    async fn report_unprotected(&mut self, routes: &UnprotectedRoutes) {
+        for _ in 0..UNPROTECTED_PER_PERIOD {
+            let Some((found_at, route)) = routes.pop() else {
+                return;
+            };
+            if let Err(error) = self.publish(PendingEvent::unprotected(&route)).await
+                && !is_permanent(&error)
+                && found_at.elapsed() < RETRY_LIMIT
+            {
+                routes.push(found_at, route);
+                return;
+            }
+        }
+    }
+
+    /// Writes one Event. Of consecutive failures, only the first is logged.
+    async fn publish(&mut self, event: PendingEvent) -> kube::Result<()> {
+        let PendingEvent {
+            regarding,
+            reason,
+            note,
+        } = event;
+        info!(
+            kind = regarding.kind,
+            namespace = regarding.namespace,
+            name = regarding.name,
+            reason,
+            "{note}"
+        );
+
+        let event = Event {
+            type_: EventType::Warning,
+            reason: reason.to_owned(),
+            note: Some(note),
+            action: ACTION.to_owned(),
+            secondary: None,
+        };
+        let written = self.recorder.publish(&event, &regarding).await;
+        if let Err(error) = &written
+            && !self.is_failing
+        {
+            warn!(%error, "can't create an Event; the problem it reports is in the log");
+        }
+        self.is_failing = written.is_err();
+        written
+    }
+}
+
+/// Whether the API server would reject the Event again, for example in a namespace that is being deleted.
+fn is_permanent(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if matches!(status.code, 403 | 404 | 422))
 }

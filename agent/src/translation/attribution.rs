@@ -15,6 +15,7 @@ use gateway_shared::reports::layers::nack::{culprit, objects_in_fleet, taken_add
 use gateway_shared::resources::Resources;
 use gateway_shared::xds::plain_name;
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use serde_json::Value;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -59,6 +60,16 @@ impl NackedResource {
             .and_then(|table| table.of(self.kind).get(&self.name));
         resource.is_some_and(|resource| resource.version_info() == self.version)
     }
+
+    /// Whether the latest translation of `history` has this version of the resource.
+    fn is_in_latest(&self, history: &VecDeque<PastTranslation>) -> bool {
+        history.back().is_some_and(|latest| self.is_in(latest))
+    }
+
+    /// Whether `other` is a rejection of the same resource, in any version.
+    fn is_same_resource(&self, other: &Self) -> bool {
+        self.ir_key == other.ir_key && self.kind == other.kind && plain_name(&self.name) == plain_name(&other.name)
+    }
 }
 
 /// The state of a bisection, in which some objects are withheld until the others are ACKed.
@@ -70,6 +81,13 @@ struct Bisection {
     since: Option<Instant>,
 }
 
+impl Bisection {
+    /// Whether a step is being served, so that its ACKs are awaited.
+    const fn awaits_acks(&self) -> bool {
+        self.waiting > 0 && self.since.is_some()
+    }
+}
+
 /// Turns the proxies' NACKs and ACKs into verdicts about objects, until `stop`.
 pub async fn run(
     mut latest: LatestTranslation,
@@ -77,109 +95,139 @@ pub async fn run(
     verdicts: mpsc::Sender<NackVerdict>,
     stop: CancellationToken,
 ) {
-    let mut history = VecDeque::new();
-    let mut judged: BTreeSet<NackedResource> = BTreeSet::new();
-    let mut bisection = Bisection::default();
+    let mut attribution = Attribution::default();
     // NACKs are rare, so the ledger is only scanned for them after one was signalled.
-    let mut is_open = false;
+    let mut has_pending_nacks = false;
     loop {
         tokio::select! {
             () = stop.cancelled() => return,
             changed = latest.changed() => match changed {
-                Ok(()) => {
-                    push_history(&mut history, latest.borrow_and_update().as_deref());
-                    // A rejected resource that disappears and comes back is judged again.
-                    judged.retain(|refused| history.back().is_some_and(|last| refused.is_in(last)));
-                    bisection.since = Some(Instant::now());
-                }
+                Ok(()) => attribution.on_translation(latest.borrow_and_update().as_deref()),
                 Err(_) => return,
             },
-            () = ledger.nacked() => is_open = true,
-            () = tokio::time::sleep(ACK_POLL_INTERVAL), if bisection.waiting > 0 && bisection.since.is_some() => {}
+            () = ledger.nacked() => has_pending_nacks = true,
+            () = tokio::time::sleep(ACK_POLL_INTERVAL), if attribution.bisection.awaits_acks() => {}
         }
-        if is_open {
-            let refused = nacked_resources(&ledger);
+
+        if has_pending_nacks {
             // A proxy may NACK before its translation arrives here, and a newer version may have been sent since.
-            let (served, other): (Vec<_>, Vec<_>) = refused
+            let (served, not_served): (Vec<_>, Vec<_>) = nacked_resources(&ledger)
                 .into_iter()
-                .partition(|refused| history.back().is_some_and(|last| refused.is_in(last)));
-            is_open = !other.is_empty();
+                .partition(|refused| refused.is_in_latest(&attribution.history));
+            has_pending_nacks = !not_served.is_empty();
+
             let Some(translated) = latest.borrow().clone() else {
                 continue;
             };
             for refused in served {
-                if !judged.insert(refused.clone()) {
-                    continue;
-                }
-                if let Some(last) = history.back_mut() {
-                    last.refused.insert(refused.clone());
-                }
-                let suspects = find_suspects(&history, &ledger, &translated.outcome, &refused);
-                if suspects.is_empty() {
-                    continue;
-                }
-                bisection.since = None;
-                bisection.waiting += usize::from(suspects.len() > 1);
-                if verdicts.send(NackVerdict::Nacked(suspects)).await.is_err() {
+                if let Some(verdict) = attribution.judge(&refused, &ledger, &translated.outcome)
+                    && verdicts.send(verdict).await.is_err()
+                {
                     return;
                 }
             }
         }
-        if bisection.waiting > 0
-            && let Some(since) = bisection.since
-            && (since.elapsed() > BISECTION_STEP_TIMEOUT || history.back().is_some_and(|last| is_acked(&ledger, last)))
+
+        if let Some(verdict) = attribution.finish_bisection_step(&ledger)
+            && verdicts.send(verdict).await.is_err()
         {
-            bisection = Bisection {
-                waiting: bisection.waiting - 1,
-                since: None,
-            };
-            if verdicts.send(NackVerdict::Acked).await.is_err() {
-                return;
-            }
+            return;
         }
     }
 }
 
-fn push_history(history: &mut VecDeque<PastTranslation>, translated: Option<&PublishedTranslation>) {
-    let Some(PublishedTranslation {
-        outcome,
-        loaded,
-        at: _,
-        trace: _,
-    }) = translated
-    else {
-        return;
-    };
-    if let (true, Some(earlier)) = (history.is_empty(), &loaded.earlier) {
-        let resources = Resources::clone(earlier);
-        history.push_back(PastTranslation {
-            resources,
-            tables: BTreeMap::new(),
+/// What is remembered in order to blame objects for NACKs.
+#[derive(Debug, Default)]
+struct Attribution {
+    /// The latest translations, oldest first.
+    history: VecDeque<PastTranslation>,
+    /// The rejected resources that were already examined.
+    judged: BTreeSet<NackedResource>,
+    bisection: Bisection,
+}
+
+impl Attribution {
+    fn on_translation(&mut self, translated: Option<&PublishedTranslation>) {
+        if let Some(translated) = translated {
+            self.push_history(translated);
+        }
+        // A rejected resource that disappears and comes back is judged again.
+        self.judged.retain(|refused| refused.is_in_latest(&self.history));
+        self.bisection.since = Some(Instant::now());
+    }
+
+    fn push_history(&mut self, translated: &PublishedTranslation) {
+        let PublishedTranslation {
+            outcome,
+            loaded,
+            at: _,
+            trace: _,
+        } = translated;
+        if self.history.is_empty()
+            && let Some(earlier) = &loaded.earlier
+        {
+            self.history.push_back(PastTranslation {
+                resources: Resources::clone(earlier),
+                tables: BTreeMap::new(),
+                refused: BTreeSet::new(),
+            });
+        }
+
+        let mut tables = BTreeMap::new();
+        for (ir_key, snapshot) in &outcome.snapshots {
+            let previous = self.history.back().and_then(|last| last.tables.get(ir_key));
+            let table = match previous {
+                Some(previous) if previous.has_versions_of(&snapshot.table) => Arc::clone(previous),
+                _ => Arc::new(without_routes(&snapshot.table)),
+            };
+            tables.insert(Arc::clone(ir_key), table);
+        }
+
+        if self.history.len() == HISTORY_LENGTH {
+            self.history.pop_front();
+        }
+        self.history.push_back(PastTranslation {
+            resources: outcome.resources.clone(),
+            tables,
             refused: BTreeSet::new(),
         });
     }
-    let PipelineOutput {
-        resources, snapshots, ..
-    } = &**outcome;
-    let tables = snapshots.iter().map(|(key, snapshot)| {
-        let same = history
-            .back()
-            .and_then(|last| last.tables.get(key))
-            .filter(|it| it.has_versions_of(&snapshot.table));
-        (
-            Arc::clone(key),
-            same.map_or_else(|| Arc::new(without_routes(&snapshot.table)), Arc::clone),
-        )
-    });
-    let tables = tables.collect();
-    if history.len() == HISTORY_LENGTH {
-        history.pop_front();
+
+    /// The verdict on a rejected resource of the latest translation; `None` if it was examined before, or no object
+    /// can be blamed.
+    fn judge(&mut self, refused: &NackedResource, ledger: &Ledger, outcome: &PipelineOutput) -> Option<NackVerdict> {
+        if !self.judged.insert(refused.clone()) {
+            return None;
+        }
+        if let Some(last) = self.history.back_mut() {
+            last.refused.insert(refused.clone());
+        }
+
+        let suspects = find_suspects(&self.history, ledger, outcome, refused);
+        if suspects.is_empty() {
+            return None;
+        }
+        self.bisection.since = None;
+        if suspects.len() > 1 {
+            self.bisection.waiting += 1;
+        }
+        Some(NackVerdict::Nacked(suspects))
     }
-    history.push_back(PastTranslation {
-        resources: resources.clone(),
-        tables,
-        refused: BTreeSet::new(),
-    });
+
+    /// Ends the current step of a bisection, if all proxies have ACKed it or it has timed out.
+    fn finish_bisection_step(&mut self, ledger: &Ledger) -> Option<NackVerdict> {
+        if self.bisection.waiting == 0 {
+            return None;
+        }
+        let has_timed_out = self.bisection.since?.elapsed() > BISECTION_STEP_TIMEOUT;
+        let is_finished = has_timed_out || self.history.back().is_some_and(|last| is_acked(ledger, last));
+        if !is_finished {
+            return None;
+        }
+        self.bisection.waiting -= 1;
+        self.bisection.since = None;
+        Some(NackVerdict::Acked)
+    }
 }
 
 /// `table` with only the names and versions of its route configurations: each version of one is a full copy.
@@ -200,17 +248,21 @@ fn nacked_resources(ledger: &Ledger) -> BTreeSet<NackedResource> {
     let mut found = BTreeSet::new();
     for node in ledger.read() {
         for (kind, delivery) in &node.types {
-            let resources = delivery.rejected.iter().flat_map(|rejection| &rejection.resources);
-            let resources = resources.filter(|resource| taken_address(&resource.text).is_none());
-            found.extend(
-                resources.map(|RejectedResource { name, text, version }| NackedResource {
+            let Some(rejection) = &delivery.rejected else {
+                continue;
+            };
+            for RejectedResource { name, text, version } in &rejection.resources {
+                if taken_address(text).is_some() {
+                    continue;
+                }
+                found.insert(NackedResource {
                     ir_key: Arc::clone(&node.node.ir_key),
                     kind: *kind,
                     name: Arc::clone(name),
                     version: version.clone(),
                     text: Arc::clone(text),
-                }),
-            );
+                });
+            }
         }
     }
     found
@@ -218,32 +270,41 @@ fn nacked_resources(ledger: &Ledger) -> BTreeSet<NackedResource> {
 
 /// Whether every connected proxy has ACKed all of a translation.
 fn is_acked(ledger: &Ledger, translation: &PastTranslation) -> bool {
-    ledger.read().iter().all(|node| {
+    for node in ledger.read() {
         let Some(table) = translation.tables.get(&node.node.ir_key) else {
-            return true;
+            continue;
         };
-        node.types.iter().all(|(kind, delivery)| {
-            let acked = delivery.acknowledged.as_ref().map(|acked| &acked.version);
-            delivery.rejected.is_none() && (delivery.subscribed == 0 || acked == Some(&table.of(*kind).version_info()))
-        })
-    })
+        for (kind, delivery) in &node.types {
+            if delivery.rejected.is_some() {
+                return false;
+            }
+            let acked_version = delivery.acknowledged.as_ref().map(|acked| &acked.version);
+            if delivery.subscribed > 0 && acked_version != Some(&table.of(*kind).version_info()) {
+                return false;
+            }
+        }
+    }
+    true
 }
 
-/// The object that caused a rejection, or the candidates of which at least one did; empty if that can't be determined.
-fn find_suspects(
-    history: &VecDeque<PastTranslation>,
-    ledger: &Ledger,
-    outcome: &PipelineOutput,
-    refused: &NackedResource,
-) -> Vec<Suspect> {
-    // A rejected version may be served more than once: consider only its latest unbroken run.
-    let first = history
-        .iter()
-        .rposition(|it| !refused.is_in(it))
-        .map_or(0, |other| other + 1);
-    let acked = last_acked(history, first, &acked_versions(ledger, refused), refused);
-    let to_suspect = |(kind, key, path): (ObjectKind, ObjectKey, String)| {
-        let object = outcome.resources.get(kind.names().kind, &key)?;
+/// An object that may have caused a rejection.
+struct Candidate {
+    kind: ObjectKind,
+    key: ObjectKey,
+    /// The path of the field; empty if it isn't known.
+    path: String,
+}
+
+impl Candidate {
+    /// The suspect, if the object still exists in `current` and can be quarantined.
+    fn into_suspect(
+        self,
+        refused: &NackedResource,
+        current: &Resources,
+        acked: Option<&PastTranslation>,
+    ) -> Option<Suspect> {
+        let Self { kind, key, path } = self;
+        let object = current.get(kind.names().kind, &key)?;
         let suspect = Suspect {
             ir_key: Arc::clone(&refused.ir_key),
             spec: spec_of(&object)?,
@@ -256,63 +317,95 @@ fn find_suspects(
             key,
         };
         suspect.can_be_quarantined().then_some(suspect)
-    };
+    }
+}
+
+/// The object that caused a rejection, or the candidates of which at least one did; empty if that can't be determined.
+fn find_suspects(
+    history: &VecDeque<PastTranslation>,
+    ledger: &Ledger,
+    outcome: &PipelineOutput,
+    refused: &NackedResource,
+) -> Vec<Suspect> {
+    // A rejected version may be served more than once: consider only its latest unbroken run.
+    let last_without = history.iter().rposition(|translation| !refused.is_in(translation));
+    let first_with = last_without.map_or(0, |index| index + 1);
+    let acked = last_acked(history, first_with, &acked_versions(ledger, refused), refused);
+
     let sources = Sources::default();
     let context = ExplainContext::new(outcome, &sources, None);
-    if let Some(proven) = quoted_object(&context, refused).and_then(to_suspect) {
+    if let Some(quoted) = quoted_object(&context, refused)
+        && let Some(proven) = quoted.into_suspect(refused, &outcome.resources, acked)
+    {
         return vec![proven];
     }
-    let Some((acked, new)) = acked.zip(history.get(first)) else {
+
+    let (Some(old), Some(new)) = (acked, history.get(first_with)) else {
         return Vec::new();
     };
-    let old = &acked.resources;
-    let new = &new.resources;
-    let policies = old.changed_policies(new);
-    let changed = old
-        .changed_objects(new)
-        .chain(policies)
-        .filter(|(kind, _)| !kind.has(Capability::NeverQuarantined));
-    let behind = objects_in_fleet(&context, &refused.ir_key);
-    let of_the_fleet = |(kind, key): &(ObjectKind, &ObjectKey)| {
-        !can_be_marked(*kind) || behind.contains(&(kind.names().kind.to_owned(), (*key).clone()))
-    };
-    // Compare manifests: an object that is already quarantined differs by its mark alone.
-    let is_written_anew = |(kind, key): &(ObjectKind, &ObjectKey)| {
-        let manifest = |resources: &Resources| resources.get(kind.names().kind, key)?.manifest().ok();
-        manifest(old) != manifest(new)
-    };
-    changed
-        .filter(of_the_fleet)
-        .filter(is_written_anew)
-        .filter_map(|(kind, key)| to_suspect((kind, key.clone(), String::new())))
+    changed_objects(&context, &refused.ir_key, &old.resources, &new.resources)
+        .into_iter()
+        .filter_map(|candidate| candidate.into_suspect(refused, &outcome.resources, acked))
         .collect()
 }
 
+/// The objects that differ between `old` and `new`, and may affect the fleet `ir_key`.
+fn changed_objects(context: &ExplainContext<'_>, ir_key: &str, old: &Resources, new: &Resources) -> Vec<Candidate> {
+    let in_fleet = objects_in_fleet(context, ir_key);
+    let mut candidates = Vec::new();
+    for (kind, key) in old.changed_objects(new).chain(old.changed_policies(new)) {
+        if kind.has(Capability::NeverQuarantined) {
+            continue;
+        }
+        // Only for routes and policies is it known which fleets they affect.
+        if can_be_marked(kind) && !in_fleet.contains(&(kind.names().kind.to_owned(), key.clone())) {
+            continue;
+        }
+        // Compare manifests: an object that is already quarantined differs by its mark alone.
+        if manifest(old, kind, key) != manifest(new, kind, key) {
+            candidates.push(Candidate {
+                kind,
+                key: key.clone(),
+                path: String::new(),
+            });
+        }
+    }
+    candidates
+}
+
+fn manifest(resources: &Resources, kind: ObjectKind, key: &ObjectKey) -> Option<Value> {
+    // An object that was decoded from JSON can always be written as JSON.
+    resources.get(kind.names().kind, key)?.manifest().ok()
+}
+
 /// The object that Envoy's error quotes, with the field path.
-fn quoted_object(context: &ExplainContext<'_>, refused: &NackedResource) -> Option<(ObjectKind, ObjectKey, String)> {
+fn quoted_object(context: &ExplainContext<'_>, refused: &NackedResource) -> Option<Candidate> {
     let culprit = culprit(context, &refused.ir_key, &refused.text).filter(|culprit| culprit.proven)?;
-    let key = ObjectKey::new(&culprit.object.namespace, &culprit.object.name);
-    Some((
-        ObjectKind::named(&culprit.object.kind)?,
-        key,
-        culprit.path.unwrap_or_default(),
-    ))
+    Some(Candidate {
+        kind: ObjectKind::named(&culprit.object.kind)?,
+        key: ObjectKey::new(&culprit.object.namespace, &culprit.object.name),
+        path: culprit.path.unwrap_or_default(),
+    })
 }
 
 /// The versions of the rejected resource's type that the fleet's proxies have ACKed.
 fn acked_versions(ledger: &Ledger, refused: &NackedResource) -> BTreeSet<String> {
     let mut versions = BTreeSet::new();
-    for node in ledger
-        .read()
-        .into_iter()
-        .filter(|node| node.node.ir_key == refused.ir_key)
-    {
+    for node in ledger.read() {
+        if node.node.ir_key != refused.ir_key {
+            continue;
+        }
         let Some(delivery) = node.types.get(&refused.kind) else {
             continue;
         };
-        versions.extend(delivery.acknowledged.iter().map(|acked| acked.version.clone()));
-        let passages = delivery.timings.iter().filter(|passage| passage.acknowledged.is_some());
-        versions.extend(passages.map(|passage| passage.version.clone()));
+        if let Some(acked) = &delivery.acknowledged {
+            versions.insert(acked.version.clone());
+        }
+        for timing in &delivery.timings {
+            if timing.acknowledged.is_some() {
+                versions.insert(timing.version.clone());
+            }
+        }
     }
     versions
 }
@@ -325,27 +418,19 @@ fn last_acked<'b>(
     versions: &BTreeSet<String>,
     refused: &NackedResource,
 ) -> Option<&'b PastTranslation> {
-    let is_taken = |translation: &&PastTranslation| {
-        let table = translation.tables.get(&refused.ir_key);
-        table.is_some_and(|table| versions.contains(&table.of(refused.kind).version_info()))
-    };
-    let acked = history.iter().take(first).rev().find(is_taken);
-    let was_refused = |translation: &&PastTranslation| {
-        let of_it = |other: &&NackedResource| {
-            (&other.ir_key, other.kind) == (&refused.ir_key, refused.kind)
-                && plain_name(&other.name) == plain_name(&refused.name)
-        };
-        history
-            .iter()
-            .flat_map(|it| &it.refused)
-            .filter(of_it)
-            .any(|other| other.is_in(translation))
-    };
-    acked.or_else(|| {
-        history
-            .iter()
-            .take(first)
-            .rev()
-            .find(|translation| !was_refused(translation))
-    })
+    let mut earlier = history.iter().take(first).rev();
+    for translation in earlier.clone() {
+        if let Some(table) = translation.tables.get(&refused.ir_key)
+            && versions.contains(&table.of(refused.kind).version_info())
+        {
+            return Some(translation);
+        }
+    }
+
+    let rejected_versions: Vec<&NackedResource> = history
+        .iter()
+        .flat_map(|translation| &translation.refused)
+        .filter(|other| other.is_same_resource(refused))
+        .collect();
+    earlier.find(|translation| !rejected_versions.iter().any(|rejected| rejected.is_in(translation)))
 }

@@ -15,6 +15,7 @@ use gateway_shared::translate::engine::assembly::RouteId;
 use gateway_shared::translate::translate::Translation;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
+use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A route that stopped requiring authentication.
@@ -104,17 +105,26 @@ struct Entry<'a> {
 impl Entry<'_> {
     /// Identifies the requests that it matches. The index of a rule would change when another rule is inserted.
     fn id(&self) -> u64 {
-        let matches = self.route.map(|it| {
+        let matches = self.route.map(|route| {
             (
-                &it.hostname,
-                &it.path_match,
-                &it.header_matches,
-                &it.query_param_matches,
-                &it.cookie_matches,
+                &route.hostname,
+                &route.path_match,
+                &route.header_matches,
+                &route.query_param_matches,
+                &route.cookie_matches,
             )
         });
         xxh3_64(format!("{:?}", (self.listener, matches)).as_bytes())
     }
+}
+
+/// What each protected entry of a route requires, by [`Entry::id`].
+type Requirements = BTreeMap<u64, Requirement>;
+
+/// A requirement that a route has lost on a listener.
+struct Loss<'a> {
+    listener: &'a str,
+    requirement: Requirement,
 }
 
 /// Whether each served listener requires a client certificate, by IR name.
@@ -126,7 +136,7 @@ pub(super) struct AuthenticationHistory {
     routes: OrdMap<RouteId, Arc<RouteFragment>>,
     listeners: ClientCertificates,
     /// The protected entries of each route that has any.
-    protected: BTreeMap<RouteId, BTreeMap<u64, Requirement>>,
+    protected: BTreeMap<RouteId, Requirements>,
 }
 
 impl AuthenticationHistory {
@@ -135,57 +145,65 @@ impl AuthenticationHistory {
     pub(super) fn update(&mut self, outcome: &PipelineOutput) -> Vec<UnprotectedRoute> {
         let routes = &outcome.translation.routes;
         let before = std::mem::replace(&mut self.routes, routes.clone());
-        let listeners = listeners(&outcome.translation);
+
         let mut changed = BTreeSet::new();
         for item in before.diff(routes) {
             match item {
-                DiffItem::Add(id, _) | DiffItem::Update { old: _, new: (id, _) } => drop(changed.insert(id)),
-                DiffItem::Remove(id, _) => drop(self.protected.remove(id)),
+                DiffItem::Add(id, _) | DiffItem::Update { old: _, new: (id, _) } => {
+                    changed.insert(id);
+                }
+                DiffItem::Remove(id, _) => {
+                    self.protected.remove(id);
+                }
             }
         }
+        let listeners = listeners(&outcome.translation);
         if listeners != self.listeners {
             changed.extend(routes.keys());
             self.listeners = listeners;
         }
-        changed
-            .into_iter()
-            .filter_map(|id| self.update_route(id, routes.get(id)?, &outcome.resources))
-            .collect()
+
+        let mut unprotected = Vec::new();
+        for id in changed {
+            if let Some(route) = routes.get(id)
+                && let Some(found) = self.update_route(id, route, &outcome.resources)
+            {
+                unprotected.push(found);
+            }
+        }
+        unprotected
     }
 
+    /// Records what `route` requires, and returns a report if it has lost a requirement.
     fn update_route(&mut self, id: &RouteId, route: &RouteFragment, resources: &Resources) -> Option<UnprotectedRoute> {
         let entries = entries(route, &self.listeners, resources);
-        let mut before = self.protected.remove(id).unwrap_or_default();
-        let protected = |entry: &Entry<'_>| match entry.access {
-            Access::Protected(requirement) => Some((entry.id(), requirement)),
-            Access::Open | Access::Unavailable => None,
-        };
-        let now: BTreeMap<u64, Requirement> = entries.iter().filter_map(protected).collect();
-        let mut open = entries.iter().filter(|entry| entry.access == Access::Open);
-        let mut lost = None;
-        if !before.is_empty() {
-            for (key, entry) in open.clone().map(|entry| (entry.id(), entry)) {
-                if !now.contains_key(&key)
-                    && let Some(requirement) = before.remove(&key)
-                {
-                    lost.get_or_insert((entry.listener, requirement));
-                }
+        let current = requirements(&entries);
+        let mut remembered = self.protected.remove(id).unwrap_or_default();
+        let mut loss = take_lost_requirements(&entries, &current, &mut remembered);
+
+        let is_fully_served = !entries.is_empty() && entries.iter().all(|entry| entry.access != Access::Unavailable);
+        if is_fully_served {
+            // Its matches or listeners may have changed together with its authentication.
+            if loss.is_none()
+                && current.is_empty()
+                && let Some(open) = entries.iter().find(|entry| entry.access == Access::Open)
+                && let Some(&requirement) = remembered.values().next()
+            {
+                loss = Some(Loss {
+                    listener: open.listener,
+                    requirement,
+                });
             }
-        }
-        if entries.is_empty() || entries.iter().any(|entry| entry.access == Access::Unavailable) {
-            // The route may come back without authentication.
-            before.extend(now);
+            remembered = current;
         } else {
-            if now.is_empty() {
-                // Its matches or listeners may have changed together with its authentication.
-                lost = lost.or_else(|| Some((open.next()?.listener, *before.values().next()?)));
-            }
-            before = now;
+            // The route may come back without authentication, so its earlier requirements are kept.
+            remembered.extend(current);
         }
-        if !before.is_empty() {
-            self.protected.insert(id.clone(), before);
+        if !remembered.is_empty() {
+            self.protected.insert(id.clone(), remembered);
         }
-        let (listener, requirement) = lost?;
+
+        let Loss { listener, requirement } = loss?;
         let uid = resources
             .metadata(id.kind.kind(), &id.key)
             .and_then(|metadata| metadata.uid.as_deref());
@@ -197,96 +215,157 @@ impl AuthenticationHistory {
     }
 }
 
+fn requirements(entries: &[Entry<'_>]) -> Requirements {
+    let mut requirements = Requirements::new();
+    for entry in entries {
+        if let Access::Protected(requirement) = entry.access {
+            requirements.insert(entry.id(), requirement);
+        }
+    }
+    requirements
+}
+
+/// Removes from `remembered` the entries that have become open, and returns the first of these losses.
+fn take_lost_requirements<'a>(
+    entries: &[Entry<'a>],
+    current: &Requirements,
+    remembered: &mut Requirements,
+) -> Option<Loss<'a>> {
+    if remembered.is_empty() {
+        return None;
+    }
+    let mut first_loss = None;
+    for entry in entries.iter().filter(|entry| entry.access == Access::Open) {
+        let id = entry.id();
+        if !current.contains_key(&id)
+            && let Some(requirement) = remembered.remove(&id)
+        {
+            first_loss.get_or_insert(Loss {
+                listener: entry.listener,
+                requirement,
+            });
+        }
+    }
+    first_loss
+}
+
 fn listeners(translation: &Translation) -> ClientCertificates {
     let requires = |tls: Option<&TlsConfig>| CertificateRequirement::from_tls(tls) == CertificateRequirement::Verified;
     let mut listeners = ClientCertificates::new();
-    for frame in translation.fleets.values().map(|fleet| &fleet.frame) {
-        listeners.extend(
-            frame
-                .http
-                .iter()
-                .map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))),
-        );
-        listeners.extend(
-            frame
-                .tcp
-                .iter()
-                .map(|it| (it.core.name.clone(), requires(it.tls.as_ref()))),
-        );
+    for fleet in translation.fleets.values() {
+        for listener in &fleet.frame.http {
+            listeners.insert(listener.core.name.clone(), requires(listener.tls.as_ref()));
+        }
+        for listener in &fleet.frame.tcp {
+            listeners.insert(listener.core.name.clone(), requires(listener.tls.as_ref()));
+        }
     }
     listeners
 }
 
+/// The entries of `route` on all listeners that it is attached to.
 fn entries<'a>(route: &'a RouteFragment, listeners: &ClientCertificates, resources: &Resources) -> Vec<Entry<'a>> {
     let mut entries = Vec::new();
     for (decision, _, routes) in route.parents.iter().flat_map(|parent| parent.attachments()) {
         let listener = &*decision.ir_name;
-        let of_listener = match listeners.get(listener) {
+        let listener_access = match listeners.get(listener) {
             Some(true) => Access::Protected(Requirement::ClientCertificate),
             Some(false) => Access::Open,
             None => Access::Unavailable,
         };
+
         if routes.is_empty() {
+            // A TCP or TLS route has no IR routes, and has only the protection of its listener.
             let is_served = !route.kind.is_http() && decision.closed.is_empty();
             entries.push(Entry {
                 listener,
                 route: None,
-                access: if is_served { of_listener } else { Access::Unavailable },
+                access: if is_served {
+                    listener_access
+                } else {
+                    Access::Unavailable
+                },
             });
         }
         for route in routes {
-            let fails = route
-                .direct_response
-                .as_ref()
-                .is_some_and(|response| response.status_code >= Some(500));
-            let access = match requirement(route) {
-                Some(requirement) => Access::Protected(requirement),
-                None if fails => {
-                    unenforced_requirement(decision, resources).map_or(Access::Unavailable, Access::Protected)
-                }
-                None => of_listener,
-            };
             entries.push(Entry {
                 listener,
                 route: Some(route),
-                access,
+                access: route_access(route, decision, resources).unwrap_or(listener_access),
             });
         }
     }
     entries
 }
 
-fn requirement(route: &HttpRoute) -> Option<Requirement> {
-    let mut fields = route.security.as_deref().into_iter().flat_map(policy_fields);
-    let of_policy = fields
-        .find(|(_, in_effect)| *in_effect)
-        .map(|(field, _)| Requirement::Policy(field));
-    let backends = route
-        .destination
+/// The access that `route` itself decides; `None` if it leaves that to its listener.
+fn route_access(route: &HttpRoute, decision: &ListenerDecision, resources: &Resources) -> Option<Access> {
+    if let Some(requirement) = requirement(route) {
+        return Some(Access::Protected(requirement));
+    }
+    let fails = route
+        .direct_response
         .as_ref()
-        .map_or(0, |destination| destination.settings.len());
-    let checked = route
+        .is_some_and(|response| response.status_code >= Some(500));
+    if !fails {
+        return None;
+    }
+    match unenforced_requirement(decision, resources) {
+        Some(requirement) => Some(Access::Protected(requirement)),
+        None => Some(Access::Unavailable),
+    }
+}
+
+/// The policy field or the filter that makes `route` require authentication.
+fn requirement(route: &HttpRoute) -> Option<Requirement> {
+    if let Some(security) = route.security.as_deref() {
+        for (field, is_in_effect) in policy_fields(security) {
+            if is_in_effect {
+                return Some(Requirement::Policy(field));
+            }
+        }
+    }
+    if !route.external_auth.is_empty() || has_external_auth_on_all_backends(route) {
+        return Some(Requirement::Filter);
+    }
+    None
+}
+
+fn has_external_auth_on_all_backends(route: &HttpRoute) -> bool {
+    let Some(destination) = &route.destination else {
+        return false;
+    };
+    let with_filter = route
         .backend_filters()
         .filter(|(_, filters)| !filters.external_auth.is_empty())
         .count();
-    let has_filter = !route.external_auth.is_empty() || (backends > 0 && checked == backends);
-    of_policy.or_else(|| has_filter.then_some(Requirement::Filter))
+    with_filter > 0 && with_filter == destination.settings.len()
 }
 
 /// The authentication of a SecurityPolicy that makes rules fail closed on this listener. Deleting it opens them.
 fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) -> Option<Requirement> {
-    let owners = decision.closed.iter().filter_map(|rule| rule.because.by.policy());
-    owners.filter(|id| id.kind == RawKind::SecurityPolicy).find_map(|id| {
-        let spec = &resources.raw_objects().with_id(id)?.spec;
-        let mut fields = policy_fields(&SecurityFeatures::default())
-            .into_iter()
-            .map(|(field, _)| field);
-        let is_required = |field: &&str| {
-            spec.get(field)
-                .is_some_and(|it| it.get("optional") != Some(&true.into()))
-        };
-        fields.find(is_required).map(Requirement::Policy)
-    })
+    for rule in decision.closed.iter() {
+        if let Some(id) = rule.because.by.policy()
+            && id.kind == RawKind::SecurityPolicy
+            && let Some(policy) = resources.raw_objects().with_id(id)
+            && let Some(field) = required_field(&policy.spec)
+        {
+            return Some(Requirement::Policy(field));
+        }
+    }
+    None
+}
+
+/// The first field in the `spec` of a SecurityPolicy that authenticates requests and isn't optional.
+fn required_field(spec: &Value) -> Option<&'static str> {
+    for (field, _) in policy_fields(&SecurityFeatures::default()) {
+        if let Some(settings) = spec.get(field)
+            && settings.get("optional") != Some(&Value::Bool(true))
+        {
+            return Some(field);
+        }
+    }
+    None
 }
 
 #[cfg(test)]
@@ -402,7 +481,8 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
         let cart = route(&["a"]);
         let keys = policy(ON_ROUTE, API_KEY);
         let broken = keys.replace("{name: keys}", "{name: missing}");
-        let (protected, open): (&[&str], &[&str]) = (&[GATEWAY, &cart, &keys], &[GATEWAY, &cart]);
+        let protected: &[&str] = &[GATEWAY, &cart, &keys];
+        let open: &[&str] = &[GATEWAY, &cart];
         assert_reported_once(&[protected, &[GATEWAY, &cart, &broken], open], 2, "spec.apiKeyAuth");
         assert_reported_once(&[&[GATEWAY, &cart, &broken], open], 1, "spec.apiKeyAuth");
         assert_reported_once(&[protected, &[&cart], open], 2, "spec.apiKeyAuth");
@@ -410,10 +490,8 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
 
     #[test]
     fn route_is_not_reported_for_another_method_a_new_rule_or_its_deletion() {
-        let (cart, keys) = (
-            route(&["a"]),
-            policy("kind: HTTPRoute, name: cart, sectionName: a", API_KEY),
-        );
+        let cart = route(&["a"]);
+        let keys = policy("kind: HTTPRoute, name: cart, sectionName: a", API_KEY);
         let states: [&[&str]; 6] = [
             &[GATEWAY, &cart, &policy(ON_ROUTE, JWT)],
             &[GATEWAY, &cart, &keys],

@@ -80,10 +80,12 @@ impl Journal {
                 translation: state.translation,
             };
             for (object, key) in old.changed_objects(new).chain(old.changed_policies(new)) {
-                if let Some(kind) = ExplainKind::of(object) {
-                    let generation = |of: &Resources| Some(of.metadata(kind.kind(), key)?.generation);
-                    state.note(kind, key, generation(old), generation(new), change);
-                }
+                let Some(kind) = ExplainKind::of(object) else {
+                    continue;
+                };
+                let old_generation = old.metadata(kind.kind(), key).map(|metadata| metadata.generation);
+                let new_generation = new.metadata(kind.kind(), key).map(|metadata| metadata.generation);
+                state.note(kind, key, old_generation, new_generation, change);
             }
             state.evict();
         });
@@ -93,15 +95,19 @@ impl Journal {
     pub fn published(&self, ir_key: &Arc<str>, old: Option<&XdsResources>, new: &XdsResources, at: SystemTime) {
         let nothing = XdsResources::default();
         let old = old.unwrap_or(&nothing);
-        let changed = ResourceType::ALL.into_iter().filter_map(|kind| {
+        let mut changed_types = BTreeMap::new();
+        for kind in ResourceType::ALL {
             let version = new.of(kind).version_info();
-            (old.of(kind).version_info() != version).then_some((kind, version))
-        });
+            if old.of(kind).version_info() != version {
+                changed_types.insert(kind, version);
+            }
+        }
         let publication = Publication {
             at: milliseconds(at),
             version: new.version(),
-            types: changed.collect(),
+            types: changed_types,
         };
+
         self.with(|state| {
             let translation = state.translation;
             let of_fleet = state.publications.entry(Arc::clone(ir_key)).or_default();
@@ -120,50 +126,31 @@ impl Journal {
     /// When recording began, and the changes of one object that `fleets` serve, newest first.
     pub fn history(&self, kind: ExplainKind, key: &ObjectKey, fleets: &[Arc<str>]) -> (u64, Vec<RecordedChange>) {
         self.with(|state| {
-            let changes = state.objects.get(&(kind, key.clone())).into_iter().flatten().rev();
-            let noted = changes.map(|change| {
-                let JournalEntry {
-                    generation,
-                    removal,
-                    seen,
-                    translated,
-                    translation,
-                } = *change;
-                let publication = |ir_key: &Arc<str>| {
-                    let of_fleet = state.publications.get(ir_key)?;
-                    let (_, publication) = of_fleet.iter().find(|(of, _)| *of == translation)?;
-                    Some((Arc::clone(ir_key), publication.clone()))
-                };
-                let generation = Some(generation).filter(|generation| *generation > 0);
-                let publications = fleets.iter().filter_map(publication).collect();
-                RecordedChange {
-                    generation,
-                    removal,
-                    written: None,
-                    seen,
-                    translated,
-                    publications,
-                }
-            });
-            (state.since, noted.collect())
+            let Some(entries) = state.objects.get(&(kind, key.clone())) else {
+                return (state.since, Vec::new());
+            };
+            let changes = entries.iter().rev().map(|entry| state.recorded_change(*entry, fleets));
+            (state.since, changes.collect())
         })
     }
 
     /// The latest changes within the last hour, the newest first.
     pub fn recent_changes(&self, now: SystemTime) -> Vec<ObjectChange> {
         let now = milliseconds(now);
-        let mut recent: Vec<ObjectChange> = self.with(|state| {
-            let all = state
-                .objects
-                .iter()
-                .flat_map(|(id, changes)| changes.iter().map(move |it| (id, now.saturating_sub(it.translated))));
-            all.filter(|(_, age)| *age < RECENT)
-                .map(|((kind, key), age)| ObjectChange {
-                    kind: *kind,
-                    key: key.clone(),
-                    age,
-                })
-                .collect()
+        let mut recent = Vec::new();
+        self.with(|state| {
+            for ((kind, key), entries) in &state.objects {
+                for entry in entries {
+                    let age = now.saturating_sub(entry.translated);
+                    if age < RECENT {
+                        recent.push(ObjectChange {
+                            kind: *kind,
+                            key: key.clone(),
+                            age,
+                        });
+                    }
+                }
+            }
         });
         recent.sort_by_key(|change| change.age);
         recent.truncate(RECENT_CHANGES);
@@ -194,17 +181,49 @@ impl JournalState {
         });
     }
 
+    /// The change `entry`, with the snapshots that its translation published for `fleets`.
+    fn recorded_change(&self, entry: JournalEntry, fleets: &[Arc<str>]) -> RecordedChange {
+        let JournalEntry {
+            generation,
+            removal,
+            seen,
+            translated,
+            translation,
+        } = entry;
+
+        let mut publications = BTreeMap::new();
+        for ir_key in fleets {
+            if let Some(publication) = self.publication(ir_key, translation) {
+                publications.insert(Arc::clone(ir_key), publication.clone());
+            }
+        }
+        RecordedChange {
+            generation: (generation > 0).then_some(generation),
+            removal,
+            written: None,
+            seen,
+            translated,
+            publications,
+        }
+    }
+
+    /// The snapshot that the translation with this number published for a fleet, if it is still remembered.
+    fn publication(&self, ir_key: &str, translation: u64) -> Option<&Publication> {
+        let publications = self.publications.get(ir_key)?;
+        let (_, publication) = publications.iter().find(|(number, _)| *number == translation)?;
+        Some(publication)
+    }
+
     /// Evicts the least recently changed objects when there are too many.
     fn evict(&mut self) {
         if self.objects.len() <= MAX_OBJECTS {
             return;
         }
-        let last = |changes: &VecDeque<JournalEntry>| changes.back().map_or(0, |change| change.translation);
-        let mut ages: Vec<u64> = self.objects.values().map(last).collect();
+        let last_translation = |changes: &VecDeque<JournalEntry>| changes.back().map_or(0, |change| change.translation);
+        let mut translations: Vec<u64> = self.objects.values().map(last_translation).collect();
         // A tenth of them at once, so that this isn't done for every change.
-        let (_, oldest, _) = ages.select_nth_unstable(MAX_OBJECTS / 10);
-        let oldest = *oldest;
-        self.objects.retain(|_, changes| last(changes) > oldest);
+        let (_, &mut cutoff, _) = translations.select_nth_unstable(MAX_OBJECTS / 10);
+        self.objects.retain(|_, changes| last_translation(changes) > cutoff);
     }
 }
 
@@ -267,7 +286,7 @@ mod tests {
         assert_eq!(generations, [Some(5), Some(4), Some(3)]);
         let of_fleet: Vec<_> = noted
             .iter()
-            .map(|change| change.publications.get(&fleet).map(|it| it.at))
+            .map(|change| change.publications.get(&fleet).map(|publication| publication.at))
             .collect();
         assert_eq!(of_fleet, [None, Some(406), Some(306)]);
         let types: Vec<_> = noted[1].publications[&fleet].types.keys().copied().collect();

@@ -24,12 +24,12 @@ struct EarliestExpiry {
 }
 
 impl EarliestExpiry {
-    fn of(frame: &Arc<Xds>) -> Self {
-        let http = frame.http.iter().map(|it| &it.tls);
-        let tcp = frame.tcp.iter().map(|it| &it.tls);
-        let certificates = http.chain(tcp).flatten().flat_map(|tls| &tls.certificates);
+    fn find(frame: &Arc<Xds>) -> Self {
+        let http = frame.http.iter().filter_map(|listener| listener.tls.as_ref());
+        let tcp = frame.tcp.iter().filter_map(|listener| listener.tls.as_ref());
+        let certificates = http.chain(tcp).flat_map(|tls| &tls.certificates);
         let found = certificates
-            .filter_map(|it| Some((first_expiry(it.certificate.as_slice())?, &it.name)))
+            .filter_map(|secret| Some((first_expiry(secret.certificate.as_slice())?, &secret.name)))
             .min();
         Self {
             frame: Arc::downgrade(frame),
@@ -49,10 +49,11 @@ pub(crate) fn register(
         let Some(loaded) = objects.borrow().clone() else {
             return false;
         };
-        translated
-            .borrow()
-            .as_ref()
-            .is_none_or(|translated| !Arc::ptr_eq(&translated.loaded, &loaded))
+        // The depth is 1 while the latest objects are not those of the latest translation.
+        match &*translated.borrow() {
+            Some(translated) => !Arc::ptr_eq(&translated.loaded, &loaded),
+            None => true,
+        }
     });
 
     let translated = latest.clone();
@@ -62,10 +63,9 @@ pub(crate) fn register(
         "gateway_listener_certificate_expiry_timestamp_seconds",
         help,
         move || {
-            expiries(
-                &fleets(&translated),
-                &mut known.lock().unwrap_or_else(PoisonError::into_inner),
-            )
+            let fleets = fleets(&translated);
+            let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+            expiries(&fleets, &mut known)
         },
     );
 
@@ -80,40 +80,41 @@ pub(crate) fn register(
 }
 
 fn fleets(latest: &LatestTranslation) -> Vec<Arc<Fleet>> {
-    latest
-        .borrow()
-        .iter()
-        .flat_map(|translated| translated.outcome.translation.fleets.values().cloned())
-        .collect()
+    match &*latest.borrow() {
+        Some(translated) => translated.outcome.translation.fleets.values().cloned().collect(),
+        None => Vec::new(),
+    }
 }
 
 /// One series for each fleet that terminates TLS. `known` has the results of the previous scrape.
 fn expiries(fleets: &[Arc<Fleet>], known: &mut BTreeMap<Arc<str>, EarliestExpiry>) -> Vec<GaugeSample> {
     let mut before = std::mem::take(known);
     for fleet in fleets {
-        let kept = before
-            .remove(&fleet.ir_key)
-            .filter(|kept| kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame));
-        known.insert(
-            Arc::clone(&fleet.ir_key),
-            kept.unwrap_or_else(|| EarliestExpiry::of(&fleet.frame)),
-        );
+        let earliest = match before.remove(&fleet.ir_key) {
+            Some(kept) if kept.frame.as_ptr() == Arc::as_ptr(&fleet.frame) => kept,
+            _ => EarliestExpiry::find(&fleet.frame),
+        };
+        known.insert(Arc::clone(&fleet.ir_key), earliest);
     }
-    let sample = |(fleet, soonest): (&Arc<str>, &EarliestExpiry)| {
-        let (expiry, secret) = soonest.found.as_ref()?;
-        Some(
-            GaugeSample::new(*expiry as f64)
-                .with("fleet", fleet)
-                .with("secret", secret),
-        )
-    };
-    known.iter().filter_map(sample).collect()
+
+    let mut samples = Vec::new();
+    for (ir_key, earliest) in known.iter() {
+        if let Some((expiry, secret)) = &earliest.found {
+            samples.push(
+                GaugeSample::new(*expiry as f64)
+                    .with("fleet", ir_key)
+                    .with("secret", secret),
+            );
+        }
+    }
+    samples
 }
 
 fn with_invalid_certificate(fleet: &Fleet) -> GaugeSample {
     let listeners = fleet.gateways.iter().flat_map(|gateway| &gateway.listeners);
-    let invalid = listeners.filter(|it| {
-        it.faults
+    let invalid = listeners.filter(|listener| {
+        listener
+            .faults
             .iter()
             .any(|fault| INVALID_CERTIFICATE.contains(&fault.reason))
     });

@@ -1,12 +1,13 @@
 //! The translation loop: turns each set of objects into an outcome. The latest set wins; nothing queues.
 
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::config::Config;
 use gateway_shared::extension_server::HookResponses;
-use gateway_shared::pipeline::{self, PipelineOutput};
+use gateway_shared::pipeline::{self, HeldBack, PipelineOutput};
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::envoy_versions::OlderProxies;
 use gateway_shared::resources::externals::{Externals, FetchRequests};
@@ -21,7 +22,7 @@ use crate::metrics::Metrics;
 use crate::program::clock::Clock;
 use crate::program::waiting::{changed, send_if_changed};
 use crate::provider::LoadedObjects;
-use crate::telemetry::trace::Trace;
+use crate::telemetry::trace::{Span, Trace};
 use crate::translation::journal::Journal;
 use crate::translation::quarantine::{NackVerdict, Quarantine};
 use crate::translation::quarantine_store::QuarantineChannels;
@@ -147,109 +148,197 @@ pub struct QuarantineInputs {
 /// Translates every new set of objects, and again when external data arrives or proxies reject an object, until `stop`.
 pub async fn run(
     mut objects: watch::Receiver<Option<Arc<LoadedObjects>>>,
-    mut external: ExternalChannels,
-    QuarantineInputs {
-        mut verdicts,
-        remembered: QuarantineChannels { mut known, held },
-    }: QuarantineInputs,
+    external: ExternalChannels,
+    quarantine_inputs: QuarantineInputs,
     config: Arc<Config>,
     outputs: TranslationOutputs,
     stop: CancellationToken,
 ) {
-    let mut retained = RetainedProxies::default();
-    let mut quarantine = Quarantine::default();
-    quarantine.restore(&known.borrow_and_update());
-    let mut seen = SystemTime::now();
+    let mut translator = Translator {
+        external,
+        quarantine_inputs,
+        config,
+        outputs,
+        retained: RetainedProxies::default(),
+        quarantine: Quarantine::default(),
+        first_fetch_deadline: Instant::now() + FIRST_FETCH_TIMEOUT,
+    };
+    translator.restore_quarantine();
+
     let mut trigger = "objects";
-    let answered_by = Instant::now() + FIRST_FETCH_TIMEOUT;
+    let mut seen = SystemTime::now();
     loop {
         let loaded = objects.borrow_and_update().clone();
-        let configured = Arc::clone(&config);
-        let mut holds_for = MAX_INTERVAL;
-        let mut cooldown = Duration::ZERO;
-        let mut replaced = Vec::new();
-        if let Some(loaded) = loaded {
-            outputs
-                .metrics
-                .loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
-            let started = Instant::now();
-            let mut change = outputs.tracer.span("change", started);
-            change.text("gateway.trigger", trigger);
-            let trace = change.children();
-            let mut translating = trace.span("translate", started);
-            translating.count("gateway.objects", loaded.resources.len());
-            let now = now();
-            let mut resources = Resources::clone(&loaded.resources);
-            if let Some(now) = now {
-                resources.set_now(now);
-            }
-            let answers = Arc::clone(&external.answers.borrow_and_update());
-            resources.set_externals(Arc::clone(&answers));
-            resources.set_hook_responses(Arc::clone(&external.servers.borrow_and_update()));
-            resources.set_older_proxies(Arc::clone(&external.older_proxies.borrow_and_update()));
-            retained.restore(&mut resources);
-            let rolled_back = quarantine.apply(&mut resources, loaded.complete);
-            send_if_changed(&held, quarantine.held());
-            outputs.metrics.quarantined(held.borrow().len());
-            let cache = outputs.cache.clone();
-            match tokio::task::spawn_blocking(move || cache.translate(&resources, &configured)).await {
-                Ok(mut outcome) => {
-                    translating.count("gateway.routes", outcome.translation.routes.len());
-                    translating.count("gateway.fleets", outcome.snapshots.len());
-                    drop(translating);
-                    for (key, why) in rolled_back {
-                        if let Some(snapshot) = outcome.snapshots.get_mut(&key) {
-                            snapshot.without = Some(why.into());
-                        }
-                    }
-                    let is_open = external.request(&outcome.translation.wanted, &answers);
-                    let remaining = answered_by.saturating_duration_since(Instant::now());
-                    if is_open && outputs.latest.borrow().is_none() && !remaining.is_zero() {
-                        debug!(
-                            "the first translation is waiting for OIDC discovery, Wasm downloads or extension servers"
-                        );
-                        holds_for = remaining;
-                    } else {
-                        holds_for = valid_for(&outcome.translation, now);
-                        replaced = publish(outcome, loaded, seen, started, trace, &outputs);
-                        cooldown = cooldown_after(started.elapsed());
-                    }
-                }
-                Err(broken) => {
-                    // A bug of ours: the last good snapshots stay, and the next translation starts with an empty cache.
-                    outputs.metrics.panicked();
-                    translating.fail("translation panicked");
-                    drop(translating);
-                    error!(%broken, "translation panicked; still serving the previous snapshot");
-                }
-            }
-        }
+        let schedule = match loaded {
+            Some(loaded) => translator.translate(loaded, trigger, seen).await,
+            None => Schedule::unpublished(MAX_INTERVAL),
+        };
         let ended = Instant::now();
+
         trigger = tokio::select! {
             () = stop.cancelled() => return,
-            () = tokio::time::sleep(holds_for) => "timer",
+            () = tokio::time::sleep(schedule.valid_for) => "timer",
             // If the provider ends, its own task reports that.
             () = changed(&mut objects) => "objects",
-            () = changed(&mut external.answers) => "download",
-            () = changed(&mut external.servers) => "extension-server",
-            () = changed(&mut external.older_proxies) => "envoy-version",
-            () = changed(&mut known) => {
-                quarantine.restore(&known.borrow_and_update());
+            () = changed(&mut translator.external.answers) => "download",
+            () = changed(&mut translator.external.servers) => "extension-server",
+            () = changed(&mut translator.external.older_proxies) => "envoy-version",
+            () = changed(&mut translator.quarantine_inputs.remembered.known) => {
+                translator.restore_quarantine();
                 "quarantine"
             }
-            Some(verdict) = verdicts.recv() => {
+            Some(verdict) = translator.quarantine_inputs.verdicts.recv() => {
                 match verdict {
-                    NackVerdict::Nacked(suspects) => quarantine.add(suspects),
-                    NackVerdict::Acked => quarantine.release_group(),
+                    NackVerdict::Nacked(suspects) => translator.quarantine.add(suspects),
+                    NackVerdict::Acked => translator.quarantine.release_group(),
                 }
                 "quarantine"
             }
         };
         seen = SystemTime::now();
-        let paced = pace(ended, cooldown, &replaced, &outputs.snapshots, &Clock::System);
+
+        let snapshots = &translator.outputs.snapshots;
+        let paced = pace(ended, schedule.cooldown, &schedule.replaced, snapshots, &Clock::System);
         if stop.run_until_cancelled(paced).await.is_none() {
             return;
         }
+    }
+}
+
+/// When the next translation may run, and when it must.
+struct Schedule {
+    /// After how long it runs although no input has changed.
+    valid_for: Duration,
+    /// How long it waits at least.
+    cooldown: Duration,
+    /// The fleets that got a new snapshot. It waits for their proxies.
+    replaced: Vec<Arc<str>>,
+}
+
+impl Schedule {
+    /// The schedule after a round that published nothing.
+    const fn unpublished(valid_for: Duration) -> Self {
+        Self {
+            valid_for,
+            cooldown: Duration::ZERO,
+            replaced: Vec::new(),
+        }
+    }
+}
+
+/// What the translation loop keeps from one round to the next.
+struct Translator {
+    external: ExternalChannels,
+    quarantine_inputs: QuarantineInputs,
+    config: Arc<Config>,
+    outputs: TranslationOutputs,
+    retained: RetainedProxies,
+    quarantine: Quarantine,
+    /// Until when the first translation waits for external data.
+    first_fetch_deadline: Instant,
+}
+
+impl Translator {
+    /// Adds the objects that other or earlier agents have quarantined.
+    fn restore_quarantine(&mut self) {
+        let known = &mut self.quarantine_inputs.remembered.known;
+        self.quarantine.restore(&known.borrow_and_update());
+    }
+
+    /// Translates `loaded` and publishes the result. `trigger` names the input that changed at `seen`.
+    async fn translate(&mut self, loaded: Arc<LoadedObjects>, trigger: &'static str, seen: SystemTime) -> Schedule {
+        self.outputs
+            .metrics
+            .loaded(loaded.resources.len(), loaded.errors.len(), loaded.warnings.len());
+
+        let started = Instant::now();
+        let mut change_span = self.outputs.tracer.span("change", started);
+        change_span.set_string("gateway.trigger", trigger);
+        let trace = change_span.children();
+        let mut translate_span = trace.span("translate", started);
+        translate_span.set_count("gateway.objects", loaded.resources.len());
+
+        let now = now();
+        let answers = Arc::clone(&self.external.answers.borrow_and_update());
+        let mut resources = self.complete_input(&loaded, now, &answers);
+        let rolled_back = self.apply_quarantine(&mut resources, loaded.complete);
+
+        let Some(mut outcome) = self.run_pipeline(resources, translate_span).await else {
+            return Schedule::unpublished(MAX_INTERVAL);
+        };
+        for (ir_key, why) in rolled_back {
+            if let Some(snapshot) = outcome.snapshots.get_mut(&ir_key) {
+                snapshot.without = Some(why.into());
+            }
+        }
+
+        let lacks_external_data = self.external.request(&outcome.translation.wanted, &answers);
+        if lacks_external_data && let Some(remaining) = self.remaining_first_wait() {
+            debug!("the first translation is waiting for OIDC discovery, Wasm downloads or extension servers");
+            return Schedule::unpublished(remaining);
+        }
+
+        let valid_for = valid_for(&outcome.translation, now);
+        let replaced = publish(outcome, loaded, seen, started, trace, &self.outputs);
+        Schedule {
+            valid_for,
+            cooldown: cooldown_after(started.elapsed()),
+            replaced,
+        }
+    }
+
+    /// The loaded objects with the time, the external data and the retained EnvoyProxies.
+    fn complete_input(
+        &mut self,
+        loaded: &LoadedObjects,
+        now: Option<Timestamp>,
+        answers: &Arc<Externals>,
+    ) -> Resources {
+        let mut resources = Resources::clone(&loaded.resources);
+        if let Some(now) = now {
+            resources.set_now(now);
+        }
+        resources.set_externals(Arc::clone(answers));
+        resources.set_hook_responses(Arc::clone(&self.external.servers.borrow_and_update()));
+        resources.set_older_proxies(Arc::clone(&self.external.older_proxies.borrow_and_update()));
+        self.retained.restore(&mut resources);
+        resources
+    }
+
+    /// Does [`Quarantine::apply`], and passes what is still quarantined to the store and the metrics.
+    fn apply_quarantine(&mut self, resources: &mut Resources, is_complete: bool) -> BTreeMap<Arc<str>, String> {
+        let rolled_back = self.quarantine.apply(resources, is_complete);
+        let held = &self.quarantine_inputs.remembered.held;
+        send_if_changed(held, self.quarantine.held());
+        self.outputs.metrics.quarantined(held.borrow().len());
+        rolled_back
+    }
+
+    /// Runs the pipeline on a blocking thread, and ends `span`. Returns `None` if it panics.
+    async fn run_pipeline(&self, resources: Resources, mut span: Span) -> Option<PipelineOutput> {
+        let cache = self.outputs.cache.clone();
+        let config = Arc::clone(&self.config);
+        match tokio::task::spawn_blocking(move || cache.translate(&resources, &config)).await {
+            Ok(outcome) => {
+                span.set_count("gateway.routes", outcome.translation.routes.len());
+                span.set_count("gateway.fleets", outcome.snapshots.len());
+                Some(outcome)
+            }
+            Err(broken) => {
+                // A bug of ours: the last good snapshots stay, and the next translation starts with an empty cache.
+                self.outputs.metrics.panicked();
+                span.fail("translation panicked");
+                error!(%broken, "translation panicked; still serving the previous snapshot");
+                None
+            }
+        }
+    }
+
+    /// How much longer a translation may wait for external data. Only the first one waits.
+    fn remaining_first_wait(&self) -> Option<Duration> {
+        let remaining = self.first_fetch_deadline.saturating_duration_since(Instant::now());
+        let is_first = self.outputs.latest.borrow().is_none();
+        (is_first && !remaining.is_zero()).then_some(remaining)
     }
 }
 
@@ -273,7 +362,7 @@ fn cooldown_after(took: Duration) -> Duration {
     took.saturating_mul(3).min(MAX_COOLDOWN)
 }
 
-/// The current time, for checking certificate validity.
+/// The current time, for checking certificate validity; `None` if the system clock is out of a timestamp's range.
 fn now() -> Option<Timestamp> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
     Timestamp::from_unix_seconds(i64::try_from(seconds).ok()?)
@@ -282,12 +371,11 @@ fn now() -> Option<Timestamp> {
 /// How long a translation made at `now` stays valid if nothing changes: until a certificate expires or becomes valid.
 fn valid_for(translation: &Translation, now: Option<Timestamp>) -> Duration {
     let until = translation.fleets.values().filter_map(|fleet| fleet.holds_until).min();
-    let seconds = until
-        .zip(now)
-        .map(|(until, now)| until.saturating_sub(now.unix_seconds()).max(1));
-    seconds
-        .and_then(|seconds| u64::try_from(seconds).ok())
-        .map_or(MAX_INTERVAL, |it| Duration::from_secs(it).min(MAX_INTERVAL))
+    let (Some(until), Some(now)) = (until, now) else {
+        return MAX_INTERVAL;
+    };
+    let seconds = until.saturating_sub(now.unix_seconds()).max(1);
+    Duration::from_secs(seconds.unsigned_abs()).min(MAX_INTERVAL)
 }
 
 /// Publishes an outcome whose objects arrived at `seen`. A fleet without a usable new snapshot keeps its current one.
@@ -313,63 +401,17 @@ fn publish(
             outcome.translation.keeps_current_config(key)
         });
     }
-    let mut problems = 0_usize;
-    let mut held = 0_usize;
-    let mut replaced = Vec::new();
-    for (key, snapshot) in &outcome.snapshots {
-        problems = problems.saturating_add(snapshot.problems.len());
-        if let Some(reason) = &snapshot.held_back {
-            held = held.saturating_add(1);
-            let fault = reason.faults.first().map(ToString::to_string).unwrap_or_default();
-            warn!(ir_key = %key, fault, "the new configuration is invalid; still serving the previous snapshot");
-            outputs.xds_metrics.snapshot_created(false);
-            // The fault may quote the objects, so it stays in the log.
-            let mut span = trace.span("xds.publish", Instant::now());
-            span.text("gateway.fleet", key);
-            span.fail("the new configuration is invalid");
-            // If this agent has no earlier snapshot, proxies keep what another agent gave them.
-            continue;
-        }
-        // Don't serve a snapshot that extension servers have yet to process.
-        if outcome.translation.keeps_current_config(key) || !snapshot.open.is_empty() {
-            continue;
-        }
-        let before = outputs.snapshots.get(key);
-        let publishing = Instant::now();
-        match outputs
-            .snapshots
-            .publish_for(Some(outcome.envoy_version(key)), key, Arc::clone(&snapshot.table), now)
-        {
-            PublishResult::Unchanged => {}
-            PublishResult::Created | PublishResult::Replaced => {
-                outputs
-                    .journal
-                    .published(key, before.as_ref().map(|it| &*it.table), &snapshot.table, now);
-                info!(ir_key = %key, version = snapshot.table.version(), "published a snapshot");
-                outputs.xds_metrics.snapshot_created(true);
-                trace_publication(&trace, key, &snapshot.table, publishing);
-                replaced.push(Arc::clone(key));
-            }
-        }
-    }
-    for key in outputs.snapshots.keys() {
-        if outcome.snapshots.contains_key(&key) {
-            continue;
-        }
-        if !outcome.translation.keeps_current_config(&key) {
-            info!(ir_key = %key, "removed the snapshot: no Gateway needs it");
-            outputs.snapshots.remove(&key, now);
-            outputs.journal.remove_fleet(&key);
-        } else if before
-            .as_ref()
-            .is_some_and(|before| before.outcome.snapshots.contains_key(&key))
-        {
-            warn!(ir_key = %key, "the GatewayClass is deleted or invalid; still serving the previous snapshot");
-        }
-    }
+
+    let replaced = publish_snapshots(&outcome, now, &trace, outputs);
+    remove_unused_snapshots(&outcome, before.as_deref(), now, outputs);
+
+    let snapshots = outcome.snapshots.values();
+    let problems = snapshots.clone().map(|snapshot| snapshot.problems.len()).sum();
+    let held_back = snapshots.filter(|snapshot| snapshot.held_back.is_some()).count();
     outputs.xds_metrics.snapshots(outcome.snapshots.len());
-    outputs.metrics.translated(started.elapsed(), problems, held);
+    outputs.metrics.translated(started.elapsed(), problems, held_back);
     debug!(took = ?started.elapsed(), "translated");
+
     let translated = PublishedTranslation {
         outcome: Arc::new(outcome),
         loaded,
@@ -380,6 +422,78 @@ fn publish(
     replaced
 }
 
+/// Puts each usable snapshot of `outcome` into the cache. Returns the IR keys that got a new snapshot.
+fn publish_snapshots(
+    outcome: &PipelineOutput,
+    now: SystemTime,
+    trace: &Trace,
+    outputs: &TranslationOutputs,
+) -> Vec<Arc<str>> {
+    let mut replaced = Vec::new();
+    for (key, snapshot) in &outcome.snapshots {
+        if let Some(reason) = &snapshot.held_back {
+            // If this agent has no earlier snapshot, proxies keep what another agent gave them.
+            report_held_back(key, reason, trace, &outputs.xds_metrics);
+            continue;
+        }
+        let awaits_extension_servers = !snapshot.open.is_empty();
+        if outcome.translation.keeps_current_config(key) || awaits_extension_servers {
+            continue;
+        }
+
+        let previous = outputs.snapshots.get(key);
+        let started = Instant::now();
+        let envoy = Some(outcome.envoy_version(key));
+        let result = outputs
+            .snapshots
+            .publish_for(envoy, key, Arc::clone(&snapshot.table), now);
+        if result == PublishResult::Unchanged {
+            continue;
+        }
+
+        let previous_table = previous.as_ref().map(|previous| &*previous.table);
+        outputs.journal.published(key, previous_table, &snapshot.table, now);
+        info!(ir_key = %key, version = snapshot.table.version(), "published a snapshot");
+        outputs.xds_metrics.snapshot_created(true);
+        trace_publication(trace, key, &snapshot.table, started);
+        replaced.push(Arc::clone(key));
+    }
+    replaced
+}
+
+/// Reports in the log, the metrics and the trace that the new configuration of the fleet `key` is invalid.
+fn report_held_back(key: &str, reason: &HeldBack, trace: &Trace, metrics: &XdsMetrics) {
+    let fault = reason.faults.first().map(ToString::to_string).unwrap_or_default();
+    warn!(ir_key = %key, fault, "the new configuration is invalid; still serving the previous snapshot");
+    metrics.snapshot_created(false);
+
+    // The fault may quote the objects, so it stays in the log.
+    let mut span = trace.span("xds.publish", Instant::now());
+    span.set_string("gateway.fleet", key);
+    span.fail("the new configuration is invalid");
+}
+
+/// Removes the snapshots of the fleets that `outcome` doesn't have, unless they keep their current configuration.
+fn remove_unused_snapshots(
+    outcome: &PipelineOutput,
+    before: Option<&PublishedTranslation>,
+    now: SystemTime,
+    outputs: &TranslationOutputs,
+) {
+    for key in outputs.snapshots.keys() {
+        if outcome.snapshots.contains_key(&key) {
+            continue;
+        }
+        if !outcome.translation.keeps_current_config(&key) {
+            info!(ir_key = %key, "removed the snapshot: no Gateway needs it");
+            outputs.snapshots.remove(&key, now);
+            outputs.journal.remove_fleet(&key);
+        } else if before.is_some_and(|before| before.outcome.snapshots.contains_key(&key)) {
+            warn!(ir_key = %key, "the GatewayClass is deleted or invalid; still serving the previous snapshot");
+        }
+    }
+}
+
 /// Records the span of publishing `table` for the fleet `key`.
 fn trace_publication(trace: &Trace, key: &str, table: &XdsResources, started: Instant) {
     if !trace.is_recording() {
@@ -387,10 +501,10 @@ fn trace_publication(trace: &Trace, key: &str, table: &XdsResources, started: In
     }
     let resources = || ResourceType::ALL.into_iter().flat_map(|kind| table.of(kind).iter());
     let mut span = trace.span("xds.publish", started);
-    span.text("gateway.fleet", key);
-    span.text("gateway.xds.version", table.version());
-    span.count("gateway.xds.resources", resources().count());
-    span.count(
+    span.set_string("gateway.fleet", key);
+    span.set_string("gateway.xds.version", table.version());
+    span.set_count("gateway.xds.resources", resources().count());
+    span.set_count(
         "gateway.xds.bytes",
         resources().map(|resource| resource.body.len()).sum(),
     );
@@ -403,7 +517,6 @@ mod tests {
     use gateway_shared::api::envoy_proxy::EnvoyProxy;
     use gateway_shared::api::gateway_api::gateway::Gateway;
     use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-    use gateway_shared::pipeline::HeldBack;
     use gateway_shared::translate::fleets::fleet::Fleet;
     use serde_json::json;
 

@@ -71,13 +71,10 @@ pub(super) struct Quarantine {
 impl Quarantine {
     /// Quarantines a single object. Of several candidates it withholds half, to find the rejected one by bisection.
     pub(super) fn add(&mut self, mut suspects: Vec<Suspect>) {
-        match suspects.pop() {
-            Some(only) if suspects.is_empty() => self.hold(only),
-            Some(last) => {
-                suspects.push(last);
-                self.waiting.push(second_half(suspects));
-            }
-            None => {}
+        if suspects.len() > 1 {
+            self.waiting.push(second_half(suspects));
+        } else if let Some(only) = suspects.pop() {
+            self.hold(only);
         }
     }
 
@@ -124,7 +121,14 @@ impl Quarantine {
     /// `complete`. Returns, by IR key, why a fleet is served the previous version of an object whose status can't
     /// report it.
     pub(super) fn apply(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
-        let mut why: BTreeMap<Arc<str>, String> = BTreeMap::new();
+        let rolled_back = self.apply_held(resources, complete);
+        self.apply_withheld(resources);
+        rolled_back
+    }
+
+    /// The part of [`Self::apply`] for the objects that are known to be rejected.
+    fn apply_held(&mut self, resources: &mut Resources, complete: bool) -> BTreeMap<Arc<str>, String> {
+        let mut rolled_back = BTreeMap::new();
         self.held.retain(|(kind, key), suspect| {
             if !complete && resources.get(kind.names().kind, key).is_none() {
                 return true;
@@ -133,47 +137,52 @@ impl Quarantine {
                 info!(kind = kind.names().kind, %key, "the object changed and is released from quarantine");
                 return false;
             };
-            match suspect.last_acked.as_ref().filter(|_| !can_be_marked(*kind)) {
-                Some(last_acked) => {
-                    resources.insert(last_acked.clone());
-                    why.entry(Arc::clone(&suspect.ir_key))
-                        .or_insert_with(|| suspect.rollback_message());
-                }
-                None => resources.insert(marked(object, &suspect.refusal)),
+
+            if !can_be_marked(*kind)
+                && let Some(last_acked) = &suspect.last_acked
+            {
+                resources.insert(last_acked.clone());
+                rolled_back
+                    .entry(Arc::clone(&suspect.ir_key))
+                    .or_insert_with(|| suspect.rollback_message());
+            } else {
+                resources.insert(marked(object, &suspect.refusal));
             }
             true
         });
+        rolled_back
+    }
+
+    /// Takes back the changes of the candidates that a bisection withholds, and releases those that have changed again.
+    fn apply_withheld(&mut self, resources: &mut Resources) {
         for group in &mut self.waiting {
             group.retain(|suspect| {
                 let Some(object) = suspect.unchanged(resources) else {
                     return false;
                 };
-                match &suspect.last_acked {
+                if is_policy(suspect.kind) {
                     // Fail closed: omitting a policy or using its previous version could allow unauthorized access.
-                    _ if is_policy(suspect.kind) => resources.insert(marked(object, &suspect.refusal)),
-                    Some(last_acked) => resources.insert(last_acked.clone()),
-                    None => {
-                        resources.remove(&object);
-                    }
+                    resources.insert(marked(object, &suspect.refusal));
+                } else if let Some(last_acked) = &suspect.last_acked {
+                    resources.insert(last_acked.clone());
+                } else {
+                    resources.remove(&object);
                 }
                 true
             });
         }
-        why
     }
 }
 
 /// The half of the candidates to withhold until the others are ACKed. It excludes policies where possible, since their
 /// targets would fail closed meanwhile.
 fn second_half(mut suspects: Vec<Suspect>) -> Vec<Suspect> {
-    suspects.sort_by_key(|suspects| !is_policy(suspects.kind));
-    let policies = suspects.iter().filter(|suspects| is_policy(suspects.kind)).count();
-    let half = if (1..suspects.len()).contains(&policies) {
-        policies
-    } else {
-        suspects.len() / 2
-    };
-    suspects.split_off(half)
+    // Policies first.
+    suspects.sort_by_key(|suspect| !is_policy(suspect.kind));
+    let policies = suspects.iter().filter(|suspect| is_policy(suspect.kind)).count();
+    let is_mixed = policies > 0 && policies < suspects.len();
+    let first_half = if is_mixed { policies } else { suspects.len() / 2 };
+    suspects.split_off(first_half)
 }
 
 /// Whether translation can handle objects of a kind that are marked as rejected: it fails closed for what they cover,
@@ -189,6 +198,7 @@ fn is_policy(kind: ObjectKind) -> bool {
 
 /// An object's manifest without `metadata` and `status`.
 pub(super) fn spec_of(object: &AnyObject) -> Option<Value> {
+    // An object that was decoded from JSON can always be written as JSON.
     let mut manifest = object.manifest().ok()?;
     manifest
         .as_object_mut()?

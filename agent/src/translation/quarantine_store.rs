@@ -77,17 +77,17 @@ struct QuarantineRecord {
 impl QuarantineStore {
     /// Starts persisting the quarantine, as one of `tasks`.
     pub fn start(self, tasks: &Tasks) -> QuarantineChannels {
-        let (held, ours) = watch::channel(Arc::default());
-        let (sender, known) = watch::channel(Arc::default());
+        let (held, held_receiver) = watch::channel(Arc::default());
+        let (known_sender, known) = watch::channel(Arc::default());
         match self {
             Self::Nowhere => {}
             Self::Folder(folder) => {
-                sender.send_replace(read_file(&folder));
-                tasks.spawn_endless("quarantine store", save_to_file(folder, ours));
+                known_sender.send_replace(read_file(&folder));
+                tasks.spawn_endless("quarantine store", save_to_file(folder, held_receiver));
             }
             Self::Cluster(client, namespace) => {
                 let maps = Api::namespaced(client, &namespace);
-                tasks.spawn_endless("quarantine store", sync_config_map(maps, ours, sender));
+                tasks.spawn_endless("quarantine store", sync_config_map(maps, held_receiver, known_sender));
             }
         }
         QuarantineChannels { known, held }
@@ -110,7 +110,11 @@ fn read_file(folder: &Path) -> Arc<[Suspect]> {
 async fn save_to_file(folder: PathBuf, mut held: watch::Receiver<Arc<[Suspect]>>) {
     loop {
         changed(&mut held).await;
-        let records: Vec<QuarantineRecord> = held.borrow_and_update().iter().map(QuarantineRecord::of).collect();
+        let records: Vec<QuarantineRecord> = held
+            .borrow_and_update()
+            .iter()
+            .map(QuarantineRecord::from_suspect)
+            .collect();
         let text = serde_json::to_vec(&records).map_err(anyhow::Error::from);
         if let Err(error) = text.and_then(|text| replace(&folder, FILE, &text)) {
             warn!(%error, "can't save the quarantine; a restarted agent has to detect rejected objects again");
@@ -126,8 +130,9 @@ async fn sync_config_map(
 ) {
     let named = watching::config().fields(&format!("metadata.name={REFUSED_CONFIG_MAP}"));
     let mut events = pin!(watching::follow(maps.clone(), named, Clock::System));
-    let mut shared = BTreeMap::new();
-    let mut is_behind = false;
+    // This agent's entries, as it last wrote them.
+    let mut written_entries = BTreeMap::new();
+    let mut must_retry = false;
     loop {
         tokio::select! {
             Some(event) = events.next() => {
@@ -139,13 +144,14 @@ async fn sync_config_map(
                 continue;
             }
             () = changed(&mut held) => {}
-            () = tokio::time::sleep(RETRY_INTERVAL), if is_behind => {}
+            () = tokio::time::sleep(RETRY_INTERVAL), if must_retry => {}
         }
-        let now = entries(&held.borrow_and_update());
-        let written = write(&maps, &changes(&shared, &now)).await;
-        is_behind = written.is_err();
-        match written {
-            Ok(()) => shared = now,
+
+        let current_entries = entries(&held.borrow_and_update());
+        let result = write(&maps, &changes(&written_entries, &current_entries)).await;
+        must_retry = result.is_err();
+        match result {
+            Ok(()) => written_entries = current_entries,
             Err(error) => warn!(%error, "can't share the quarantine with the other agent replicas yet"),
         }
     }
@@ -164,56 +170,67 @@ fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
 /// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
 /// allowed to read them.
 fn entries(held: &[Suspect]) -> BTreeMap<String, String> {
-    let entry = |suspect: &Suspect| {
+    let mut entries = BTreeMap::new();
+    for suspect in held.iter().filter(|suspect| suspect.kind != Secret::ROW) {
         let kind = suspect.kind.names().kind;
         let name = format!("{kind}.{:016x}", xxh3_64(suspect.key.to_string().as_bytes()));
-        Some((name, serde_json::to_string_pretty(&QuarantineRecord::of(suspect)).ok()?))
-    };
-    held.iter()
-        .filter(|suspect| suspect.kind != Secret::ROW)
-        .filter_map(entry)
-        .collect()
+        // A record has only strings and JSON values, so writing it can't fail.
+        if let Ok(text) = serde_json::to_string_pretty(&QuarantineRecord::from_suspect(suspect)) {
+            entries.insert(name, text);
+        }
+    }
+    entries
 }
 
 /// The merge patch from `before` to `now`. It leaves other agents' entries alone.
 fn changes(before: &BTreeMap<String, String>, now: &BTreeMap<String, String>) -> BTreeMap<String, Option<String>> {
-    let gone = before
-        .keys()
-        .filter(|name| !now.contains_key(*name))
-        .map(|name| (name.clone(), None));
-    let new = now.iter().filter(|(name, text)| before.get(*name) != Some(text));
-    gone.chain(new.map(|(name, text)| (name.clone(), Some(text.clone()))))
-        .collect()
+    let mut patch = BTreeMap::new();
+    for name in before.keys() {
+        if !now.contains_key(name) {
+            patch.insert(name.clone(), None);
+        }
+    }
+    for (name, text) in now {
+        if before.get(name) != Some(text) {
+            patch.insert(name.clone(), Some(text.clone()));
+        }
+    }
+    patch
 }
 
+/// Applies `changes` to the ConfigMap, which is created if it doesn't exist.
 async fn write(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>) -> kube::Result<()> {
     if changes.is_empty() {
         return Ok(());
     }
     let patch = Patch::Merge(json!({ "data": changes }));
     match maps.patch(REFUSED_CONFIG_MAP, &PatchParams::default(), &patch).await {
-        Err(kube::Error::Api(status)) if status.code == 404 => {}
-        written => return written.map(drop),
+        Ok(_) => Ok(()),
+        Err(kube::Error::Api(status)) if status.code == 404 => create(maps, changes).await,
+        Err(error) => Err(error),
     }
+}
+
+/// Creates the ConfigMap with the entries that `changes` sets.
+async fn create(maps: &Api<ConfigMap>, changes: &BTreeMap<String, Option<String>>) -> kube::Result<()> {
+    let data = changes
+        .iter()
+        .filter_map(|(name, text)| Some((name.clone(), text.clone()?)))
+        .collect();
     let map = ConfigMap {
         metadata: ObjectMeta {
             name: Some(REFUSED_CONFIG_MAP.to_owned()),
             labels: Some([(MANAGED_BY.to_owned(), MANAGER.to_owned())].into()),
             ..ObjectMeta::default()
         },
-        data: Some(
-            changes
-                .iter()
-                .filter_map(|(name, text)| Some((name.clone(), text.clone()?)))
-                .collect(),
-        ),
+        data: Some(data),
         ..ConfigMap::default()
     };
     maps.create(&PostParams::default(), &map).await.map(drop)
 }
 
 impl QuarantineRecord {
-    fn of(suspect: &Suspect) -> Self {
+    fn from_suspect(suspect: &Suspect) -> Self {
         let Suspect {
             ir_key,
             kind,
@@ -230,6 +247,7 @@ impl QuarantineRecord {
             field: path.clone(),
             message: message.clone(),
             spec: spec.clone(),
+            // An object that was decoded from JSON can always be written as JSON.
             served_as: last_acked.as_ref().and_then(|object| object.manifest().ok()),
         }
     }
@@ -247,10 +265,10 @@ impl QuarantineRecord {
             served_as,
         } = self;
         let kind = ObjectKind::named(&kind)?;
-        let last_acked = served_as
-            .map(|manifest| decode::object(kind, &manifest))
-            .transpose()
-            .ok()?;
+        let last_acked = match served_as {
+            Some(manifest) => Some(decode::object(kind, &manifest).ok()?),
+            None => None,
+        };
         let suspect = Suspect {
             ir_key: fleet,
             kind,
@@ -315,7 +333,8 @@ mod tests {
             let manifest = json!({"metadata": {"name": name, "namespace": "infra"}, "spec": spec});
             decode::object(ObjectKind::EnvoyProxy, &manifest).unwrap()
         };
-        let (now, taken): (AnyObject, _) = (object("/no/such"), object("/dev/stdout"));
+        let now: AnyObject = object("/no/such");
+        let taken = object("/dev/stdout");
         Suspect {
             ir_key: "infra/edge".into(),
             kind: ObjectKind::EnvoyProxy,

@@ -5,6 +5,8 @@ use std::sync::Arc;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::envoy_proxy::EnvoyProxy;
+use gateway_shared::api::gateway_api::gateway::Gateway;
+use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
 use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
 use gateway_shared::resources::Resources;
 use tracing::warn;
@@ -19,12 +21,13 @@ impl RetainedProxies {
     /// Restores to `resources` the deleted EnvoyProxies that are still referenced, with a deletion timestamp, as if a
     /// finalizer held them.
     pub(crate) fn restore(&mut self, resources: &mut Resources) {
-        let gone = self.last.envoy_proxies().iter().filter(|proxy| {
-            resources.envoy_proxies().get(&proxy.key()).is_none() && is_named_by_a_gateway(resources, &proxy.key())
-        });
-        let held: Vec<AnyObject> = gone.map(|proxy| deleted(proxy, resources.now())).collect();
-        for object in held {
-            resources.insert(object);
+        for proxy in self.last.envoy_proxies().iter() {
+            let key = proxy.key();
+            let is_deleted = resources.envoy_proxies().get(&key).is_none();
+            if is_deleted && is_named_by_a_gateway(resources, &key) {
+                let retained = deleted(proxy, resources.now());
+                resources.insert(retained);
+            }
         }
         self.last = resources.clone();
     }
@@ -33,23 +36,31 @@ impl RetainedProxies {
 /// Whether a Gateway refers to this EnvoyProxy and no GatewayClass does: a class whose parameters are missing isn't
 /// accepted, and its fleets stay unchanged.
 fn is_named_by_a_gateway(resources: &Resources, key: &ObjectKey) -> bool {
-    let by_class = resources
-        .gateway_classes()
-        .iter()
-        .filter_map(|class| class.spec.parameters_ref.as_ref());
-    let mut by_class = by_class.filter(|named| named.kind == EnvoyProxy::KIND);
-    let mut by_gateway = resources
+    resources
         .gateways()
         .iter()
-        .filter(|gateway| gateway.key().namespace == key.namespace);
-    by_gateway.any(|gateway| {
-        let named = gateway
-            .spec
-            .infrastructure
-            .as_ref()
-            .and_then(|it| it.parameters_ref.as_ref());
-        named.is_some_and(|named| named.kind == EnvoyProxy::KIND && *named.name == *key.name)
-    }) && !by_class.any(|named| *named.name == *key.name && named.namespace.as_deref() == Some(&key.namespace))
+        .any(|gateway| gateway_refers_to(gateway, key))
+        && !resources
+            .gateway_classes()
+            .iter()
+            .any(|class| class_refers_to(class, key))
+}
+
+fn gateway_refers_to(gateway: &Gateway, proxy: &ObjectKey) -> bool {
+    let infrastructure = gateway.spec.infrastructure.as_ref();
+    let Some(reference) = infrastructure.and_then(|infrastructure| infrastructure.parameters_ref.as_ref()) else {
+        return false;
+    };
+    reference.kind == EnvoyProxy::KIND && *reference.name == *proxy.name && gateway.key().namespace == proxy.namespace
+}
+
+fn class_refers_to(class: &GatewayClass, proxy: &ObjectKey) -> bool {
+    let Some(reference) = &class.spec.parameters_ref else {
+        return false;
+    };
+    reference.kind == EnvoyProxy::KIND
+        && *reference.name == *proxy.name
+        && reference.namespace.as_deref() == Some(&proxy.namespace)
 }
 
 /// The EnvoyProxy with a deletion timestamp. One that already has it is returned as the same `Arc`.
@@ -69,8 +80,6 @@ fn deleted(proxy: &Arc<EnvoyProxy>, now: Option<Timestamp>) -> AnyObject {
 #[cfg(test)]
 mod tests {
     use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-    use gateway_shared::api::gateway_api::gateway::Gateway;
-    use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
     use gateway_shared::config::Config;
     use gateway_shared::pipeline::{self, PipelineOutput};
     use serde_json::{Value, json};

@@ -38,12 +38,17 @@ impl UnprotectedRoutes {
         loop {
             let translated = latest.borrow_and_update().clone();
             if let Some(translated) = translated {
-                let compared = tokio::task::spawn_blocking(move || (history.update(&translated.outcome), history));
-                let found;
-                (found, history) = compared.await.unwrap_or_else(|error| {
-                    error!(%error, "can't check which routes stopped requiring authentication");
-                    Default::default()
+                // The history moves to the blocking thread and back. After a panic there, it starts empty.
+                let comparing = tokio::task::spawn_blocking(move || {
+                    let found = history.update(&translated.outcome);
+                    (found, history)
                 });
+                let (found, updated_history) = comparing.await.unwrap_or_else(|error| {
+                    error!(%error, "can't check which routes stopped requiring authentication");
+                    (Vec::new(), AuthenticationHistory::default())
+                });
+                history = updated_history;
+
                 for route in found {
                     warn!(kind = route.id.kind.kind(), key = %route.id.key, "{}", route.message);
                     count.inc();
