@@ -15,7 +15,7 @@ use gateway_shared::install::{MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP};
 use gateway_shared::resources::decode;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ObjectMeta, Patch, PatchParams, PostParams};
-use kube::runtime::watcher::Event;
+use kube::runtime::watcher::{self, Event};
 use kube::{Api, Client};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -96,14 +96,37 @@ impl QuarantineStore {
 
 /// Loads the quarantine that an earlier agent saved in the folder.
 fn read_file(folder: &Path) -> Arc<[Suspect]> {
-    let Ok(text) = std::fs::read(folder.join(FILE)) else {
-        return Arc::default();
-    };
-    let records: Vec<QuarantineRecord> = serde_json::from_slice(&text).unwrap_or_else(|error| {
-        warn!(%error, "can't read {}: starting with an empty quarantine", folder.join(FILE).display());
-        Vec::new()
-    });
-    records.into_iter().filter_map(QuarantineRecord::into_suspect).collect()
+    let path = folder.join(FILE);
+    match read_records(&path) {
+        Ok(records) => usable_suspects(records),
+        Err(error) => {
+            warn!(%error, "can't read {}: starting with an empty quarantine", path.display());
+            Arc::default()
+        }
+    }
+}
+
+/// The records in the file at `path`; none if there is no such file.
+fn read_records(path: &Path) -> anyhow::Result<Vec<QuarantineRecord>> {
+    match std::fs::read(path) {
+        Ok(text) => Ok(serde_json::from_slice(&text)?),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// The quarantine entries of `records`. Each record that this agent can't use is logged.
+fn usable_suspects(records: Vec<QuarantineRecord>) -> Arc<[Suspect]> {
+    let mut suspects = Vec::new();
+    for record in records {
+        let kind = record.kind.clone();
+        let key = ObjectKey::new(&record.namespace, &record.name);
+        match record.into_suspect() {
+            Ok(suspect) => suspects.push(suspect),
+            Err(why) => warn!(kind, %key, why, "can't restore the quarantine of this object; Envoy gets it again"),
+        }
+    }
+    suspects.into()
 }
 
 /// Writes the quarantine to the file whenever it changes.
@@ -133,12 +156,18 @@ async fn sync_config_map(
     // This agent's entries, as it last wrote them.
     let mut written_entries = BTreeMap::new();
     let mut must_retry = false;
+    let mut has_logged_forbidden = false;
     loop {
         tokio::select! {
             Some(event) = events.next() => {
                 match event {
                     Ok(Event::Apply(map) | Event::InitApply(map)) => drop(sender.send_replace(read_map(map))),
                     Ok(Event::Init | Event::InitDone | Event::Delete(_)) => {}
+                    Err(error) if is_forbidden(&error) && !has_logged_forbidden => {
+                        warn!(%error, "can't read ConfigMap {REFUSED_CONFIG_MAP}: check the agent's RBAC permissions");
+                        has_logged_forbidden = true;
+                    }
+                    // The watch is retried, and the provider reports an API server that is unreachable.
                     Err(error) => debug!(%error, "can't watch the quarantine shared by the agent replicas"),
                 }
                 continue;
@@ -157,14 +186,25 @@ async fn sync_config_map(
     }
 }
 
+/// Whether the watch failed because the agent lacks an RBAC permission.
+fn is_forbidden(error: &watcher::Error) -> bool {
+    match error {
+        watcher::Error::InitialListFailed(kube::Error::Api(status))
+        | watcher::Error::WatchStartFailed(kube::Error::Api(status)) => status.code == 403,
+        _ => false,
+    }
+}
+
 /// The quarantined objects in the ConfigMap.
 fn read_map(map: ConfigMap) -> Arc<[Suspect]> {
-    let records = map
-        .data
-        .into_iter()
-        .flatten()
-        .filter_map(|(_, text)| serde_json::from_str::<QuarantineRecord>(&text).ok());
-    records.filter_map(QuarantineRecord::into_suspect).collect()
+    let mut records = Vec::new();
+    for (entry, text) in map.data.unwrap_or_default() {
+        match serde_json::from_str(&text) {
+            Ok(record) => records.push(record),
+            Err(error) => warn!(entry, %error, "ignoring an invalid entry of ConfigMap {REFUSED_CONFIG_MAP}"),
+        }
+    }
+    usable_suspects(records)
 }
 
 /// The ConfigMap entries for the quarantined objects. Secrets are left out, since the ConfigMap's readers may not be
@@ -252,8 +292,8 @@ impl QuarantineRecord {
         }
     }
 
-    /// The quarantine entry, if this agent can decode the object and hold it back.
-    fn into_suspect(self) -> Option<Suspect> {
+    /// The quarantine entry, or why this agent can't decode the object or hold it back.
+    fn into_suspect(self) -> Result<Suspect, String> {
         let Self {
             fleet,
             kind,
@@ -264,9 +304,10 @@ impl QuarantineRecord {
             spec,
             served_as,
         } = self;
-        let kind = ObjectKind::named(&kind)?;
-        let last_acked = match served_as {
-            Some(manifest) => Some(decode::object(kind, &manifest).ok()?),
+        let kind = ObjectKind::named(&kind).ok_or("this agent doesn't know its kind")?;
+        let last_acked = match served_as.map(|manifest| decode::object(kind, &manifest)) {
+            Some(Ok(object)) => Some(object),
+            Some(Err(error)) => return Err(format!("its previous version is invalid at {:?}", error.path)),
             None => None,
         };
         let suspect = Suspect {
@@ -277,7 +318,10 @@ impl QuarantineRecord {
             last_acked,
             refusal: AdmissionError { path: field, message },
         };
-        suspect.can_be_quarantined().then_some(suspect)
+        if !suspect.can_be_quarantined() {
+            return Err("it has no previous version to serve".to_owned());
+        }
+        Ok(suspect)
     }
 }
 
@@ -381,6 +425,29 @@ mod tests {
             .held
             .send_replace([proxy_suspect("b"), proxy_suspect("c")].into());
         written(2).await;
+    }
+
+    #[test]
+    fn missing_quarantine_file_is_empty_and_an_unreadable_one_is_an_error() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(FILE);
+        assert!(read_records(&path).unwrap().is_empty());
+        std::fs::create_dir(&path).unwrap();
+        assert!(read_records(&path).is_err());
+    }
+
+    #[test]
+    fn unusable_record_has_a_reason_and_does_not_affect_the_others() {
+        let record = || QuarantineRecord::from_suspect(&proxy_suspect("a"));
+        let unknown_kind = || QuarantineRecord {
+            kind: "Unknown".to_owned(),
+            ..record()
+        };
+        assert_eq!(
+            unknown_kind().into_suspect(),
+            Err("this agent doesn't know its kind".to_owned())
+        );
+        assert_eq!(*usable_suspects(vec![unknown_kind(), record()]), [proxy_suspect("a")]);
     }
 
     #[test]
