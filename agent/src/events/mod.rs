@@ -13,7 +13,7 @@ use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::sync::watch::Receiver;
 use tokio_util::sync::CancellationToken;
-use tracing::{info, warn};
+use tracing::{error, info, warn};
 
 use crate::evidence::rate_limits::RateLimitStatus;
 use crate::translation::unprotected::UnprotectedRoutes;
@@ -149,7 +149,10 @@ impl LeaderChecks {
         }
         let outcome = Arc::clone(&translated.outcome);
         let examining = tokio::task::spawn_blocking(move || causes::policy_problems(&outcome));
-        let problems = examining.await.unwrap_or_default();
+        let problems = examining.await.unwrap_or_else(|error| {
+            error!(%error, "can't check which policies are not enforced; they get no Events until the next change");
+            BTreeSet::new()
+        });
         self.examined = Some((Arc::clone(translated), problems.clone()));
         problems
     }
@@ -180,7 +183,10 @@ impl Publisher {
         let outcome = Arc::clone(&translated.outcome);
         // Finding the object that caused it scans every route.
         let finding = tokio::task::spawn_blocking(move || problem.events(&outcome));
-        let events = finding.await.unwrap_or_default();
+        let events = finding.await.unwrap_or_else(|error| {
+            error!(%error, "can't find the objects of a problem; it gets no Event");
+            Vec::new()
+        });
         for event in events {
             // `publish` logs the Event and a failure to write it. A problem that lasts is reported again.
             drop(self.publish(event).await);
