@@ -23,18 +23,25 @@ const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
 
 /// Probes `wanted`. It never connects to a cloud metadata address, nor to loopback if that isn't the proxies' own.
-pub async fn all(
+pub async fn probe_endpoints(
     wanted: BTreeMap<String, Option<HealthRequest>>,
     shares_host: bool,
 ) -> BTreeMap<String, EndpointProbe> {
-    let probes = wanted.into_iter().filter_map(|(name, health)| {
-        let address: SocketAddr = name.parse().ok()?;
+    let mut probes = Vec::new();
+    for (name, health) in wanted {
+        // An endpoint without an IP address and a port, such as a Unix socket, isn't probed.
+        let Ok(address) = name.parse::<SocketAddr>() else {
+            continue;
+        };
         let is_allowed = !is_metadata(address.ip()) && (shares_host || !is_loopback(address.ip()));
-        is_allowed.then_some(async move { (name, probe(address, health).await) })
-    });
+        if is_allowed {
+            probes.push(async move { (name, probe(address, health).await) });
+        }
+    }
     futures::future::join_all(probes).await.into_iter().collect()
 }
 
+/// Sends the health check if there is one, and otherwise tries each protocol.
 async fn probe(address: SocketAddr, health: Option<HealthRequest>) -> EndpointProbe {
     if let Some(health) = health {
         return EndpointProbe {
@@ -42,23 +49,39 @@ async fn probe(address: SocketAddr, health: Option<HealthRequest>) -> EndpointPr
             ..EndpointProbe::default()
         };
     }
-    let options = b"OPTIONS * HTTP/1.1\r\nhost: gateway-agent\r\nconnection: close\r\n\r\n";
-    let (tls, http2, http1) = tokio::join!(
+
+    // An attempt that fails or times out is a result, too: it doesn't show that the endpoint speaks that protocol.
+    let (tls, h2c, http1) = tokio::join!(
         timeout(PROBE_TIMEOUT, handshake(address)),
-        exchange(address, PREFACE),
-        exchange(address, options)
+        speaks_h2c(address),
+        speaks_http1(address)
     );
-    let (certificate, wants_certificate) = tls.ok().flatten().unzip();
+    let (certificate, wants_certificate) = match tls {
+        Ok(Some((certificate, wants_certificate))) => (Some(certificate), wants_certificate),
+        Ok(None) | Err(_) => (None, false),
+    };
     EndpointProbe {
         certificate,
-        wants_certificate: wants_certificate.unwrap_or_default(),
-        // The fourth byte of a frame is its type.
-        h2c: http2.is_some_and(|it| it.is_ok_and(|response| matches!(response, [0, _, _, 4, ..]))),
-        http1: http1.is_some_and(|it| it.is_ok_and(|response| response.starts_with(b"HTTP/1."))),
+        wants_certificate,
+        h2c,
+        http1,
         health: None,
     }
 }
 
+/// Whether the endpoint responds to the preface of HTTP/2 with a SETTINGS frame.
+async fn speaks_h2c(address: SocketAddr) -> bool {
+    // A frame begins with three bytes of length, and its type.
+    const SETTINGS: u8 = 4;
+    matches!(exchange(address, PREFACE).await, Some(Ok([0, _, _, SETTINGS, ..])))
+}
+
+async fn speaks_http1(address: SocketAddr) -> bool {
+    let request = b"OPTIONS * HTTP/1.1\r\nhost: gateway-agent\r\nconnection: close\r\n\r\n";
+    matches!(exchange(address, request).await, Some(Ok(response)) if response.starts_with(b"HTTP/1."))
+}
+
+/// What the health check gets: a status or a refused connection. Any other result explains nothing, and is `None`.
 async fn health_check(address: SocketAddr, HealthRequest { host, path }: &HealthRequest) -> Option<String> {
     if !host.bytes().chain(path.bytes()).all(|byte| byte.is_ascii_graphic()) {
         return None;
@@ -66,15 +89,18 @@ async fn health_check(address: SocketAddr, HealthRequest { host, path }: &Health
     let request =
         format!("GET {path} HTTP/1.1\r\nhost: {host}\r\nuser-agent: gateway-agent\r\nconnection: close\r\n\r\n");
     match exchange(address, request.as_bytes()).await? {
-        Ok(response) => {
-            let status: u16 = std::str::from_utf8(response.strip_prefix(b"HTTP/1.")?.get(2..)?)
-                .ok()?
-                .parse()
-                .ok()?;
-            Some(format!("status {status}"))
-        }
-        Err(error) => (error.kind() == std::io::ErrorKind::ConnectionRefused).then(|| "connection refused".to_owned()),
+        Ok(response) => Some(format!("status {}", http1_status(&response)?)),
+        Err(error) if error.kind() == std::io::ErrorKind::ConnectionRefused => Some("connection refused".to_owned()),
+        Err(_) => None,
     }
+}
+
+/// The status in the start of a response, such as `HTTP/1.1 404`; `None` if it has another form.
+fn http1_status(start: &[u8]) -> Option<u16> {
+    let [_minor_version, _space, status @ ..] = start.strip_prefix(b"HTTP/1.")? else {
+        return None;
+    };
+    std::str::from_utf8(status).ok()?.parse().ok()
 }
 
 /// The first bytes of the response to `request`; `None` if there are none in time.
@@ -95,21 +121,27 @@ async fn exchange(address: SocketAddr, request: &[u8]) -> Option<std::io::Result
 }
 
 /// The certificate that the endpoint presents, and whether it requires one. It isn't verified, and nothing is sent over
-/// the connection.
+/// the connection. `None` if there is no TLS handshake, for whatever reason.
 async fn handshake(address: SocketAddr) -> Option<(Certificate, bool)> {
-    let connector = TlsConnector::from(Arc::new(client(Trust::AnyCertificate, None, &[]).ok()?));
-    let mut tls = connector
-        .connect(address.ip().into(), TcpStream::connect(address).await.ok()?)
-        .await
-        .ok()?;
-    let certificate = certificate(tls.get_ref().1.peer_certificates()?.first()?)?;
+    let config = client(Trust::AnyCertificate, None, &[]).ok()?;
+    let connector = TlsConnector::from(Arc::new(config));
+    let tcp = TcpStream::connect(address).await.ok()?;
+    let mut tls = connector.connect(address.ip().into(), tcp).await.ok()?;
+
+    let (_, session) = tls.get_ref();
+    let certificate = certificate(session.peer_certificates()?.first()?)?;
+
     // With TLS 1.3 the alert comes after the client has finished the handshake.
-    let alert = timeout(PROBE_TIMEOUT / 4, tls.read(&mut [0]))
-        .await
-        .ok()
-        .and_then(Result::err);
-    let alert = alert.as_ref().and_then(|error| error.get_ref()?.downcast_ref());
-    Some((certificate, matches!(alert, Some(rustls::Error::AlertReceived(_)))))
+    let wants_certificate = match timeout(PROBE_TIMEOUT / 4, tls.read(&mut [0])).await {
+        Ok(Err(error)) => is_tls_alert(&error),
+        Ok(Ok(_)) | Err(_) => false,
+    };
+    Some((certificate, wants_certificate))
+}
+
+fn is_tls_alert(error: &std::io::Error) -> bool {
+    let tls_error = error.get_ref().and_then(|inner| inner.downcast_ref::<rustls::Error>());
+    matches!(tls_error, Some(rustls::Error::AlertReceived(_)))
 }
 
 #[cfg(test)]
@@ -121,7 +153,7 @@ mod tests {
         let listener = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
         listener.set_nonblocking(true).unwrap();
         let wanted = BTreeMap::from([(listener.local_addr().unwrap().to_string(), None)]);
-        assert!(all(wanted.clone(), false).await.is_empty() && listener.accept().is_err());
-        assert!(all(wanted, true).await.len() == 1 && listener.accept().is_ok());
+        assert!(probe_endpoints(wanted.clone(), false).await.is_empty() && listener.accept().is_err());
+        assert!(probe_endpoints(wanted, true).await.len() == 1 && listener.accept().is_ok());
     }
 }

@@ -6,6 +6,7 @@ use std::collections::VecDeque;
 use gateway_shared::xds::request_log::{LogClass, SAMPLE_ONE_IN};
 use rustc_hash::FxHashSet;
 
+use super::moment::Moment;
 use super::window::{SLOTS, WINDOW, Window, slots};
 
 /// How long a sampled entry waits for its copy in the log, in milliseconds.
@@ -21,41 +22,49 @@ type LongWindow = Window<{ 2 * SLOTS + 1 }>;
 /// The entries of one fleet.
 #[derive(Debug, Default)]
 pub(super) struct Sampling {
-    /// By class: the entries in the log, and the sampled ones that are missing from it.
-    counts: [(LongWindow, LongWindow); LogClass::ALL.len()],
-    /// The fingerprints of the latest entries in the log, and of those before them.
-    logged: [FxHashSet<u64>; 2],
-    /// When `logged` was last rotated.
-    rotated: u64,
+    /// By class.
+    counts: [ClassCounts; LogClass::ALL.len()],
+    /// The fingerprints of the entries in the log since `rotated`.
+    latest_logged: FxHashSet<u64>,
+    /// The fingerprints of the entries before them.
+    earlier_logged: FxHashSet<u64>,
+    /// When `latest_logged` last became `earlier_logged`.
+    rotated: Moment,
     /// The sampled entries that wait.
     waiting: VecDeque<SampledEntry>,
     /// When an entry was last found missing.
-    last_missing: Option<u64>,
+    last_missing: Option<Moment>,
+}
+
+#[derive(Debug, Default)]
+struct ClassCounts {
+    /// The entries in the log.
+    logged: LongWindow,
+    /// The sampled entries that are missing from the log.
+    missing: LongWindow,
 }
 
 #[derive(Debug)]
 struct SampledEntry {
     fingerprint: u64,
     class: LogClass,
-    ended: u64,
-    arrived: u64,
+    ended: Moment,
+    arrived: Moment,
 }
 
 impl Sampling {
     /// Notes an entry of the log.
-    pub(super) fn logged(&mut self, fingerprint: u64, class: LogClass, ended: u64) {
-        self.counts
-            .get_mut(class as usize)
-            .into_iter()
-            .for_each(|(logged, _)| logged.add(ended));
-        let [latest, _] = &mut self.logged;
-        if latest.len() < MAX_WAITING {
-            latest.insert(fingerprint);
+    pub(super) fn logged(&mut self, fingerprint: u64, class: LogClass, ended: Moment) {
+        if let Some(counts) = self.counts.get_mut(class as usize) {
+            counts.logged.add(ended);
+        }
+        if self.latest_logged.len() < MAX_WAITING {
+            self.latest_logged.insert(fingerprint);
         }
     }
 
     /// Notes an entry of the sample.
-    pub(super) fn sampled(&mut self, fingerprint: u64, class: LogClass, ended: u64, now: u64) {
+    pub(super) fn sampled(&mut self, fingerprint: u64, class: LogClass, ended: Moment, now: Moment) {
         if self.waiting.len() < MAX_WAITING {
             self.waiting.push_back(SampledEntry {
                 fingerprint,
@@ -66,26 +75,30 @@ impl Sampling {
         }
     }
 
-    /// Decides about the sampled entries that have waited long enough.
-    pub(super) fn settle(&mut self, now: u64) {
-        while let Some(entry) = self.waiting.pop_front_if(|it| it.arrived + SAMPLE_WAIT <= now) {
-            if self.logged.iter().all(|set| !set.contains(&entry.fingerprint)) {
-                self.counts
-                    .get_mut(entry.class as usize)
-                    .into_iter()
-                    .for_each(|(_, missing)| missing.add(entry.ended));
-                self.last_missing = self.last_missing.max(Some(entry.ended));
+    /// Counts the sampled entries as missing that have waited long enough, and aren't in the log.
+    pub(super) fn settle(&mut self, now: Moment) {
+        while let Some(entry) = self
+            .waiting
+            .pop_front_if(|entry| entry.arrived.plus(SAMPLE_WAIT) <= now)
+        {
+            if self.latest_logged.contains(&entry.fingerprint) || self.earlier_logged.contains(&entry.fingerprint) {
+                continue;
             }
+            if let Some(counts) = self.counts.get_mut(entry.class as usize) {
+                counts.missing.add(entry.ended);
+            }
+            self.last_missing = self.last_missing.max(Some(entry.ended));
         }
-        if self.rotated + LOG_RETENTION <= now {
-            let [latest, earlier] = &mut self.logged;
-            (*earlier, self.rotated) = (std::mem::take(latest), now);
+
+        if self.rotated.plus(LOG_RETENTION) <= now {
+            self.earlier_logged = std::mem::take(&mut self.latest_logged);
+            self.rotated = now;
         }
     }
 
     /// `count` entries of `class` in one slot, with those that they stand for.
     fn scaled(&self, count: u64, class: LogClass, slot: u64) -> u64 {
-        let Some((logged, missing)) = self.counts.get(class as usize) else {
+        let Some(ClassCounts { logged, missing }) = self.counts.get(class as usize) else {
             return count;
         };
         let unlogged = missing.count(slot) * u64::from(SAMPLE_ONE_IN);
@@ -93,27 +106,32 @@ impl Sampling {
     }
 
     /// The estimate for the entries in `window`, which ends at `end`.
-    pub(super) fn estimate(&self, window: &Window, class: LogClass, end: u64) -> u64 {
+    pub(super) fn estimate(&self, window: &Window, class: LogClass, end: Moment) -> u64 {
         slots(end)
             .map(|slot| self.scaled(window.count(slot), class, slot))
             .sum()
     }
 
     /// How many entries of `class` each logged one stands for in the window that ends at `end`, in thousandths.
-    pub(super) fn thousandths(&self, class: LogClass, end: u64) -> u64 {
-        let Some((logged, missing)) = self.counts.get(class as usize) else {
+    pub(super) fn thousandths(&self, class: LogClass, end: Moment) -> u64 {
+        let Some(ClassCounts { logged, missing }) = self.counts.get(class as usize) else {
             return 1000;
         };
         1000 + 1000 * missing.sum(end) * u64::from(SAMPLE_ONE_IN) / logged.sum(end).max(1)
     }
 
     /// [`Self::thousandths`] in whole entries, rounded up.
-    pub(super) fn factor(&self, class: LogClass, end: u64, now: u64) -> u64 {
-        // The counts of an older window are gone.
-        let may_have_missed = end + WINDOW < now && self.last_missing.is_some_and(|time| time + WINDOW >= end);
-        self.thousandths(class, end)
-            .div_ceil(1000)
-            .max(1 + u64::from(may_have_missed))
+    pub(super) fn factor(&self, class: LogClass, end: Moment, now: Moment) -> u64 {
+        let factor = self.thousandths(class, end).div_ceil(1000);
+
+        // The counts of an old window are gone. If an entry was missing in it or later, it counts as sampled.
+        let is_old_window = end.plus(WINDOW) < now;
+        let may_have_missed = self.last_missing.is_some_and(|missing| missing.plus(WINDOW) >= end);
+        if is_old_window && may_have_missed {
+            factor.max(2)
+        } else {
+            factor
+        }
     }
 }
 
@@ -125,15 +143,15 @@ mod tests {
     fn estimated(step: usize) -> (u64, u64) {
         let mut sampling = Sampling::default();
         let mut window = Window::default();
-        let at = 100_000;
-        (0..1000)
-            .step_by(SAMPLE_ONE_IN as usize)
-            .for_each(|request| sampling.sampled(request + 1, LogClass::Success, at, at));
+        let at = Moment::from_milliseconds(100_000);
+        for request in (0..1000).step_by(SAMPLE_ONE_IN as usize) {
+            sampling.sampled(request + 1, LogClass::Success, at, at);
+        }
         for request in (0..1000).step_by(step) {
             sampling.logged(request, LogClass::Success, at);
             window.add(at);
         }
-        sampling.settle(at + SAMPLE_WAIT);
+        sampling.settle(at.plus(SAMPLE_WAIT));
         (
             sampling.estimate(&window, LogClass::Success, at),
             sampling.factor(LogClass::Success, at, at),

@@ -29,25 +29,49 @@ pub fn server(log: RequestLog, authentication: Option<ProxyAuthenticator>) -> Lo
     LogsServiceServer::new(RequestLogService { log, authentication }).max_decoding_message_size(BATCH_BYTES)
 }
 
-fn text(value: Option<&AnyValue>) -> Option<&str> {
+/// The string in `value`; `None` if it isn't UTF-8.
+fn string_value(value: Option<&AnyValue>) -> Option<&str> {
     std::str::from_utf8(&value?.string_value).ok()
 }
 
-/// Parses an entry of the log `name`.
-fn entry<'t>(name: &str, text: &'t str) -> Option<LogEntry<'t>> {
-    match name {
-        _ if name == REQUESTS.name || name == REQUEST_SAMPLE.name => {
-            RequestLogLine::parse_full(text).map(LogEntry::Request)
+/// The resource attribute `key` of a batch; empty if it has none.
+fn attribute<'b>(batch: &'b ResourceLogs, key: &str) -> &'b str {
+    let Some(resource) = &batch.resource else {
+        return "";
+    };
+    let Some(attribute) = resource.attributes.iter().find(|attribute| attribute.key == key) else {
+        return "";
+    };
+    string_value(attribute.value.as_ref()).unwrap_or_default()
+}
+
+/// The entries of a batch of the log `log_name`, each with its start in nanoseconds.
+fn parse_entries<'b>(batch: &'b ResourceLogs, log_name: &str) -> Vec<(u64, LogEntry<'b>)> {
+    let mut entries = Vec::new();
+    for record in batch.scope_logs.iter().flat_map(|scope| &scope.log_records) {
+        if let Some(text) = string_value(record.body.as_ref())
+            && let Some(entry) = parse_entry(log_name, text)
+        {
+            entries.push((record.time_unix_nano, entry));
         }
-        _ if name == CONNECTIONS.name || name == CONNECTION_SAMPLE.name => {
-            ConnectionLine::parse(text).map(LogEntry::Connection)
-        }
-        _ if name == ERRORS.name => RequestLogLine::parse(text).map(LogEntry::Request),
-        // A response with a flag is also in the log of errors.
-        _ if name == OTHERS.name => RequestLogLine::parse(text)
-            .filter(|line| line.flags.is_empty())
-            .map(LogEntry::Request),
-        _ => None,
+    }
+    entries
+}
+
+/// Parses an entry of the log `log_name`; `None` if it is malformed or isn't counted.
+fn parse_entry<'t>(log_name: &str, text: &'t str) -> Option<LogEntry<'t>> {
+    if log_name == REQUESTS.name || log_name == REQUEST_SAMPLE.name {
+        RequestLogLine::parse_full(text).map(LogEntry::Request)
+    } else if log_name == CONNECTIONS.name || log_name == CONNECTION_SAMPLE.name {
+        ConnectionLine::parse(text).map(LogEntry::Connection)
+    } else if log_name == ERRORS.name {
+        RequestLogLine::parse(text).map(LogEntry::Request)
+    } else if log_name == OTHERS.name {
+        // A response with a flag is also in the log of errors, and is counted there.
+        let line = RequestLogLine::parse(text)?;
+        line.flags.is_empty().then_some(LogEntry::Request(line))
+    } else {
+        None
     }
 }
 
@@ -57,25 +81,20 @@ impl LogsService for RequestLogService {
         &self,
         request: Request<ExportLogsServiceRequest>,
     ) -> Result<Response<ExportLogsServiceResponse>, Status> {
-        for ResourceLogs { resource, scope_logs } in &request.get_ref().resource_logs {
-            let label = |key: &str| {
-                let found = resource.iter().flat_map(|it| &it.attributes).find(|it| it.key == key);
-                found.and_then(|it| text(it.value.as_ref())).unwrap_or_default()
-            };
+        for batch in &request.get_ref().resource_logs {
             let node = NodeIdentity {
-                id: label("node_name").into(),
-                ir_key: label("cluster_name").into(),
+                id: attribute(batch, "node_name").into(),
+                ir_key: attribute(batch, "cluster_name").into(),
                 envoy: None,
             };
             if let Some(authentication) = &self.authentication {
                 authentication.check_log(request.metadata(), &node).await?;
             }
-            let name = label("log_name");
-            let records = scope_logs.iter().flat_map(|scope| &scope.log_records);
-            let entries = records.filter_map(|it| Some((it.time_unix_nano, entry(name, text(it.body.as_ref())?)?)));
-            let is_sample = name == REQUEST_SAMPLE.name || name == CONNECTION_SAMPLE.name;
-            self.log
-                .record(&node, &entries.collect::<Vec<_>>(), is_sample, Instant::now());
+
+            let log_name = attribute(batch, "log_name");
+            let is_sample = log_name == REQUEST_SAMPLE.name || log_name == CONNECTION_SAMPLE.name;
+            let entries = parse_entries(batch, log_name);
+            self.log.record(&node, &entries, is_sample, Instant::now());
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
     }

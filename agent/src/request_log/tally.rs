@@ -1,6 +1,7 @@
-//! The recent requests of one rule or listener, in constant space. Times are milliseconds on the agent's clock.
+//! The recent requests of one rule or listener, in constant space.
 //!
-//! The window ends with the last request, so that a verdict doesn't change while nothing arrives.
+//! The window ends with the last request, so that a verdict doesn't change while nothing arrives. The types here store
+//! times as [`Moment`]s. [`Tally::read`] converts them to [`RuleRequests`], which has ages and is sent to other replicas.
 
 use std::collections::VecDeque;
 
@@ -11,6 +12,7 @@ use gateway_shared::reports::traffic::cause::{Cause, CauseEffect};
 use gateway_shared::xds::request_log::{LogClass, RequestLogLine};
 use xxhash_rust::xxh3::xxh3_64;
 
+use super::moment::Moment;
 use super::sampling::Sampling;
 use super::window::{WINDOW, Window};
 
@@ -32,24 +34,108 @@ pub(super) struct FinishedRequest<'l> {
     /// Why it didn't succeed.
     pub(super) cause: Option<Cause>,
     pub(super) class: LogClass,
-    pub(super) at: u64,
+    pub(super) at: Moment,
 }
 
-/// The requests with one outcome. `responses.first` and `responses.last` are times, not ages.
+/// The requests with one outcome: the stored form of an [`OutcomeGroup`].
 #[derive(Clone, Debug)]
-struct OutcomeCount {
-    responses: OutcomeGroup,
+struct OutcomeRecord {
+    outcome: RequestOutcome,
+    cause: Cause,
     class: LogClass,
+    /// The name of the Envoy route of the first one.
+    route: String,
+    /// The latest endpoints, the newest first.
+    endpoints: Vec<String>,
+    clients: ClientSet,
+    first: Moment,
+    last: Moment,
     window: Window,
 }
 
-/// The attempts at one endpoint, since one of them failed.
+impl OutcomeRecord {
+    /// An empty record for the `outcome` of `event`.
+    fn new(outcome: RequestOutcome, cause: Cause, event: &FinishedRequest<'_>) -> Self {
+        Self {
+            outcome,
+            cause,
+            class: event.class,
+            route: truncated(event.line.route).to_owned(),
+            endpoints: Vec::new(),
+            clients: ClientSet::default(),
+            first: event.at,
+            last: event.at,
+            window: Window::default(),
+        }
+    }
+
+    fn add(&mut self, event: &FinishedRequest<'_>) {
+        self.window.add(event.at);
+        self.last = self.last.max(event.at);
+        self.clients.0 |= client_bit(event.line.client);
+
+        let endpoint = truncated(event.line.endpoint);
+        if !endpoint.is_empty() && !self.endpoints.iter().any(|known| known == endpoint) {
+            self.endpoints.insert(0, endpoint.to_owned());
+            self.endpoints.truncate(MAX_ENDPOINTS);
+        }
+    }
+
+    /// The group of `count` requests, with ages as of `now`.
+    fn to_group(&self, count: u64, now: Moment) -> OutcomeGroup {
+        OutcomeGroup {
+            outcome: self.outcome.clone(),
+            failed: self.cause.is_failure(),
+            count,
+            last: self.last.age_at(now),
+            route: self.route.clone(),
+            endpoints: self.endpoints.clone(),
+            first: self.first.age_at(now),
+            clients: self.clients,
+        }
+    }
+}
+
+/// Consecutive requests with the same result: the stored form of a [`Streak`].
+#[derive(Clone, Copy, Debug, Default)]
+struct StreakRecord {
+    succeeded: bool,
+    length: u64,
+    last: Moment,
+}
+
+impl StreakRecord {
+    /// Extends the streak, or begins another. A request with the other result doesn't end it if it is older.
+    fn add(&mut self, succeeded: bool, at: Moment) {
+        if succeeded == self.succeeded {
+            self.length += 1;
+            self.last = self.last.max(at);
+        } else if self.last <= at {
+            *self = Self {
+                succeeded,
+                length: 1,
+                last: at,
+            };
+        }
+    }
+
+    /// The streak, with its age as of `now`.
+    const fn to_streak(self, now: Moment) -> Streak {
+        Streak {
+            succeeded: self.succeeded,
+            length: self.length,
+            last: self.last.age_at(now),
+        }
+    }
+}
+
+/// The attempts at one endpoint, since one of them failed: the stored form of [`EndpointAttempts`].
 #[derive(Clone, Debug, Default)]
-struct Attempts {
+struct EndpointRecord {
     address: String,
     failed: Window,
     succeeded: Window,
-    first: u64,
+    first: Moment,
     successes_in_a_row: usize,
 }
 
@@ -57,24 +143,23 @@ struct Attempts {
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally {
     succeeded: Vec<(LogClass, Window)>,
-    others: Vec<OutcomeCount>,
-    last_success: Option<u64>,
+    others: Vec<OutcomeRecord>,
+    last_success: Option<Moment>,
     /// The latest first.
-    last_failures: VecDeque<u64>,
+    last_failures: VecDeque<Moment>,
     successes_in_a_row: u64,
     failures_since_success: u64,
-    /// `streak.last` is a time.
-    streak: Streak,
+    streak: StreakRecord,
     clients: ClientSet,
     retried: Window,
-    endpoints: Vec<Attempts>,
-    /// In thousandths of a request, since a sampled entry stands for a fraction more.
+    endpoints: Vec<EndpointRecord>,
+    /// This count and the next are in thousandths of a request, since a sampled entry stands for a fraction more.
     rejected: u64,
     failed_below_400: u64,
-    /// An outage under an earlier configuration, until a request succeeds. Its times are not ages.
-    earlier_outage: Option<OutcomeGroup>,
+    /// An outage under an earlier configuration, until a request succeeds.
+    earlier_outage: Option<OutcomeRecord>,
     /// When the last request ended.
-    pub(super) last: u64,
+    pub(super) last: Moment,
 }
 
 fn truncated(field: &str) -> &str {
@@ -90,10 +175,22 @@ fn client_bit(client: &str) -> u64 {
     }
 }
 
+/// The outcome of `line`, with fields of a limited length.
+fn truncated_outcome(line: &RequestLogLine<'_>, cause: Cause) -> RequestOutcome {
+    let line = RequestLogLine {
+        flags: truncated(line.flags),
+        details: truncated(line.details),
+        reason: truncated(line.reason),
+        cluster: truncated(line.cluster),
+        ..*line
+    };
+    RequestOutcome::of(&line, cause)
+}
+
 impl Tally {
     /// Forgets the requests that an earlier configuration served, apart from an outage.
-    pub(super) fn restart(&mut self, sampling: &Sampling, now: u64) {
-        let earlier_outage = self.outage(sampling, now);
+    pub(super) fn restart(&mut self, sampling: &Sampling, now: Moment) {
+        let earlier_outage = self.outage(sampling, now).cloned();
         *self = Self {
             rejected: self.rejected,
             failed_below_400: self.failed_below_400,
@@ -110,294 +207,260 @@ impl Tally {
 
     /// Counts an event. The entries of different worker threads arrive out of order.
     pub(super) fn add(&mut self, event: &FinishedRequest<'_>, sampling: &Sampling) {
-        let FinishedRequest { line, cause, class, at } = event;
-        if self.last + WINDOW < *at {
+        if self.last.plus(WINDOW) < event.at {
             self.clients = ClientSet::default();
         }
-        self.last = self.last.max(*at);
-        let effect = cause.map(Cause::effect);
-        self.note_order(effect, *at);
-        self.note_attempts(event, effect);
-        let Some(cause) = *cause else {
-            if self.succeeded.iter().all(|(known, _)| known != class) {
-                self.succeeded.reserve_exact(1);
-                self.succeeded.push((*class, Window::default()));
-            }
-            self.succeeded
-                .iter_mut()
-                .filter(|(known, _)| known == class)
-                .for_each(|(_, window)| window.add(*at));
-            self.clients.0 |= client_bit(line.client);
-            return;
-        };
-        // The external authorization and global rate limit filters add their denials to the cluster's statistics.
-        let is_counted = line.details.starts_with("ext_authz_denied") || line.details == "request_rate_limited";
-        if (400..500).contains(&line.status) && line.endpoint.is_empty() && !is_counted {
-            self.rejected += sampling.thousandths(*class, *at);
-        } else if (1..400).contains(&line.status) && cause.is_failure() && !line.endpoint.is_empty() {
-            self.failed_below_400 += sampling.thousandths(*class, *at);
+        self.last = self.last.max(event.at);
+
+        let effect = event.cause.map(Cause::effect);
+        match effect {
+            None | Some(CauseEffect::Answer) => self.note_response(event),
+            Some(CauseEffect::Failure) => self.note_failure(event),
+            Some(CauseEffect::Refusal | CauseEffect::Neutral) => {}
         }
-        let Some(OutcomeCount {
-            responses,
-            class: _,
-            window,
-        }) = self.outcome_count(event, cause)
-        else {
-            return;
-        };
-        window.add(*at);
-        responses.last = responses.last.max(*at);
-        responses.clients.0 |= client_bit(line.client);
-        let endpoint = truncated(line.endpoint);
-        if !endpoint.is_empty() && !responses.endpoints.iter().any(|known| known == endpoint) {
-            responses.endpoints.insert(0, endpoint.to_owned());
-            responses.endpoints.truncate(MAX_ENDPOINTS);
+        if effect != Some(CauseEffect::Neutral) {
+            self.streak.add(event.cause.is_none(), event.at);
+        }
+
+        match event.cause {
+            None => self.count_success(event),
+            Some(cause) => {
+                self.count_missing_from_statistics(event, cause, sampling);
+                self.count_outcome(event, cause);
+            }
         }
     }
 
-    /// Updates the runs of equal results. `effect` is `None` for a success.
-    fn note_order(&mut self, effect: Option<CauseEffect>, at: u64) {
-        let is_after_failures = self.last_failures.front().is_none_or(|failure| *failure <= at);
-        match effect {
-            None | Some(CauseEffect::Answer) => {
-                self.last_success = self.last_success.max(Some(at));
-                self.earlier_outage = None;
-                if is_after_failures {
-                    (self.successes_in_a_row, self.failures_since_success) = (self.successes_in_a_row + 1, 0);
-                }
-            }
-            Some(CauseEffect::Failure) => {
-                self.last_failures
-                    .insert(self.last_failures.partition_point(|other| *other > at), at);
-                self.last_failures.truncate(MAX_FAILURES);
-                self.failures_since_success += u64::from(self.last_success <= Some(at));
-                if is_after_failures {
-                    self.successes_in_a_row = u64::from(self.last_success > Some(at));
-                }
-            }
-            Some(CauseEffect::Refusal) => {}
-            Some(CauseEffect::Neutral) => return,
+    /// Whether no failure so far ended after `at`.
+    fn is_after_failures(&self, at: Moment) -> bool {
+        self.last_failures.front().is_none_or(|failure| *failure <= at)
+    }
+
+    /// Notes a request that succeeded or got a [`CauseEffect::Answer`].
+    fn note_response(&mut self, event: &FinishedRequest<'_>) {
+        let at = event.at;
+        self.last_success = self.last_success.max(Some(at));
+        self.earlier_outage = None;
+        if self.is_after_failures(at) {
+            self.successes_in_a_row += 1;
+            self.failures_since_success = 0;
         }
-        let Streak {
-            succeeded,
-            length,
-            last,
-        } = self.streak;
-        if succeeded == effect.is_none() {
-            self.streak = Streak {
-                succeeded,
-                length: length + 1,
-                last: last.max(at),
-            };
-        } else if last <= at {
-            self.streak = Streak {
-                succeeded: effect.is_none(),
-                length: 1,
-                last: at,
-            };
+        if event.line.attempts > 1 {
+            self.retried.add(at);
+        }
+
+        if let Some(endpoint) = self.endpoint_record(event.line.endpoint) {
+            endpoint.succeeded.add(at);
+            endpoint.successes_in_a_row += 1;
+        }
+        // An endpoint that has recovered is forgotten.
+        self.endpoints
+            .retain(|endpoint| endpoint.successes_in_a_row < MIN_STREAK);
+    }
+
+    /// Notes a request that failed.
+    fn note_failure(&mut self, event: &FinishedRequest<'_>) {
+        let at = event.at;
+        let has_later_success = self.last_success > Some(at);
+        if !has_later_success {
+            self.failures_since_success += 1;
+        }
+        if self.is_after_failures(at) {
+            // Of the successes after this failure, only the last one is known.
+            self.successes_in_a_row = u64::from(has_later_success);
+        }
+
+        let position = self.last_failures.partition_point(|other| *other > at);
+        self.last_failures.insert(position, at);
+        self.last_failures.truncate(MAX_FAILURES);
+
+        // `UT` is Envoy's flag for an upstream request timeout.
+        let is_fault_of_endpoint = event.cause.is_some_and(Cause::is_of_backend) || event.line.has_flag("UT");
+        if is_fault_of_endpoint && !event.line.endpoint.is_empty() {
+            self.note_failed_attempt(truncated(event.line.endpoint), at);
         }
     }
 
     /// Counts the last attempt of a request at its endpoint. Envoy's counters show the endpoints of earlier ones.
-    fn note_attempts(
-        &mut self,
-        FinishedRequest {
-            line,
-            cause,
-            class: _,
-            at,
-        }: &FinishedRequest<'_>,
-        effect: Option<CauseEffect>,
-    ) {
-        let is_answered = matches!(effect, None | Some(CauseEffect::Answer));
-        if is_answered && line.attempts > 1 {
-            self.retried.add(*at);
+    fn note_failed_attempt(&mut self, address: &str, at: Moment) {
+        self.endpoints.retain(|endpoint| endpoint.failed.sum(self.last) > 0);
+        if self.endpoints.len() < FAILING_ENDPOINTS && self.endpoint_record(address).is_none() {
+            self.endpoints.push(EndpointRecord {
+                address: address.to_owned(),
+                first: at,
+                ..EndpointRecord::default()
+            });
         }
-        let address = truncated(line.endpoint);
-        if cause.is_some_and(|it| it.is_failure() && (it.is_of_backend() || line.has_flag("UT"))) && !address.is_empty()
-        {
-            self.endpoints.retain(|it| it.failed.sum(self.last) > 0);
-            if self.endpoints.len() < FAILING_ENDPOINTS && self.endpoints.iter().all(|it| it.address != address) {
-                self.endpoints.push(Attempts {
-                    address: address.to_owned(),
-                    first: *at,
-                    ..Attempts::default()
-                });
-            }
-            for attempts in self.endpoints.iter_mut().filter(|it| it.address == address) {
-                attempts.failed.add(*at);
-                attempts.successes_in_a_row = 0;
-            }
+        if let Some(endpoint) = self.endpoint_record(address) {
+            endpoint.failed.add(at);
+            endpoint.successes_in_a_row = 0;
         }
-        for attempts in self
-            .endpoints
-            .iter_mut()
-            .filter(|it| is_answered && it.address == line.endpoint)
-        {
-            attempts.succeeded.add(*at);
-            attempts.successes_in_a_row += 1;
-        }
-        self.endpoints.retain(|it| it.successes_in_a_row < MIN_STREAK);
     }
 
-    /// The entry for the outcome of `event`. When there are too many, it is counted with a similar one.
-    fn outcome_count(
-        &mut self,
-        FinishedRequest {
-            line,
-            cause: _,
-            class,
-            at,
-        }: &FinishedRequest<'_>,
-        cause: Cause,
-    ) -> Option<&mut OutcomeCount> {
-        let [flags, details, reason, cluster] = [line.flags, line.details, line.reason, line.cluster].map(truncated);
-        let outcome = RequestOutcome::of(
-            &RequestLogLine {
-                flags,
-                details,
-                reason,
-                cluster,
-                ..*line
-            },
-            cause,
-        );
-        self.others.retain(|seen| seen.window.sum(self.last) > 0);
-        if let Some(index) = self.others.iter().position(|seen| seen.responses.outcome == outcome) {
-            return self.others.get_mut(index);
+    fn endpoint_record(&mut self, address: &str) -> Option<&mut EndpointRecord> {
+        self.endpoints.iter_mut().find(|endpoint| endpoint.address == address)
+    }
+
+    fn count_success(&mut self, event: &FinishedRequest<'_>) {
+        self.clients.0 |= client_bit(event.line.client);
+        if let Some((_, window)) = self.succeeded.iter_mut().find(|(class, _)| *class == event.class) {
+            window.add(event.at);
+            return;
         }
-        let failed = cause.is_failure();
-        let alike = |seen: &OutcomeCount| seen.responses.failed == failed;
-        if self.others.iter().filter(|seen| alike(seen)).count() >= MAX_OUTCOMES {
-            let of = |is_it: &dyn Fn(Cause) -> bool| self.others.iter().rposition(|seen| is_it(seen.responses.cause()));
-            // An outcome of another effect would change the verdict.
-            if let Some(index) = of(&|other| other == cause).or_else(|| of(&|other| other.effect() == cause.effect())) {
-                return self.others.get_mut(index);
-            }
+        let mut window = Window::default();
+        window.add(event.at);
+        self.succeeded.reserve_exact(1);
+        self.succeeded.push((event.class, window));
+    }
+
+    /// Counts a request that the statistics of Envoy's clusters leave out, or count as a success although it failed.
+    fn count_missing_from_statistics(&mut self, event: &FinishedRequest<'_>, cause: Cause, sampling: &Sampling) {
+        let line = &event.line;
+        let has_endpoint = !line.endpoint.is_empty();
+        // The external authorization and global rate limit filters add their denials to the cluster's statistics.
+        let is_counted = line.details.starts_with("ext_authz_denied") || line.details == "request_rate_limited";
+        if (400..500).contains(&line.status) && !has_endpoint && !is_counted {
+            self.rejected += sampling.thousandths(event.class, event.at);
+        } else if (1..400).contains(&line.status) && cause.is_failure() && has_endpoint {
+            self.failed_below_400 += sampling.thousandths(event.class, event.at);
         }
-        let route = truncated(line.route).to_owned();
-        let responses = OutcomeGroup {
-            outcome,
-            failed,
-            route,
-            first: *at,
-            ..OutcomeGroup::default()
-        };
+    }
+
+    /// Counts a request that didn't succeed with the others of its outcome.
+    fn count_outcome(&mut self, event: &FinishedRequest<'_>, cause: Cause) {
+        self.others.retain(|record| record.window.sum(self.last) > 0);
+
+        let outcome = truncated_outcome(&event.line, cause);
+        if let Some(index) = self.index_for_outcome(&outcome, cause)
+            && let Some(record) = self.others.get_mut(index)
+        {
+            record.add(event);
+            return;
+        }
+        let mut record = OutcomeRecord::new(outcome, cause, event);
+        record.add(event);
         self.others.reserve_exact(1);
-        self.others.push(OutcomeCount {
-            responses,
-            class: *class,
-            window: Window::default(),
-        });
-        self.others.last_mut()
+        self.others.push(record);
     }
 
-    /// The most frequent failure, if the last requests were an outage. Its times are not ages.
-    fn outage(&self, sampling: &Sampling, now: u64) -> Option<OutcomeGroup> {
+    /// The record in `others` that counts `outcome`: its own, or a similar one when there are too many. `None` if it
+    /// needs a new one.
+    fn index_for_outcome(&self, outcome: &RequestOutcome, cause: Cause) -> Option<usize> {
+        if let Some(index) = self.others.iter().position(|record| record.outcome == *outcome) {
+            return Some(index);
+        }
+        let comparable = self
+            .others
+            .iter()
+            .filter(|record| record.cause.is_failure() == cause.is_failure());
+        if comparable.count() < MAX_OUTCOMES {
+            return None;
+        }
+        if let Some(index) = self.others.iter().rposition(|record| record.cause == cause) {
+            return Some(index);
+        }
+        // An outcome of another effect would change the verdict.
+        self.others
+            .iter()
+            .rposition(|record| record.cause.effect() == cause.effect())
+    }
+
+    /// The most frequent failure, if the last requests were an outage, or else the outage of an earlier configuration.
+    fn outage(&self, sampling: &Sampling, now: Moment) -> Option<&OutcomeRecord> {
         let counted = self.window_counts(sampling, now);
-        let is_sure = counted.sampling <= 1 || self.failures_since_success >= MIN_STREAK as u64;
-        let is_outage = is_sure && RuleRequests { sampling: 1, ..counted }.health() == TrafficHealth::Failing;
-        let failures = self.others.iter().filter(|seen| is_outage && seen.responses.failed);
-        let worst = failures.max_by_key(|seen| seen.window.sum(self.last));
-        worst
-            .map(|seen| seen.responses.clone())
-            .or_else(|| self.earlier_outage.clone())
+        // A sampled log may have left out the successes between a few failures.
+        let is_conclusive = counted.sampling <= 1 || self.failures_since_success >= MIN_STREAK as u64;
+        let as_complete_log = RuleRequests { sampling: 1, ..counted };
+        if is_conclusive && as_complete_log.health() == TrafficHealth::Failing {
+            let failures = self.others.iter().filter(|record| record.cause.is_failure());
+            if let Some(most_frequent) = failures.max_by_key(|record| record.window.sum(self.last)) {
+                return Some(most_frequent);
+            }
+        }
+        self.earlier_outage.as_ref()
     }
 
     /// The requests as of `now`.
-    pub(super) fn read(&self, sampling: &Sampling, now: u64) -> RuleRequests {
+    pub(super) fn read(&self, sampling: &Sampling, now: Moment) -> RuleRequests {
         let counted = self.window_counts(sampling, now);
-        let is_recent = self.last + WINDOW > now;
+        let is_recent = self.last.plus(WINDOW) > now;
         if is_recent && counted.failed() + counted.succeeded > 0 {
             return counted;
         }
-        let outage = self.outage(sampling, now).map(|it| aged(&it, 0, now));
+
+        let outage = self.outage(sampling, now).map(|record| record.to_group(0, now));
         if is_recent {
             return RuleRequests { outage, ..counted };
         }
-        let RuleRequests {
-            last_success,
-            last_failures,
-            rejected,
-            failed_below_400,
-            sampling,
-            ..
-        } = counted;
+        // No request is recent, so only the fields that outlast the window are reported.
         RuleRequests {
-            last_success,
-            last_failures,
-            rejected,
-            failed_below_400,
-            sampling,
+            last_success: counted.last_success,
+            last_failures: counted.last_failures,
+            rejected: counted.rejected,
+            failed_below_400: counted.failed_below_400,
+            sampling: counted.sampling,
             outage,
             ..RuleRequests::default()
         }
     }
 
-    /// The window that ends with the last request.
-    fn window_counts(&self, sampling: &Sampling, now: u64) -> RuleRequests {
+    /// The window that ends with the last request, with ages as of `now`.
+    fn window_counts(&self, sampling: &Sampling, now: Moment) -> RuleRequests {
         let end = self.last;
-        let ago = |time: u64| now.saturating_sub(time);
-        let estimate = |window: &Window, class: LogClass| sampling.estimate(window, class, end);
-        let others = self
-            .others
-            .iter()
-            .map(|it| aged(&it.responses, estimate(&it.window, it.class), now));
-        let classes = self
-            .succeeded
-            .iter()
-            .map(|(class, _)| *class)
-            .chain(self.others.iter().map(|it| it.class));
-        let is_connection = classes
-            .into_iter()
-            .any(|it| matches!(it, LogClass::Connection | LogClass::FlaggedConnection));
-        let success = if is_connection {
-            LogClass::Connection
-        } else {
-            LogClass::Success
-        };
-        let endpoints = self.endpoints.iter().map(|it| EndpointAttempts {
-            address: it.address.clone(),
-            failed: it.failed.sum(end),
-            succeeded: estimate(&it.succeeded, success),
-            first: ago(it.first),
-        });
+        let success_class = self.success_class();
+
+        let mut succeeded = 0;
+        for (class, window) in &self.succeeded {
+            succeeded += sampling.estimate(window, *class, end);
+        }
+
+        let mut others = Vec::new();
+        for record in &self.others {
+            let count = sampling.estimate(&record.window, record.class, end);
+            if count > 0 {
+                others.push(record.to_group(count, now));
+            }
+        }
+
+        let mut endpoints = Vec::new();
+        for record in &self.endpoints {
+            endpoints.push(EndpointAttempts {
+                address: record.address.clone(),
+                failed: record.failed.sum(end),
+                succeeded: sampling.estimate(&record.succeeded, success_class, end),
+                first: record.first.age_at(now),
+            });
+        }
+
         RuleRequests {
-            succeeded: self
-                .succeeded
-                .iter()
-                .map(|(class, window)| estimate(window, *class))
-                .sum(),
-            others: others.filter(|responses| responses.count > 0).collect(),
-            last_success: self.last_success.map(ago),
-            last_failures: self.last_failures.iter().copied().map(ago).collect(),
+            succeeded,
+            others,
+            last_success: self.last_success.map(|success| success.age_at(now)),
+            last_failures: self.last_failures.iter().map(|failure| failure.age_at(now)).collect(),
             successes_in_a_row: self.successes_in_a_row,
             rejected: self.rejected / 1000,
             failed_below_400: self.failed_below_400 / 1000,
             failures_since_success: self.failures_since_success,
-            streak: Streak {
-                last: ago(self.streak.last),
-                ..self.streak
-            },
+            streak: self.streak.to_streak(now),
             clients: self.clients,
-            sampling: sampling.factor(success, end, now),
-            retried: estimate(&self.retried, success),
-            endpoints: endpoints.collect(),
+            sampling: sampling.factor(success_class, end, now),
+            retried: sampling.estimate(&self.retried, success_class, end),
+            endpoints,
             outage: None,
             restarted: None,
         }
     }
-}
 
-/// `responses` with `count`, and with ages as of `now` for its times.
-fn aged(responses: &OutcomeGroup, count: u64, now: u64) -> OutcomeGroup {
-    let first = now.saturating_sub(responses.first);
-    let last = now.saturating_sub(responses.last);
-    OutcomeGroup {
-        count,
-        first,
-        last,
-        ..responses.clone()
+    /// The class that successes are logged in, which depends on whether connections or requests are counted.
+    fn success_class(&self) -> LogClass {
+        let is_connection = |class: LogClass| matches!(class, LogClass::Connection | LogClass::FlaggedConnection);
+        let counts_connections = self.succeeded.iter().any(|(class, _)| is_connection(*class))
+            || self.others.iter().any(|record| is_connection(record.class));
+        if counts_connections {
+            LogClass::Connection
+        } else {
+            LogClass::Success
+        }
     }
 }
 
@@ -412,14 +475,14 @@ mod tests {
                 line,
                 cause: Cause::of(&line),
                 class: LogClass::of_request(&line),
-                at,
+                at: Moment::from_milliseconds(at),
             },
             &Sampling::default(),
         );
     }
 
     fn read(tally: &Tally, now: u64) -> RuleRequests {
-        tally.read(&Sampling::default(), now)
+        tally.read(&Sampling::default(), Moment::from_milliseconds(now))
     }
 
     const GOOD: &str = "200 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
@@ -428,13 +491,15 @@ mod tests {
     #[test]
     fn an_outage_outlasts_the_window_and_a_new_configuration_until_a_request_succeeds() {
         let mut tally = Tally::default();
-        (0..6).for_each(|index| add(&mut tally, BAD, 100_000 + index));
+        for index in 0..6 {
+            add(&mut tally, BAD, 100_000 + index);
+        }
         assert_eq!(
             [100_010, 124_000, 130_010].map(|now| read(&tally, now).failed()),
             [6, 6, 0]
         );
         assert_eq!(read(&tally, 900_005).outage.unwrap().last, 800_000);
-        tally.restart(&Sampling::default(), 900_000);
+        tally.restart(&Sampling::default(), Moment::from_milliseconds(900_000));
         assert!(read(&tally, 900_010).outage.is_some());
         add(&mut tally, GOOD, 900_020);
         assert_eq!([900_030, 990_000].map(|now| read(&tally, now).outage), [None, None]);
@@ -443,8 +508,12 @@ mod tests {
     #[test]
     fn six_failures_after_many_successes_never_become_an_outage_in_silence() {
         let mut tally = Tally::default();
-        (0..400).for_each(|index| add(&mut tally, GOOD, 100_000 + 10 * index));
-        (0..6).for_each(|index| add(&mut tally, BAD, 110_000 + index));
+        for index in 0..400 {
+            add(&mut tally, GOOD, 100_000 + 10 * index);
+        }
+        for index in 0..6 {
+            add(&mut tally, BAD, 110_000 + index);
+        }
         for now in (111_000..150_000).step_by(1000) {
             let requests = read(&tally, now);
             assert!(
@@ -457,7 +526,9 @@ mod tests {
     #[test]
     fn an_outage_under_steady_traffic_stays_failing() {
         let mut tally = Tally::default();
-        (0..3000).for_each(|index| add(&mut tally, GOOD, 100_000 + 10 * index));
+        for index in 0..3000 {
+            add(&mut tally, GOOD, 100_000 + 10 * index);
+        }
         for index in 3000..7000 {
             let now = 100_000 + 10 * index;
             add(&mut tally, BAD, now);
@@ -469,10 +540,30 @@ mod tests {
     }
 
     #[test]
+    fn every_time_in_a_result_is_an_age() {
+        let mut tally = Tally::default();
+        let refused = "503 UF 1 r c 10.0.0.1:80 upstream_reset_before_response_started{remote_connection_failure} -";
+        add(&mut tally, GOOD, 100_000);
+        add(&mut tally, refused, 100_100);
+        add(&mut tally, refused, 100_300);
+
+        let requests = read(&tally, 101_000);
+        assert_eq!(requests.last_success, Some(1000));
+        assert_eq!(requests.last_failures, [700, 900]);
+        assert_eq!(requests.streak.last, 700);
+        assert_eq!((requests.others[0].first, requests.others[0].last), (900, 700));
+        assert_eq!(requests.endpoints[0].first, 900);
+    }
+
+    #[test]
     fn late_older_successes_do_not_end_an_outage() {
         let mut tally = Tally::default();
-        (0..20).for_each(|index| add(&mut tally, BAD, 100_100 + index));
-        (0..50).for_each(|index| add(&mut tally, GOOD, 100_000 + index));
+        for index in 0..20 {
+            add(&mut tally, BAD, 100_100 + index);
+        }
+        for index in 0..50 {
+            add(&mut tally, GOOD, 100_000 + index);
+        }
         assert_eq!(read(&tally, 100_200).health(), TrafficHealth::Failing);
     }
 
@@ -493,7 +584,7 @@ mod tests {
             requests
                 .others
                 .iter()
-                .all(|it| it.endpoints.len() <= MAX_ENDPOINTS && it.outcome.details.len() <= FIELD_BYTES)
+                .all(|group| group.endpoints.len() <= MAX_ENDPOINTS && group.outcome.details.len() <= FIELD_BYTES)
         );
     }
 }

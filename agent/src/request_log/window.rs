@@ -1,8 +1,10 @@
-//! A count over a sliding window, in constant space. Times are milliseconds on the agent's clock.
+//! A count over a sliding window, in constant space.
 
 use gateway_shared::reports::facts::requests::WINDOW_SECONDS;
 
-/// The length of the window.
+use super::moment::Moment;
+
+/// The length of the window, in milliseconds.
 pub(super) const WINDOW: u64 = WINDOW_SECONDS * 1000;
 /// The window is counted in this many slots.
 pub(super) const SLOTS: usize = 6;
@@ -11,6 +13,7 @@ const SLOT_MILLISECONDS: u64 = WINDOW / SLOTS as u64;
 /// The counts of the latest `N` slots.
 #[derive(Clone, Debug)]
 pub(super) struct Window<const N: usize = SLOTS> {
+    /// A ring buffer.
     counts: [u32; N],
     /// The number of the latest slot.
     newest: u64,
@@ -25,41 +28,56 @@ impl<const N: usize> Default for Window<N> {
     }
 }
 
+const fn slot_number(at: Moment) -> u64 {
+    at.milliseconds() / SLOT_MILLISECONDS
+}
+
 /// The numbers of the slots of the window that ends at `end`.
-pub(super) fn slots(end: u64) -> impl Iterator<Item = u64> {
-    let last = end / SLOT_MILLISECONDS;
+pub(super) fn slots(end: Moment) -> impl Iterator<Item = u64> {
+    let last = slot_number(end);
     last.saturating_sub(SLOTS as u64 - 1)..=last
 }
 
 impl<const N: usize> Window<N> {
-    fn slot(&mut self, number: u64) -> Option<&mut u32> {
-        self.counts.get_mut(usize::try_from(number % N as u64).ok()?)
+    /// Where the slot `number` is in the ring buffer.
+    const fn index(number: u64) -> usize {
+        (number % N as u64) as usize
     }
 
-    pub(super) fn add(&mut self, at: u64) {
-        let number = at / SLOT_MILLISECONDS;
-        for passed in (self.newest + 1..=number).take(N) {
-            self.slot(passed).into_iter().for_each(|count| *count = 0);
+    /// Whether the slot `number` is one of the latest `N`.
+    const fn is_kept(&self, number: u64) -> bool {
+        number <= self.newest && number + N as u64 > self.newest
+    }
+
+    /// Counts one event, unless it is too old.
+    pub(super) fn add(&mut self, at: Moment) {
+        let number = slot_number(at);
+
+        // Each new slot takes the place of an old one.
+        for new_slot in (self.newest + 1..=number).take(N) {
+            if let Some(count) = self.counts.get_mut(Self::index(new_slot)) {
+                *count = 0;
+            }
         }
         self.newest = self.newest.max(number);
-        if number + N as u64 > self.newest {
-            self.slot(number)
-                .into_iter()
-                .for_each(|count| *count = count.saturating_add(1));
+
+        if self.is_kept(number)
+            && let Some(count) = self.counts.get_mut(Self::index(number))
+        {
+            *count = count.saturating_add(1);
         }
     }
 
     /// The count of the slot `number`; 0 if it isn't kept.
     pub(super) fn count(&self, number: u64) -> u64 {
-        let is_kept = number <= self.newest && number + N as u64 > self.newest;
-        let count = usize::try_from(number % N as u64)
-            .ok()
-            .and_then(|index| self.counts.get(index));
-        count.filter(|_| is_kept).map_or(0, |count| u64::from(*count))
+        match self.counts.get(Self::index(number)) {
+            Some(count) if self.is_kept(number) => u64::from(*count),
+            _ => 0,
+        }
     }
 
     /// The count of the window that ends at `end`.
-    pub(super) fn sum(&self, end: u64) -> u64 {
+    pub(super) fn sum(&self, end: Moment) -> u64 {
         slots(end).map(|number| self.count(number)).sum()
     }
 }
