@@ -99,9 +99,13 @@ impl Elector {
 
     /// Whether the lease was ours when we last looked.
     pub(super) fn holds(&self) -> bool {
-        self.observed
-            .as_ref()
-            .is_some_and(|(record, _)| record.holder == self.identity)
+        self.held_record().is_some()
+    }
+
+    /// The last observed record, if we are its holder.
+    fn held_record(&self) -> Option<&LeaseRecord> {
+        let (record, _) = self.observed.as_ref()?;
+        (record.holder == self.identity).then_some(record)
     }
 
     /// Who held it when we last looked.
@@ -118,14 +122,18 @@ impl Elector {
             self.observed = None;
             return LeaseAction::Create(self.claim(wall, wall, 0));
         };
-        if self.observed.as_ref().is_none_or(|(seen, _)| *seen != found) {
-            self.observed = Some((found.clone(), now));
-        }
-        let since = self.observed.as_ref().map_or(now, |(_, since)| *since);
+        let unchanged_since = match &self.observed {
+            Some((seen, since)) if *seen == found => *since,
+            _ => now,
+        };
+        self.observed = Some((found.clone(), unchanged_since));
+        // A negative duration counts as none.
         let good_for = Duration::from_secs(u64::try_from(found.seconds).unwrap_or(0));
+        let has_expired = now.duration_since(unchanged_since) >= good_for;
+
         if found.holder == self.identity {
             LeaseAction::Update(self.claim(found.acquired.unwrap_or(wall), wall, found.transitions))
-        } else if found.holder.is_empty() || now.duration_since(since) >= good_for {
+        } else if found.holder.is_empty() || has_expired {
             LeaseAction::Update(self.claim(wall, wall, found.transitions.saturating_add(1)))
         } else {
             LeaseAction::Wait
@@ -134,7 +142,7 @@ impl Elector {
 
     /// The record that renews the lease without reading it first; `None` when it isn't ours.
     pub(super) fn renewal(&self, wall: Timestamp) -> Option<LeaseRecord> {
-        let (record, _) = self.observed.as_ref().filter(|_| self.holds())?;
+        let record = self.held_record()?;
         Some(self.claim(record.acquired.unwrap_or(wall), wall, record.transitions))
     }
 
@@ -145,7 +153,7 @@ impl Elector {
 
     /// The record that releases the lease; `None` when it isn't ours.
     pub(super) fn release(&self, wall: Timestamp) -> Option<LeaseRecord> {
-        let (record, _) = self.observed.as_ref().filter(|_| self.holds())?;
+        let record = self.held_record()?;
         Some(LeaseRecord {
             holder: String::new(),
             seconds: 1,

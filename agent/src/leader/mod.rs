@@ -126,9 +126,9 @@ impl Candidate {
                 "this replica is the leader"
             );
             self.status.set(true);
-            let kept = stop.run_until_cancelled(self.renew_until_lost()).await;
+            let is_stopping = stop.run_until_cancelled(self.renew_until_lost()).await.is_none();
             self.status.set(false);
-            if kept.is_none() {
+            if is_stopping {
                 break;
             }
         }
@@ -139,11 +139,11 @@ impl Candidate {
     async fn acquire(&mut self) {
         let mut logged_holder = None;
         loop {
-            let attempt = tokio::time::timeout(self.election.renew_deadline, self.attempt()).await;
-            self.report(attempt.unwrap_or_else(|_| Err("no response from the API server".to_owned())));
+            self.attempt_until(Instant::now() + self.election.renew_deadline).await;
             if self.elector.holds() {
                 return;
             }
+
             let holder = self.elector.holder().map(str::to_owned);
             if logged_holder != holder {
                 info!(
@@ -163,12 +163,11 @@ impl Candidate {
         let mut renewed = Instant::now();
         loop {
             let deadline = renewed + self.election.renew_deadline;
-            tokio::time::sleep_until((Instant::now() + self.election.retry_period).min(deadline).into()).await;
+            let next_attempt = (Instant::now() + self.election.retry_period).min(deadline);
+            tokio::time::sleep_until(next_attempt.into()).await;
+
             let started = Instant::now();
-            let attempt = tokio::time::timeout_at(deadline.into(), self.attempt()).await;
-            let result = attempt.unwrap_or_else(|_| Err("no response from the API server".to_owned()));
-            let fine = result.is_ok();
-            self.report(result);
+            let has_succeeded = self.attempt_until(deadline).await;
             if !self.elector.holds() {
                 warn!(
                     holder = self.elector.holder(),
@@ -176,7 +175,7 @@ impl Candidate {
                 );
                 return;
             }
-            if fine {
+            if has_succeeded {
                 renewed = started;
             } else if Instant::now() >= deadline {
                 warn!(
@@ -191,14 +190,25 @@ impl Candidate {
         }
     }
 
+    /// Makes one attempt that ends at `deadline` at the latest, and logs a new error. Returns whether it had no error.
+    async fn attempt_until(&mut self, deadline: Instant) -> bool {
+        let attempt = tokio::time::timeout_at(deadline.into(), self.attempt()).await;
+        let result = attempt.unwrap_or_else(|_| Err("no response from the API server".to_owned()));
+        let has_succeeded = result.is_ok();
+        self.report(result);
+        has_succeeded
+    }
+
     /// Tries once to acquire or renew the lease.
     async fn attempt(&mut self) -> Result<(), String> {
         // The leader can skip the read: if the Lease has changed, the write conflicts.
-        if let (Some(record), Some(lease)) = (self.elector.renewal(Timestamp::now()), self.lease.clone())
+        if let Some(record) = self.elector.renewal(Timestamp::now())
+            && let Some(lease) = self.lease.clone()
             && self.write(lease, record).await?
         {
             return Ok(());
         }
+
         self.lease = self
             .leases
             .get_opt(&self.election.lease)
@@ -208,13 +218,16 @@ impl Candidate {
             .lease
             .as_ref()
             .map(|lease| lease.spec.as_ref().map(LeaseRecord::read).unwrap_or_default());
-        match (
-            self.elector.next(found, Instant::now(), Timestamp::now()),
-            self.lease.clone(),
-        ) {
-            (LeaseAction::Wait, _) => Ok(()),
-            (LeaseAction::Create(record), _) => self.create(record).await,
-            (LeaseAction::Update(record), lease) => self.write(lease.unwrap_or_default(), record).await.map(|_| ()),
+
+        match self.elector.next(found, Instant::now(), Timestamp::now()) {
+            LeaseAction::Wait => Ok(()),
+            LeaseAction::Create(record) => self.create(record).await,
+            LeaseAction::Update(record) => {
+                // A conflict is no error: the next attempt reads the Lease again.
+                let lease = self.lease.clone().unwrap_or_default();
+                self.write(lease, record).await?;
+                Ok(())
+            }
         }
     }
 
@@ -281,6 +294,7 @@ impl Candidate {
         }
     }
 
+    /// Returns whether the lease was ours, and is released.
     async fn write_release(&mut self) -> Result<bool, String> {
         let (Some(record), Some(lease)) = (self.elector.release(Timestamp::now()), self.lease.clone()) else {
             return Ok(false);
@@ -288,7 +302,8 @@ impl Candidate {
         if self.write(lease, record).await? {
             return Ok(true);
         }
-        // A renewal may have been in flight when we were stopped.
+
+        // A renewal may have been in flight when we were stopped, so observe the Lease again and retry.
         let lease = self
             .leases
             .get(&self.election.lease)

@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use envoy_types::pb::google::protobuf::Any;
+use gateway_shared::ir::route::http::HttpRoute;
 use gateway_shared::ir::traffic::rate_limit::GlobalRateLimit;
 use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::translate::decision::{ListenerOutcome, ParentDecision, RouteFragment};
+use gateway_shared::translate::decision::{ListenerDecision, ParentDecision, RouteFragment};
 use gateway_shared::translate::translate::Translation;
 use gateway_shared::xds::rate_limit_service;
 use imbl::ordmap::DiffItem;
@@ -26,10 +27,12 @@ pub struct RateLimitConfiguration {
 
 impl RateLimitConfiguration {
     /// The combined configuration of all fleets.
-    pub fn of(translation: &Translation) -> Self {
+    pub fn from_translation(translation: &Translation) -> Self {
         let domains = rate_limit_service::configurations(translation.xds.values().flat_map(|fleet| &fleet.http));
         let mut hash = Xxh3::new();
-        domains.iter().for_each(|domain| hash.update(&domain.value));
+        for domain in &domains {
+            hash.update(&domain.value);
+        }
         Self {
             version: format!("{:016x}", hash.digest()),
             domains,
@@ -39,41 +42,48 @@ impl RateLimitConfiguration {
 
 /// Whether the two translations may have different configurations. It takes time in proportion to their difference.
 fn limits_may_differ(before: &Translation, after: &Translation) -> bool {
-    let has_same_listeners = before.fleets.len() == after.fleets.len()
-        && before
-            .fleets
-            .values()
-            .zip(after.fleets.values())
-            .all(|(old, new)| Arc::ptr_eq(&old.frame, &new.frame));
-    !has_same_listeners
-        || before.routes.diff(&after.routes).any(|item| match item {
-            DiffItem::Add(_, route) | DiffItem::Remove(_, route) => global_limits(route).next().is_some(),
-            DiffItem::Update {
-                old: (_, old),
-                new: (_, new),
-            } => global_limits(old).ne(global_limits(new)),
-        })
+    if !has_same_listeners(before, after) {
+        return true;
+    }
+    before.routes.diff(&after.routes).any(|item| match item {
+        DiffItem::Add(_, route) | DiffItem::Remove(_, route) => global_limits(route).next().is_some(),
+        DiffItem::Update {
+            old: (_, old),
+            new: (_, new),
+        } => global_limits(old).ne(global_limits(new)),
+    })
 }
 
-/// The global rate limits of a route, each with the names of its listener and its IR route.
-fn global_limits(route: &RouteFragment) -> impl Iterator<Item = (&str, &str, &GlobalRateLimit)> {
-    route
-        .parents
-        .iter()
-        .flat_map(ParentDecision::listeners)
-        .flat_map(|listener| {
-            let routes = match &listener.outcome {
-                ListenerOutcome::Attached { routes, .. } => &routes[..],
-                _ => &[],
-            };
-            routes.iter().filter_map(|route| {
-                Some((
-                    &*listener.ir_name,
-                    &*route.name,
-                    route.traffic.as_ref()?.rate_limit.as_ref()?.global.as_ref()?,
-                ))
-            })
+/// Whether all fleets have the same listeners in both translations, compared by pointer.
+fn has_same_listeners(before: &Translation, after: &Translation) -> bool {
+    let mut pairs = before.fleets.values().zip(after.fleets.values());
+    before.fleets.len() == after.fleets.len() && pairs.all(|(old, new)| Arc::ptr_eq(&old.frame, &new.frame))
+}
+
+/// A global rate limit, with the names of its listener and its IR route.
+#[derive(PartialEq)]
+struct RouteLimit<'r> {
+    listener: &'r str,
+    route: &'r str,
+    limit: &'r GlobalRateLimit,
+}
+
+impl<'r> RouteLimit<'r> {
+    fn find(listener: &'r ListenerDecision, route: &'r HttpRoute) -> Option<Self> {
+        let rate_limit = route.traffic.as_ref()?.rate_limit.as_ref()?;
+        Some(Self {
+            listener: &listener.ir_name,
+            route: &route.name,
+            limit: rate_limit.global.as_ref()?,
         })
+    }
+}
+
+/// The global rate limits of a route, on all its listeners.
+fn global_limits(route: &RouteFragment) -> impl Iterator<Item = RouteLimit<'_>> {
+    let attachments = route.parents.iter().flat_map(ParentDecision::attachments);
+    attachments
+        .flat_map(|(listener, _, routes)| routes.iter().filter_map(move |route| RouteLimit::find(listener, route)))
 }
 
 /// The current configuration, for the server; `None` until all objects have been loaded once.
@@ -90,12 +100,14 @@ pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<
         let Some(translated) = translated.filter(|translated| translated.loaded.complete) else {
             continue;
         };
+
         let translation = &translated.outcome.translation;
         let previous = previous.replace(Arc::clone(&translated.outcome));
         if previous.is_some_and(|previous| !limits_may_differ(&previous.translation, translation)) {
             continue;
         }
-        let configuration = RateLimitConfiguration::of(translation);
+
+        let configuration = RateLimitConfiguration::from_translation(translation);
         sender.send_if_modified(|before| {
             let differs = before.as_deref() != Some(&configuration);
             if differs {
@@ -187,7 +199,7 @@ spec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}";
         });
         (
             limits_may_differ(&before, &after),
-            RateLimitConfiguration::of(&before) != RateLimitConfiguration::of(&after),
+            RateLimitConfiguration::from_translation(&before) != RateLimitConfiguration::from_translation(&after),
         )
     }
 

@@ -3,8 +3,7 @@
 use std::ffi::OsStr;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
-use std::process::Stdio;
-use std::sync::Arc;
+use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::rate_limit::EnvoyGatewayRateLimit;
@@ -15,7 +14,7 @@ use tracing::{info, warn};
 use super::secrets::RedisSecrets;
 use crate::infra::host::EXEC_MODE;
 use crate::program::waiting::{Backoff, changed};
-use crate::translation::{LatestTranslation, PublishedTranslation};
+use crate::translation::LatestTranslation;
 
 /// The binary's name on PATH.
 const NAME: &str = "ratelimit";
@@ -25,23 +24,24 @@ const NAME: &str = "ratelimit";
 /// # Errors
 /// When there is none.
 pub fn find(named: Option<&Path>, search_path: Option<&OsStr>) -> anyhow::Result<PathBuf> {
-    let on_path = || {
-        std::env::split_paths(search_path?)
-            .map(|directory| directory.join(NAME))
-            .find(|it| it.is_file())
+    let program = match named {
+        Some(named) => Some(named.to_owned()),
+        None => search_path.and_then(find_on_path),
     };
-    let found = named
-        .map(Path::to_owned)
-        .or_else(on_path)
-        .filter(|program| program.is_file());
-    let found = found.ok_or_else(|| {
-        anyhow::anyhow!(
+    let Some(program) = program.filter(|program| program.is_file()) else {
+        anyhow::bail!(
             "rateLimit is configured, but the rate limit service binary was not found: build it with `go install \
              github.com/envoyproxy/ratelimit/src/service_cmd@latest` and pass its path with --rate-limit-binary or \
              RATELIMIT_BINARY, or put it on PATH as `{NAME}`"
-        )
-    })?;
-    Ok(std::path::absolute(found)?)
+        );
+    };
+    Ok(std::path::absolute(program)?)
+}
+
+fn find_on_path(search_path: &OsStr) -> Option<PathBuf> {
+    std::env::split_paths(search_path)
+        .map(|directory| directory.join(NAME))
+        .find(|program| program.is_file())
 }
 
 /// The service as it runs here.
@@ -63,49 +63,63 @@ pub struct RateLimitProcess {
     pub files: PathBuf,
 }
 
+/// Why the service stopped running.
+enum Ended {
+    Exited(ExitStatus),
+    /// It was killed, to be started with the new values.
+    SecretChanged,
+}
+
 impl RateLimitProcess {
     /// Keeps the service running until the future is dropped, configured from the Secrets in `latest`.
     pub async fn supervise(self, mut latest: LatestTranslation) {
         let mut backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30));
         loop {
-            let secrets = self.secrets(&mut latest, None).await;
+            let secrets = self.wait_for_secrets(&mut latest, None).await;
             let started = std::time::Instant::now();
-            let ended = match self.start(&secrets) {
-                Ok(mut child) => tokio::select! {
-                    status = child.wait() => status.map(|status| status.to_string()).map_err(anyhow::Error::from),
-                    _ = self.secrets(&mut latest, Some(&secrets)) => {
-                        info!("restarting the rate limit service because a Secret changed");
-                        drop(child.kill().await);
-                        continue;
-                    }
-                },
-                Err(error) => Err(error),
+            let why = match self.run_once(&secrets, &mut latest).await {
+                Ok(Ended::SecretChanged) => continue,
+                Ok(Ended::Exited(status)) => status.to_string(),
+                Err(error) => format!("{error:#}"),
             };
+
             if started.elapsed() > Duration::from_mins(1) {
                 backoff.reset();
             }
             let delay = backoff.next_delay();
-            let why = ended.unwrap_or_else(|error| format!("{error:#}"));
             warn!(log = %self.log.display(), "the rate limit service exited ({why}); restarting in {delay:?}");
             tokio::time::sleep(delay).await;
         }
     }
 
+    /// Runs the service until it exits, or until its Secrets differ from `secrets`.
+    async fn run_once(&self, secrets: &RedisSecrets, latest: &mut LatestTranslation) -> anyhow::Result<Ended> {
+        let mut child = self.start(secrets)?;
+        tokio::select! {
+            status = child.wait() => Ok(Ended::Exited(status?)),
+            _ = self.wait_for_secrets(latest, Some(secrets)) => {
+                info!("restarting the rate limit service because a Secret changed");
+                // Killing our own child fails only if it has already exited.
+                drop(child.kill().await);
+                Ok(Ended::SecretChanged)
+            }
+        }
+    }
+
     /// Waits until the Secrets exist and their values differ from `known`, and returns those values.
-    async fn secrets(&self, latest: &mut LatestTranslation, known: Option<&RedisSecrets>) -> RedisSecrets {
-        let mut missed = None;
+    async fn wait_for_secrets(&self, latest: &mut LatestTranslation, known: Option<&RedisSecrets>) -> RedisSecrets {
+        let mut logged_error = None;
         loop {
             let translated = latest.borrow_and_update().clone();
-            let read = |it: Arc<PublishedTranslation>| {
-                RedisSecrets::read(&self.service, &it.outcome.resources, &self.namespace)
-            };
-            match translated.map(read) {
+            let secrets = translated
+                .map(|translated| RedisSecrets::read(&self.service, &translated.outcome.resources, &self.namespace));
+            match secrets {
                 Some(Ok(found)) if known != Some(&found) => return found,
-                // A running service keeps its current values.
-                Some(Err(why)) if known.is_none() && missed.as_ref() != Some(&why) => {
+                Some(Err(why)) if known.is_none() && logged_error.as_ref() != Some(&why) => {
                     warn!("can't start the rate limit service yet: {why}");
-                    missed = Some(why);
+                    logged_error = Some(why);
                 }
+                // A running service keeps its current values, also if a Secret is deleted.
                 _ => {}
             }
             changed(latest).await;

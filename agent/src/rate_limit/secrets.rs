@@ -23,7 +23,17 @@ const FILES: [(&str, &str); 3] = [
 #[derive(Clone, Default, PartialEq)]
 pub(super) struct RedisSecrets {
     url: Option<String>,
-    files: Vec<(&'static str, &'static str, Vec<u8>)>,
+    files: Vec<CertificateFile>,
+}
+
+/// One entry of the certificate Secret.
+#[derive(Clone, PartialEq)]
+struct CertificateFile {
+    /// Its key in the Secret, which is also the name of its file.
+    name: &'static str,
+    /// The environment variable that names the file.
+    variable: &'static str,
+    content: Vec<u8>,
 }
 
 impl RedisSecrets {
@@ -39,27 +49,26 @@ impl RedisSecrets {
         let Some(RateLimitRedisSettings { url: _, url_ref, tls }) = &service.backend.redis else {
             return Ok(Self::default());
         };
-        let secret = |name: &str| {
-            let found = resources.secrets().get(&ObjectKey::new(namespace, name));
-            found.ok_or_else(|| format!("Secret {namespace}/{name} not found"))
-        };
-        let entry = |secret: &Secret, name: &str, key: &str| {
-            let value = secret.value(key).map(<[u8]>::to_vec);
-            value.ok_or_else(|| format!("Secret {namespace}/{name} has no key {key}"))
-        };
         let mut found = Self::default();
+
         if let Some(reference) = url_ref.as_ref().and_then(|source| source.secret_key_ref.as_ref()) {
-            let url = entry(secret(&reference.name)?, &reference.name, &reference.key)?;
-            found.url = Some(String::from_utf8_lossy(&url).trim().to_owned());
+            let secret_key = ObjectKey::new(namespace, &reference.name);
+            let url = secret_value(find_secret(resources, &secret_key)?, &secret_key, &reference.key)?;
+            found.url = Some(String::from_utf8_lossy(url).trim().to_owned());
         }
+
         if let Some(reference) = tls.as_ref().and_then(|tls| tls.certificate_ref.as_ref()) {
-            let secret = secret(&reference.name)?;
-            for (key, variable) in FILES {
-                match entry(secret, &reference.name, key) {
-                    Ok(content) => found.files.push((key, variable, content)),
-                    Err(_) if key == "ca.crt" => {}
-                    Err(why) => return Err(why),
+            let secret_key = ObjectKey::new(namespace, &reference.name);
+            let secret = find_secret(resources, &secret_key)?;
+            for (name, variable) in FILES {
+                if name == "ca.crt" && secret.value(name).is_none() {
+                    continue;
                 }
+                found.files.push(CertificateFile {
+                    name,
+                    variable,
+                    content: secret_value(secret, &secret_key, name)?.to_vec(),
+                });
             }
         }
         Ok(found)
@@ -71,13 +80,34 @@ impl RedisSecrets {
     /// When a file can't be written.
     pub(super) fn variables(&self, folder: &Path) -> anyhow::Result<Vec<(&'static str, String)>> {
         let Self { url, files } = self;
-        let mut variables: Vec<_> = url.iter().flat_map(|url| redis_variables(url)).collect();
-        for (name, variable, content) in files {
+        let mut variables = Vec::new();
+        if let Some(url) = url {
+            variables.extend(redis_variables(url));
+        }
+        for CertificateFile {
+            name,
+            variable,
+            content,
+        } in files
+        {
             replace(folder, name, content)?;
             variables.push((*variable, folder.join(name).display().to_string()));
         }
         Ok(variables)
     }
+}
+
+fn find_secret<'r>(resources: &'r Resources, secret_key: &ObjectKey) -> Result<&'r Secret, String> {
+    match resources.secrets().get(secret_key) {
+        Some(secret) => Ok(secret),
+        None => Err(format!("Secret {secret_key} not found")),
+    }
+}
+
+fn secret_value<'s>(secret: &'s Secret, secret_key: &ObjectKey, key: &str) -> Result<&'s [u8], String> {
+    secret
+        .value(key)
+        .ok_or_else(|| format!("Secret {secret_key} has no key {key}"))
 }
 
 #[cfg(test)]
@@ -97,7 +127,7 @@ stringData: {url: \"a:1,b:2\\n\", tls.crt: c, tls.key: k}
         let resources: Resources = decode::manifests("test", text)
             .objects
             .into_iter()
-            .map(|it| it.object)
+            .map(|found| found.object)
             .collect();
         let read = |redis: serde_json::Value| {
             let service = serde_json::json!({"backend": {"type": "Redis", "redis": redis}});

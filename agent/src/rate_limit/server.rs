@@ -21,7 +21,7 @@ use tonic::transport::server::TcpIncoming;
 use tonic::{Request, Response, Status, Streaming};
 use tracing::{info, warn};
 
-use super::configuration::ConfigurationWatch;
+use super::configuration::{ConfigurationWatch, RateLimitConfiguration};
 use super::connections::{RateLimitConnection, RateLimitConnections};
 use crate::program::tasks::{Tasks, spawn};
 use crate::program::waiting::changed;
@@ -51,25 +51,22 @@ pub fn serve(
     });
     let server = Server::builder().add_service(service);
     let ended = stop.clone().cancelled_owned();
-    match certificates {
+
+    let serving = match certificates {
         None => {
             let connections = TcpIncoming::from(listener).with_nodelay(Some(true));
-            tasks.spawn_essential(
-                SERVER,
-                async move { report(grpc::serve(server, connections, ended).await) },
-            );
+            grpc::serve(server, connections, ended)
         }
         Some(certificates) => {
-            let peers = watch::channel(ClientCertPolicy::Required).1;
-            let (material, refresh) = load_and_watch(certificates, peers, stop.clone())?;
+            // The policy never changes, so the sender isn't kept.
+            let (_, client_certificates) = watch::channel(ClientCertPolicy::Required);
+            let (material, refresh) = load_and_watch(certificates, client_certificates, stop.clone())?;
             tasks.spawn_essential("certificate reloader", refresh);
             let connections = incoming(listener, open(material), || {}, stop.clone());
-            tasks.spawn_essential(
-                SERVER,
-                async move { report(grpc::serve(server, connections, ended).await) },
-            );
+            grpc::serve(server, connections, ended)
         }
-    }
+    };
+    tasks.spawn_essential(SERVER, async move { report(serving.await) });
     Ok(())
 }
 
@@ -123,57 +120,59 @@ async fn serve_stream(
         connections,
         stop,
     } = service;
+    // It is set once the client has subscribed.
     let mut connection: Option<RateLimitConnection> = None;
-    let mut sent = String::new();
+    let mut sent_version = String::new();
     loop {
         let configuration = current.borrow_and_update().clone();
-        if let Some(configuration) = configuration.filter(|it| connection.is_some() && it.version != sent) {
-            sent.clone_from(&configuration.version);
-            let response = DiscoveryResponse {
-                version_info: sent.clone(),
-                resources: configuration.domains.clone(),
-                type_url: TYPE_URL.to_owned(),
-                nonce: sent.clone(),
-                ..DiscoveryResponse::default()
-            };
-            if responses.send(Ok(response)).await.is_err() {
+        if let Some(configuration) = configuration
+            && connection.is_some()
+            && configuration.version != sent_version
+        {
+            sent_version.clone_from(&configuration.version);
+            if responses.send(Ok(response(&configuration))).await.is_err() {
                 return;
             }
         }
+
         let request = tokio::select! {
             () = stop.cancelled() => return,
             () = changed(&mut current) => continue,
             request = requests.message() => request,
         };
-        let Ok(Some(DiscoveryRequest {
-            type_url,
-            response_nonce,
-            error_detail,
-            ..
-        })) = request
-        else {
+        // The service closed the stream or the connection broke: either way it reconnects by itself.
+        let Ok(Some(request)) = request else {
             return;
         };
-        if type_url != TYPE_URL {
-            continue;
+        if request.type_url == TYPE_URL {
+            let connection = connection.get_or_insert_with(|| connections.opened());
+            record_reply(connection, &request);
         }
-        let connection = connection.get_or_insert_with(|| connections.opened());
-        match error_detail {
-            Some(error) => {
-                warn!(
-                    version = response_nonce,
-                    "the rate limit service rejected its configuration: {}", error.message
-                );
-                connection.record_reply(Some(&error.message));
-            }
-            None if !response_nonce.is_empty() => {
-                info!(
-                    version = response_nonce,
-                    "the rate limit service accepted its configuration"
-                );
-                connection.record_reply(None);
-            }
-            None => {}
-        }
+    }
+}
+
+/// The response that sends `configuration`. Its nonce is its version.
+fn response(configuration: &RateLimitConfiguration) -> DiscoveryResponse {
+    DiscoveryResponse {
+        version_info: configuration.version.clone(),
+        resources: configuration.domains.clone(),
+        type_url: TYPE_URL.to_owned(),
+        nonce: configuration.version.clone(),
+        ..DiscoveryResponse::default()
+    }
+}
+
+/// Logs and records the ACK or NACK in `request`, if it has one.
+fn record_reply(connection: &RateLimitConnection, request: &DiscoveryRequest) {
+    let version = request.response_nonce.as_str();
+    if let Some(error) = &request.error_detail {
+        warn!(
+            version,
+            "the rate limit service rejected its configuration: {}", error.message
+        );
+        connection.record_reply(Some(&error.message));
+    } else if !version.is_empty() {
+        info!(version, "the rate limit service accepted its configuration");
+        connection.record_reply(None);
     }
 }

@@ -36,6 +36,7 @@ pub fn start(
         return Ok(connections);
     };
     let control_plane = listener.local_addr()?;
+
     let (sender, current) = watch::channel(None);
     tasks.spawn_endless(
         "rate limit configuration builder",
@@ -49,8 +50,9 @@ pub fn start(
         tasks,
         stop,
     )?;
+
     if let Some(host) = &settings.host {
-        let running = RateLimitProcess {
+        let process = RateLimitProcess {
             path: process::find(program.as_deref(), std::env::var_os("PATH").as_deref())?,
             agent_binary: agent_binary.to_owned(),
             service: service.clone(),
@@ -59,7 +61,7 @@ pub fn start(
             namespace: settings.translation.controller_namespace.clone(),
             files: host.state_dir.join("ratelimit"),
         };
-        tasks.spawn_endless("rate limit service supervisor", running.supervise(latest.clone()));
+        tasks.spawn_endless("rate limit service supervisor", process.supervise(latest.clone()));
     }
     Ok(connections)
 }

@@ -75,21 +75,23 @@ impl StatusClient {
             ..
         } = self.location(subject);
         let mut metadata = json!({ "name": name, "resourceVersion": resource_version });
-        if let (Some(metadata), false) = (metadata.as_object_mut(), subject.key.namespace.is_empty()) {
+        if !subject.key.namespace.is_empty()
+            && let Some(metadata) = metadata.as_object_mut()
+        {
             metadata.insert("namespace".to_owned(), json!(&*subject.key.namespace));
         }
         let object = json!({
             "apiVersion": format!("{group}/{version}"), "kind": kind, "metadata": metadata, "status": status,
         });
+
         let params = PostParams {
             field_manager: Some(FIELD_MANAGER.to_owned()),
             ..PostParams::default()
         };
         let body = object.to_string().into_bytes();
         let request = Request::new(self.path(subject)).replace_subresource("status", name, &params, body);
-        self.send::<WriteResponse>(request)
-            .await
-            .map(|written| written.metadata.resource_version)
+        let written: WriteResponse = self.send(request).await?;
+        Ok(written.metadata.resource_version)
     }
 
     /// Replaces the object's finalizers, if it is still at `resource_version`.
@@ -117,6 +119,7 @@ impl StatusClient {
         self.client.request(request).await.map_err(classify_error)
     }
 
+    /// Where `subject` is in the API. The key of an object of an extension server's kind includes its group and kind.
     fn location<'s>(&self, subject: &'s StatusSubject) -> ApiLocation<'s> {
         let KindNames {
             group, kind, plural, ..

@@ -29,14 +29,17 @@ impl StatusInputs {
         translated: Arc<PublishedTranslation>,
         live: Option<Arc<LiveFleets>>,
     ) -> Self {
-        let snapshots = translated.outcome.snapshots.iter();
-        let held = snapshots.filter_map(|(key, snapshot)| Some((Arc::clone(key), snapshot.stale_reason()?)));
-        let served = translated.outcome.xds_build_report();
+        let mut held = HeldFleets::default();
+        for (ir_key, snapshot) in &translated.outcome.snapshots {
+            if let Some(reason) = snapshot.stale_reason() {
+                held.insert(Arc::clone(ir_key), reason);
+            }
+        }
         Self {
-            held: held.collect(),
-            served,
+            held,
+            served: translated.outcome.xds_build_report(),
             config,
-            translated: Arc::clone(&translated),
+            translated,
             live,
         }
     }
@@ -62,8 +65,9 @@ impl StatusInputs {
         live: Option<&Arc<LiveFleets>>,
     ) -> bool {
         let same_live = match (&self.live, live) {
-            (Some(ours), Some(theirs)) => Arc::ptr_eq(ours, theirs),
-            (ours, theirs) => ours.is_none() && theirs.is_none(),
+            (Some(used), Some(given)) => Arc::ptr_eq(used, given),
+            (None, None) => true,
+            (Some(_), None) | (None, Some(_)) => false,
         };
         same_live && Arc::ptr_eq(&self.translated, translated) && Arc::ptr_eq(&self.config, config)
     }
@@ -81,7 +85,8 @@ impl StatusInputs {
     /// The trace of the translation, if it is recorded and the translation has replaced that of `before`.
     pub(super) fn trace_since(&self, before: Option<&Self>) -> Option<&Trace> {
         let is_new = !Arc::ptr_eq(&before?.translated, &self.translated);
-        Some(&self.translated.trace).filter(|trace| is_new && trace.is_recording())
+        let trace = &self.translated.trace;
+        (is_new && trace.is_recording()).then_some(trace)
     }
 
     /// The objects whose status may have changed since `before`; all objects without it.

@@ -53,7 +53,8 @@ impl StatusMetrics {
     /// Registers with `metrics`.
     pub(super) fn new(metrics: &Metrics) -> Self {
         let buckets = || Histogram::new([0.001, 0.01, 0.1, 1.0, 5.0, 10.0]);
-        let (added, depth) = (Family::<_, Counter>::default(), Family::<_, Gauge>::default());
+        let added = Family::<_, Counter>::default();
+        let depth = Family::<_, Gauge>::default();
         let this = Self {
             updates: Family::default(),
             seconds: Family::new_with_constructor(buckets),

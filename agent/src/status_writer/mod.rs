@@ -19,13 +19,14 @@ use gateway_shared::status::live::LiveFleets;
 use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use kube::Client;
 use tokio::sync::watch::Receiver;
-use tokio::task::JoinSet;
+use tokio::task::{self, JoinError, JoinSet};
 use tokio_util::sync::CancellationToken;
 use tracing::{error, info};
 
 use crate::metrics::Metrics;
 use crate::program::waiting::{changed, sleep_until};
 use crate::provider::kube::StatusCache;
+use crate::telemetry::trace::Trace;
 use crate::translation::LatestTranslation;
 use client::StatusClient;
 use inputs::StatusInputs;
@@ -80,71 +81,121 @@ impl StatusWriter {
 
     /// Writes until leadership is lost, then aborts the writes in flight.
     async fn write_while_leader(&mut self, updater: &StatusUpdater) {
-        let mut queue = StatusQueue::default();
-        let mut work: JoinSet<WriteResult> = JoinSet::new();
-        let mut in_progress = HashMap::new();
-        let mut inputs: Option<Arc<StatusInputs>> = None;
-        // The trace of the change that queued an object.
-        let mut causes = HashMap::new();
+        let mut work = StatusWork::default();
         let mut edited = self.status_cache.changes();
-        loop {
-            if !*self.is_leader.borrow_and_update() {
-                return;
+        while *self.is_leader.borrow_and_update() {
+            if let Some(inputs) = self.changed_inputs(work.inputs.as_deref()) {
+                work.set_inputs(inputs);
             }
-            if let Some(latest) = self.inputs(inputs.as_deref()) {
-                let subjects = latest.changed_subjects(inputs.as_deref());
-                if let Some(trace) = latest.trace_since(inputs.as_deref()) {
-                    causes.extend(subjects.iter().map(|subject| (subject.clone(), trace.clone())));
-                }
-                subjects.into_iter().for_each(|subject| queue.push_changed(subject));
-                inputs = Some(Arc::new(latest));
-            }
-            while let Some(inputs) = &inputs
-                && work.len() < MAX_CONCURRENT_WRITES
-                && let Some(subject) = queue.next(Instant::now())
-            {
-                let updater = updater.clone();
-                let inputs = Arc::clone(inputs);
-                let object = subject.clone();
-                let trace = causes.remove(&subject).unwrap_or_default();
-                let task = work.spawn(async move { updater.update(&object, &inputs, &trace).await });
-                in_progress.insert(task.id(), subject);
-            }
-            updater.metrics.queue(queue.report());
-            // While all workers are busy, wait for one to finish instead of for a timer.
-            let wake_at = queue.wake_at().filter(|_| work.len() < MAX_CONCURRENT_WRITES);
+            work.start_updates(updater);
+            updater.metrics.queue(work.queue.report());
+
+            let wake_at = work.wake_at();
             tokio::select! {
                 () = changed(&mut self.is_leader) => {}
                 () = changed(&mut self.latest) => {}
                 () = changed(&mut self.live) => {}
-                // Recheck every changed status, whoever changed it: a wrong one is repaired, a correct one costs only a
-                // comparison.
-                objects = edited.next() => objects
-                    .into_iter()
-                    .filter_map(|(kind, key)| Some(StatusSubject::new(StatusSubjectKind::named(kind)?, key)))
-                    .filter(|subject| inputs.as_ref().is_some_and(|inputs| inputs.can_compute(subject)))
-                    .filter(|subject| !updater.is_own_write(subject))
-                    .for_each(|subject| queue.push(subject)),
-                Some(done) = work.join_next_with_id() => {
-                    let (task, result) = done.unwrap_or_else(|broken| {
-                        error!(%broken, "internal error while writing a status; retrying");
-                        (broken.id(), WriteResult::Failed)
-                    });
-                    if let Some(subject) = in_progress.remove(&task) {
-                        queue.done(subject, result, Instant::now());
+                objects = edited.next() => {
+                    for (kind, key) in objects {
+                        if let Some(kind) = StatusSubjectKind::named(kind) {
+                            work.recheck(StatusSubject::new(kind, key), updater);
+                        }
                     }
                 }
+                Some(joined) = work.updates.join_next_with_id() => work.finish_update(joined),
                 () = sleep_until(wake_at) => {}
             }
         }
     }
 
     /// The current inputs, if they differ from `before`; `None` until the first translation.
-    fn inputs(&mut self, before: Option<&StatusInputs>) -> Option<StatusInputs> {
+    fn changed_inputs(&mut self, before: Option<&StatusInputs>) -> Option<StatusInputs> {
         let translated = self.latest.borrow_and_update().clone()?;
         let live = self.live.borrow_and_update().clone();
         let config = Arc::clone(&self.config);
-        let same = before.is_some_and(|before| before.is_made_from(&config, &translated, live.as_ref()));
-        (!same).then(|| StatusInputs::new(config, translated, live))
+        if before.is_some_and(|before| before.is_made_from(&config, &translated, live.as_ref())) {
+            return None;
+        }
+        Some(StatusInputs::new(config, translated, live))
+    }
+}
+
+/// The queued and running updates of one term as the leader. Dropping it aborts the running ones.
+#[derive(Default)]
+struct StatusWork {
+    /// `None` until the first translation.
+    inputs: Option<Arc<StatusInputs>>,
+    queue: StatusQueue,
+    /// The trace of the change that queued an object.
+    traces: HashMap<StatusSubject, Trace>,
+    updates: JoinSet<WriteResult>,
+    /// The object that each task of `updates` works on.
+    subjects: HashMap<task::Id, StatusSubject>,
+}
+
+impl StatusWork {
+    /// Replaces the inputs, and queues the objects whose status that may change.
+    fn set_inputs(&mut self, inputs: StatusInputs) {
+        let before = self.inputs.as_deref();
+        let trace = inputs.trace_since(before);
+        for subject in inputs.changed_subjects(before) {
+            if let Some(trace) = trace {
+                self.traces.insert(subject.clone(), trace.clone());
+            }
+            self.queue.push_changed(subject);
+        }
+        self.inputs = Some(Arc::new(inputs));
+    }
+
+    /// Queues an object whose status changed in the cluster. A wrong status is repaired, and a correct one costs only a
+    /// comparison.
+    fn recheck(&mut self, subject: StatusSubject, updater: &StatusUpdater) {
+        let can_compute = self.inputs.as_ref().is_some_and(|inputs| inputs.can_compute(&subject));
+        if can_compute && !updater.is_own_write(&subject) {
+            self.queue.push(subject);
+        }
+    }
+
+    fn has_free_worker(&self) -> bool {
+        self.updates.len() < MAX_CONCURRENT_WRITES
+    }
+
+    /// Starts a task for each object that is due, up to the limit.
+    fn start_updates(&mut self, updater: &StatusUpdater) {
+        let Some(inputs) = &self.inputs else {
+            return;
+        };
+        while self.has_free_worker()
+            && let Some(subject) = self.queue.next(Instant::now())
+        {
+            let updater = updater.clone();
+            let inputs = Arc::clone(inputs);
+            let object = subject.clone();
+            let trace = self.traces.remove(&subject).unwrap_or_default();
+            let task = self
+                .updates
+                .spawn(async move { updater.update(&object, &inputs, &trace).await });
+            self.subjects.insert(task.id(), subject);
+        }
+    }
+
+    /// Passes the result of a task to the queue.
+    fn finish_update(&mut self, joined: Result<(task::Id, WriteResult), JoinError>) {
+        let (task, result) = joined.unwrap_or_else(|broken| {
+            error!(%broken, "internal error while writing a status; retrying");
+            (broken.id(), WriteResult::Failed)
+        });
+        if let Some(subject) = self.subjects.remove(&task) {
+            self.queue.done(subject, result, Instant::now());
+        }
+    }
+
+    /// When the next object is due. While all workers are busy, the writer waits for one to finish instead.
+    fn wake_at(&self) -> Option<Instant> {
+        if self.has_free_worker() {
+            self.queue.wake_at()
+        } else {
+            None
+        }
     }
 }

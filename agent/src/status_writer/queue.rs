@@ -86,6 +86,13 @@ struct Cooldown {
     length: Duration,
 }
 
+impl Cooldown {
+    /// Whether it is still running, or ended less than its own length ago.
+    fn is_recent(&self, now: Instant) -> bool {
+        now < self.until + self.length
+    }
+}
+
 impl Default for StatusQueue {
     fn default() -> Self {
         Self {
@@ -131,36 +138,39 @@ impl StatusQueue {
             return None;
         }
         self.paused_until = None;
-        let due: Vec<StatusSubject> = self
-            .waiting
-            .iter()
-            .filter(|(_, until)| **until <= now)
-            .map(|(subject, _)| subject.clone())
-            .collect();
-        for subject in due {
-            self.waiting.remove(&subject);
-            self.push(subject);
-        }
-        loop {
-            let subject = self.ready.pop_front()?;
+        self.push_due(now);
+
+        while let Some(subject) = self.ready.pop_front() {
             self.queued.remove(&subject);
-            match self.cooldowns.get(&subject).filter(|cooldown| cooldown.until > now) {
-                Some(cooldown) => drop(self.waiting.insert(subject, cooldown.until)),
-                None => {
-                    self.running.insert(subject.clone(), Requeue::No);
-                    return Some(subject);
-                }
+            if let Some(cooldown) = self.cooldowns.get(&subject)
+                && cooldown.until > now
+            {
+                self.waiting.insert(subject, cooldown.until);
+                continue;
             }
+            self.running.insert(subject.clone(), Requeue::No);
+            return Some(subject);
+        }
+        None
+    }
+
+    /// Makes the objects ready whose backoff or cooldown has ended.
+    fn push_due(&mut self, now: Instant) {
+        let due: Vec<_> = self.waiting.extract_if(|_, until| *until <= now).collect();
+        for (subject, _) in due {
+            self.push(subject);
         }
     }
 
     /// Records at `now` the result for a dequeued object.
     pub(super) fn done(&mut self, subject: StatusSubject, result: WriteResult, now: Instant) {
         let requeue = self.running.remove(&subject).unwrap_or(Requeue::No);
-        match result {
-            WriteResult::UpToDate | WriteResult::Written => self.failing.remove(&subject),
-            WriteResult::Failed | WriteResult::ServerUnavailable => self.failing.insert(subject.clone()),
-        };
+        if matches!(result, WriteResult::Failed | WriteResult::ServerUnavailable) {
+            self.failing.insert(subject.clone());
+        } else {
+            self.failing.remove(&subject);
+        }
+
         match result {
             WriteResult::UpToDate | WriteResult::Written => {
                 self.backoffs.remove(&subject);
@@ -173,13 +183,7 @@ impl StatusQueue {
                 }
             }
             WriteResult::Failed if requeue == Requeue::Changed => self.push_changed(subject),
-            WriteResult::Failed => {
-                let backoff = self.backoffs.entry(subject.clone());
-                let wait = backoff
-                    .or_insert_with(|| Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF))
-                    .next_delay();
-                self.waiting.insert(subject, now + wait);
-            }
+            WriteResult::Failed => self.start_backoff(subject, now),
             WriteResult::ServerUnavailable => {
                 // Requests in flight fail together; that counts as one failure.
                 if self.paused_until.is_none_or(|until| until <= now) {
@@ -190,15 +194,23 @@ impl StatusQueue {
         }
     }
 
+    /// Delays an object that failed, for longer after each failure.
+    fn start_backoff(&mut self, subject: StatusSubject, now: Instant) {
+        let backoff = self
+            .backoffs
+            .entry(subject.clone())
+            .or_insert_with(|| Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF));
+        self.waiting.insert(subject, now + backoff.next_delay());
+    }
+
     /// Starts an object's cooldown, a longer one if the previous one has only just ended.
     fn start_cooldown(&mut self, subject: StatusSubject, now: Instant) {
-        let fresh = |cooldown: &Cooldown| now < cooldown.until + cooldown.length;
-        let length = match self.cooldowns.get(&subject).filter(|cooldown| fresh(cooldown)) {
-            Some(last) => last.length.saturating_mul(2).min(MAX_COOLDOWN),
-            None => INITIAL_COOLDOWN,
+        let length = match self.cooldowns.get(&subject) {
+            Some(last) if last.is_recent(now) => last.length.saturating_mul(2).min(MAX_COOLDOWN),
+            _ => INITIAL_COOLDOWN,
         };
         if self.cooldowns.len() >= COOLDOWN_PRUNE_THRESHOLD {
-            self.cooldowns.retain(|_, cooldown| fresh(cooldown));
+            self.cooldowns.retain(|_, cooldown| cooldown.is_recent(now));
         }
         self.cooldowns.insert(
             subject,
@@ -243,7 +255,9 @@ mod tests {
 
     fn pushed(names: &[&str]) -> StatusQueue {
         let mut queue = StatusQueue::default();
-        names.iter().for_each(|name| queue.push(subject(name)));
+        for name in names {
+            queue.push(subject(name));
+        }
         queue
     }
 

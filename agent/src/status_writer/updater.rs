@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::{SystemTime, UNIX_EPOCH};
+use std::time::UNIX_EPOCH;
 
 use gateway_shared::api::kubernetes::metadata::{Object as _, Timestamp};
 use gateway_shared::status::merge::merge;
@@ -53,22 +53,19 @@ impl StatusUpdater {
     ) -> WriteResult {
         let kind = subject.kind.names().kind;
         let started = std::time::Instant::now();
-        let settled = match self.status(subject, inputs).await {
-            Ok(result) => {
-                self.metrics.count(kind, result);
-                self.finalizer(subject, inputs).await.map(|()| result)
-            }
-            Err(failure) => Err(failure),
-        };
+        let result = self.update_status_and_finalizer(subject, inputs).await;
         self.metrics.took(kind, started.elapsed());
-        if !matches!(settled, Ok(UpdateResult::NoAction) | Err(StatusError::Gone)) {
+
+        let had_nothing_to_do = matches!(result, Ok(UpdateResult::NoAction) | Err(StatusError::Gone));
+        if !had_nothing_to_do {
             let mut span = trace.span("status.write", started);
-            span.text("gateway.object", subject);
-            if settled.is_err() {
+            span.set_string("gateway.object", subject);
+            if result.is_err() {
                 span.fail("the status update failed");
             }
         }
-        match settled {
+
+        match result {
             Ok(UpdateResult::Written) => WriteResult::Written,
             // An object that is gone needs nothing more.
             Ok(_) | Err(StatusError::Gone) => WriteResult::UpToDate,
@@ -79,30 +76,43 @@ impl StatusUpdater {
         }
     }
 
-    async fn status(&self, subject: &StatusSubject, inputs: &Arc<StatusInputs>) -> Result<UpdateResult, StatusError> {
+    /// Returns the result of the status update, if the finalizer is right, too.
+    async fn update_status_and_finalizer(
+        &self,
+        subject: &StatusSubject,
+        inputs: &StatusInputs,
+    ) -> Result<UpdateResult, StatusError> {
+        let result = self.update_status(subject, inputs).await?;
+        self.metrics.count(subject.kind.names().kind, result);
+        self.update_finalizer(subject, inputs).await?;
+        Ok(result)
+    }
+
+    /// Writes the status if it differs. The first attempt starts from the watch cache, and later ones from a new read.
+    async fn update_status(&self, subject: &StatusSubject, inputs: &StatusInputs) -> Result<UpdateResult, StatusError> {
         let kind = subject.kind.names().kind;
-        let claim = subject.kind.ownership();
+        let ownership = subject.kind.ownership();
         let controller = &inputs.config.controller_name;
-        let mut known = self.status_cache.get(kind, &subject.key).map(|seen| {
-            let status = seen.status();
-            (String::from(seen.resource_version), status)
-        });
+        let mut cached = self.status_cache.get(kind, &subject.key);
+
         for _ in 0..ATTEMPTS {
             let desired = inputs.statuses().desired_status(subject);
-            if known.is_none() && desired.status.is_none() {
+            if cached.is_none() && desired.status.is_none() {
                 return Ok(UpdateResult::NoAction);
             }
-            // Our watches may be behind: only the API server knows that an object isn't there.
-            let (version, current) = match known.take() {
-                Some(known) => known,
+
+            let (version, current) = match cached.take() {
+                Some(cached) => (cached.resource_version.to_string(), cached.status()),
                 None => {
+                    // Our watches may be behind: only the API server knows that an object isn't there.
                     let StoredObject { metadata, status } = self.store.read(subject).await?;
                     (metadata.resource_version, status)
                 }
             };
-            let Some(status) = merge(claim, current.as_ref(), desired, controller, &now()) else {
+            let Some(status) = merge(ownership, current.as_ref(), desired, controller, &now()) else {
                 return Ok(UpdateResult::NoAction);
             };
+
             match self.store.write(subject, &version, &status).await {
                 Ok(version) => {
                     debug!(%subject, "status updated");
@@ -117,7 +127,7 @@ impl StatusUpdater {
     }
 
     /// Adds the finalizer to a GatewayClass while Gateways use it, and removes it when none does.
-    async fn finalizer(&self, subject: &StatusSubject, inputs: &Arc<StatusInputs>) -> Result<(), StatusError> {
+    async fn update_finalizer(&self, subject: &StatusSubject, inputs: &StatusInputs) -> Result<(), StatusError> {
         if subject.kind != StatusSubjectKind::GatewayClass {
             return Ok(());
         }
@@ -125,18 +135,23 @@ impl StatusUpdater {
         let Some(class) = outcome.translation.classes.get(&subject.key.name) else {
             return Ok(());
         };
-        let used = inputs.statuses().class_is_used(&subject.key.name);
-        let has = |finalizers: &[String]| finalizers.iter().any(|name| name == FINALIZER);
-        if has(&class.class.metadata().finalizers) == used {
+        let is_used = inputs.statuses().class_is_used(&subject.key.name);
+        if has_finalizer(&class.class.metadata().finalizers) == is_used {
             return Ok(());
         }
+
         for _ in 0..ATTEMPTS {
             let StoredObject { metadata, status: _ } = self.store.read(subject).await?;
             let mut finalizers = metadata.finalizers;
-            if has(&finalizers) == used || (used && metadata.deletion_timestamp.is_some()) {
+            if has_finalizer(&finalizers) == is_used {
                 return Ok(());
             }
-            if used {
+            // The API server rejects a new finalizer on an object that is being deleted.
+            if is_used && metadata.deletion_timestamp.is_some() {
+                return Ok(());
+            }
+
+            if is_used {
                 finalizers.push(FINALIZER.to_owned());
             } else {
                 finalizers.retain(|name| name != FINALIZER);
@@ -152,6 +167,10 @@ impl StatusUpdater {
         }
         Err(StatusError::Conflict)
     }
+}
+
+fn has_finalizer(finalizers: &[String]) -> bool {
+    finalizers.iter().any(|name| name == FINALIZER)
 }
 
 /// Logs a failure and maps it to a result for the queue.
@@ -173,14 +192,11 @@ fn write_result(subject: &StatusSubject, failure: StatusError) -> WriteResult {
     }
 }
 
-/// The current time, formatted for conditions.
+/// The current time, formatted for conditions. It is wrong only if the system clock is before 1970 or after 9999.
 fn now() -> String {
-    let seconds = SystemTime::now()
-        .duration_since(UNIX_EPOCH)
-        .map_or(0, |since| since.as_secs());
-    i64::try_from(seconds)
-        .ok()
-        .and_then(Timestamp::from_unix_seconds)
-        .map(|now| now.to_string())
-        .unwrap_or_default()
+    let seconds = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
+    match Timestamp::from_unix_seconds(seconds.cast_signed()) {
+        Some(now) => now.to_string(),
+        None => String::new(),
+    }
 }

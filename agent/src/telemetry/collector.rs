@@ -88,6 +88,7 @@ impl Collector {
     pub(super) async fn export(&mut self, request: impl Message) {
         let sent = tokio::time::timeout(self.sink.timeout, self.send(request.encode_to_vec().into())).await;
         let sent = sent.unwrap_or_else(|_| Err(format!("no response within {:?}", self.sink.timeout)));
+
         let collector = self.sink.authority();
         let signal = self.signal.name();
         match &sent {
@@ -110,17 +111,19 @@ impl Collector {
             }
             Transport::Http(client, url) => post(client, url, request).await?,
         };
-        // The response for traces has the same fields.
-        match ExportMetricsServiceResponse::decode(response)
-            .unwrap_or_default()
-            .partial_success
+
+        // The response for traces has the same fields. The status already says that the export was accepted, so a body
+        // in another format is no failure.
+        let response = ExportMetricsServiceResponse::decode(response).unwrap_or_default();
+        if let Some(ExportMetricsPartialSuccess {
+            rejected_data_points: rejected,
+            error_message,
+        }) = response.partial_success
+            && rejected > 0
         {
-            Some(ExportMetricsPartialSuccess {
-                rejected_data_points: rejected @ 1..,
-                error_message,
-            }) => Err(format!("the collector rejected {rejected} items: {error_message}")),
-            _ => Ok(()),
+            return Err(format!("the collector rejected {rejected} items: {error_message}"));
         }
+        Ok(())
     }
 }
 

@@ -28,42 +28,42 @@ pub(super) async fn export(metrics: Metrics, resource: Resource, mut collector: 
         attributes,
         ..resource::Resource::default()
     };
-    let scope = InstrumentationScope {
-        name: env!("CARGO_PKG_NAME").to_owned(),
-        ..InstrumentationScope::default()
-    };
     let start = unix_nanos();
     let mut ticks = collector.ticks();
     loop {
         let is_last = stop.run_until_cancelled(ticks.tick()).await.is_none();
-        let metrics = convert(&metrics.encode(), start, unix_nanos());
-        let scope_metrics = vec![ScopeMetrics {
-            scope: Some(scope.clone()),
-            metrics,
-            schema_url: String::new(),
-        }];
-        let all = ResourceMetrics {
-            resource: Some(resource.clone()),
-            scope_metrics,
-            schema_url: String::new(),
-        };
-        collector
-            .export(ExportMetricsServiceRequest {
-                resource_metrics: vec![all],
-            })
-            .await;
+        let converted = convert(&metrics.encode(), start, unix_nanos());
+        collector.export(export_request(converted, resource.clone())).await;
         if is_last {
             return;
         }
     }
 }
 
+fn export_request(metrics: Vec<Metric>, resource: resource::Resource) -> ExportMetricsServiceRequest {
+    let scope = InstrumentationScope {
+        name: env!("CARGO_PKG_NAME").to_owned(),
+        ..InstrumentationScope::default()
+    };
+    let scope_metrics = ScopeMetrics {
+        scope: Some(scope),
+        metrics,
+        schema_url: String::new(),
+    };
+    let resource_metrics = ResourceMetrics {
+        resource: Some(resource),
+        scope_metrics: vec![scope_metrics],
+        schema_url: String::new(),
+    };
+    ExportMetricsServiceRequest {
+        resource_metrics: vec![resource_metrics],
+    }
+}
+
+/// The current time. If the system clock is out of range it is 0, which means "unknown" in OTLP.
 fn unix_nanos() -> u64 {
-    UNIX_EPOCH
-        .elapsed()
-        .ok()
-        .and_then(|time| u64::try_from(time.as_nanos()).ok())
-        .unwrap_or_default()
+    let since_epoch = UNIX_EPOCH.elapsed().unwrap_or_default();
+    u64::try_from(since_epoch.as_nanos()).unwrap_or_default()
 }
 
 /// The metrics in OpenMetrics `text` that have samples. They were counted from `start` to `now`.
@@ -71,20 +71,22 @@ fn convert(text: &str, start: u64, now: u64) -> Vec<Metric> {
     let mut metrics: Vec<Metric> = Vec::new();
     let mut help = "";
     let mut kind = "";
-    let mut is_new = true;
+    let mut is_first_sample = true;
     for line in text.lines() {
-        if let Some((_, text)) = line.strip_prefix("# HELP ").and_then(|rest| rest.split_once(' ')) {
-            help = text;
-        } else if let Some((_, text)) = line.strip_prefix("# TYPE ").and_then(|rest| rest.split_once(' ')) {
-            (kind, is_new) = (text, true);
+        if let Some(value) = comment_value(line, "# HELP ") {
+            help = value;
+        } else if let Some(value) = comment_value(line, "# TYPE ") {
+            kind = value;
+            is_first_sample = true;
         } else if let Some(sample) = Sample::parse(line) {
-            if std::mem::take(&mut is_new) {
-                metrics.push(empty(sample.name, help, kind));
+            if is_first_sample {
+                metrics.push(empty_metric(sample.name, help, kind));
+                is_first_sample = false;
             }
             match metrics.last_mut().and_then(|metric| metric.data.as_mut()) {
-                Some(Data::Sum(sum)) => sum.data_points.extend(sample.number(start, now)),
-                Some(Data::Gauge(gauge)) => gauge.data_points.extend(sample.number(0, now)),
-                Some(Data::Histogram(histogram)) => sample.add_to(&mut histogram.data_points, start, now),
+                Some(Data::Sum(sum)) => sample.add_number(&mut sum.data_points, start, now),
+                Some(Data::Gauge(gauge)) => sample.add_number(&mut gauge.data_points, 0, now),
+                Some(Data::Histogram(histogram)) => sample.add_to_histogram(&mut histogram.data_points, start, now),
                 _ => {}
             }
         }
@@ -92,26 +94,31 @@ fn convert(text: &str, start: u64, now: u64) -> Vec<Metric> {
     metrics
 }
 
+/// What follows the metric's name in a comment that begins with `prefix`, such as `# TYPE name counter`.
+fn comment_value<'t>(line: &'t str, prefix: &str) -> Option<&'t str> {
+    let (_name, value) = line.strip_prefix(prefix)?.split_once(' ')?;
+    Some(value)
+}
+
 /// A metric without data points, whose first sample is named `sample`.
-fn empty(sample: &str, help: &str, kind: &str) -> Metric {
+fn empty_metric(sample: &str, help: &str, kind: &str) -> Metric {
     let aggregation_temporality = AggregationTemporality::Cumulative.into();
-    let (name, data) = match kind {
-        "counter" => (
-            sample,
-            Data::Sum(Sum {
-                data_points: Vec::new(),
-                aggregation_temporality,
-                is_monotonic: true,
-            }),
-        ),
-        "histogram" => (
-            sample.rsplit_once('_').map_or(sample, |(name, _)| name),
-            Data::Histogram(Histogram {
-                data_points: Vec::new(),
-                aggregation_temporality,
-            }),
-        ),
-        _ => (sample, Data::Gauge(Gauge::default())),
+    let data = match kind {
+        "counter" => Data::Sum(Sum {
+            data_points: Vec::new(),
+            aggregation_temporality,
+            is_monotonic: true,
+        }),
+        "histogram" => Data::Histogram(Histogram {
+            data_points: Vec::new(),
+            aggregation_temporality,
+        }),
+        _ => Data::Gauge(Gauge::default()),
+    };
+    // The samples of a histogram have a suffix: `_sum`, `_count` or `_bucket`.
+    let name = match sample.rsplit_once('_') {
+        Some((name, _suffix)) if kind == "histogram" => name,
+        _ => sample,
     };
     Metric {
         name: name.to_owned(),
@@ -131,20 +138,12 @@ struct Sample<'t> {
 impl<'t> Sample<'t> {
     /// `None` for a comment or a malformed line.
     fn parse(line: &'t str) -> Option<Self> {
-        let (name, mut rest) = line.split_at_checked(line.find(['{', ' ']).filter(|_| !line.starts_with('#'))?)?;
-        let mut labels = Vec::new();
-        if rest.starts_with('{') {
-            rest = loop {
-                rest = rest.trim_start_matches(['{', ',']);
-                if let Some(after) = rest.strip_prefix('}') {
-                    break after;
-                }
-                let (label, quoted) = rest.split_once("=\"")?;
-                let (value, after) = unquoted(quoted)?;
-                labels.push((label, value));
-                rest = after;
-            };
+        if line.starts_with('#') {
+            return None;
         }
+        let name_end = line.find(['{', ' '])?;
+        let (name, rest) = line.split_at_checked(name_end)?;
+        let (labels, rest) = parse_labels(rest)?;
         Some(Self {
             name,
             labels,
@@ -152,55 +151,86 @@ impl<'t> Sample<'t> {
         })
     }
 
-    fn number(self, start: u64, now: u64) -> Option<NumberDataPoint> {
-        let value = self
-            .value
-            .parse()
-            .map(Value::AsInt)
-            .or_else(|_| self.value.parse().map(Value::AsDouble))
-            .ok()?;
-        Some(NumberDataPoint {
+    /// Adds the sample of a counter or a gauge, unless its value isn't a number.
+    fn add_number(self, points: &mut Vec<NumberDataPoint>, start: u64, now: u64) {
+        let value = if let Ok(integer) = self.value.parse() {
+            Value::AsInt(integer)
+        } else if let Ok(float) = self.value.parse() {
+            Value::AsDouble(float)
+        } else {
+            return;
+        };
+        points.push(NumberDataPoint {
             attributes: attributes(self.labels),
             start_time_unix_nano: start,
             time_unix_nano: now,
             value: Some(value),
             ..NumberDataPoint::default()
-        })
+        });
     }
 
     /// Adds a `_sum`, `_count` or `_bucket` sample. The samples of a point are adjacent, with ascending buckets.
-    fn add_to(mut self, points: &mut Vec<HistogramDataPoint>, start: u64, now: u64) {
-        let bound = self
-            .labels
-            .iter()
-            .position(|(label, _)| *label == "le")
-            .map(|at| self.labels.remove(at).1);
+    fn add_to_histogram(mut self, points: &mut Vec<HistogramDataPoint>, start: u64, now: u64) {
+        let upper_bound = self.take_label("le");
         let attributes = attributes(self.labels);
         if points.last().is_none_or(|point| point.attributes != attributes) {
-            let start_time_unix_nano = start;
-            let time_unix_nano = now;
             points.push(HistogramDataPoint {
                 attributes,
-                start_time_unix_nano,
-                time_unix_nano,
+                start_time_unix_nano: start,
+                time_unix_nano: now,
                 ..Default::default()
             });
         }
         let Some(point) = points.last_mut() else { return };
-        let count: u64 = self.value.parse().unwrap_or_default();
-        match bound {
-            // A bucket in the text includes all lower ones, and a bucket in OTLP doesn't.
-            Some(bound) => {
-                point
-                    .bucket_counts
-                    .push(count.saturating_sub(point.bucket_counts.iter().sum()));
-                point
-                    .explicit_bounds
-                    .extend(bound.parse::<f64>().ok().filter(|bound| bound.is_finite()));
-            }
-            None if self.name.ends_with("_sum") => point.sum = self.value.parse().ok(),
-            None => point.count = count,
+
+        // The agent's own registry wrote the text, so its numbers parse.
+        if let Some(upper_bound) = upper_bound {
+            add_bucket(point, &upper_bound, self.value.parse().unwrap_or_default());
+        } else if self.name.ends_with("_sum") {
+            point.sum = self.value.parse().ok();
+        } else {
+            point.count = self.value.parse().unwrap_or_default();
         }
+    }
+
+    /// Removes the label `name`, and returns its value.
+    fn take_label(&mut self, name: &str) -> Option<String> {
+        let position = self.labels.iter().position(|(label, _)| *label == name)?;
+        let (_, value) = self.labels.remove(position);
+        Some(value)
+    }
+}
+
+/// Appends a bucket. Its count in the text includes all lower buckets, and in OTLP it doesn't.
+fn add_bucket(point: &mut HistogramDataPoint, upper_bound: &str, cumulative_count: u64) {
+    let in_lower_buckets: u64 = point.bucket_counts.iter().sum();
+    point
+        .bucket_counts
+        .push(cumulative_count.saturating_sub(in_lower_buckets));
+    // OTLP leaves out the last bound, `+Inf`.
+    if let Ok(bound) = upper_bound.parse::<f64>()
+        && bound.is_finite()
+    {
+        point.explicit_bounds.push(bound);
+    }
+}
+
+/// The labels at the start of `text`, if it has any, and what follows them; `None` if they are malformed.
+fn parse_labels(text: &str) -> Option<(Vec<(&str, String)>, &str)> {
+    let mut labels = Vec::new();
+    if !text.starts_with('{') {
+        return Some((labels, text));
+    }
+    let mut rest = text;
+    loop {
+        rest = rest.trim_start_matches(['{', ',']);
+        if let Some(after) = rest.strip_prefix('}') {
+            return Some((labels, after));
+        }
+        let (label, quoted) = rest.split_once("=\"")?;
+        let (value, after) = unquoted(quoted)?;
+        labels.push((label, value));
+        rest = after;
     }
 }
 
@@ -211,7 +241,10 @@ fn unquoted(text: &str) -> Option<(String, &str)> {
     loop {
         match rest.next()? {
             '"' => return Some((value, rest.as_str())),
-            '\\' => value.push(rest.next().map(|escaped| if escaped == 'n' { '\n' } else { escaped })?),
+            '\\' => match rest.next()? {
+                'n' => value.push('\n'),
+                escaped => value.push(escaped),
+            },
             other => value.push(other),
         }
     }
@@ -243,10 +276,8 @@ mod tests {
 
     #[test]
     fn counters_gauges_and_histograms_keep_their_names_labels_and_values() {
-        let (calls, unused) = (
-            Family::<Labels, Counter>::default(),
-            Family::<Labels, Counter>::default(),
-        );
+        let calls = Family::<Labels, Counter>::default();
+        let unused = Family::<Labels, Counter>::default();
         calls
             .get_or_create(&vec![("path", "a b,c={d}"), ("code", "200")])
             .inc_by(3);
@@ -268,7 +299,7 @@ mod tests {
         let metrics = convert(&text, 1, 2);
         let names: Vec<_> = metrics
             .iter()
-            .map(|it| (it.name.as_str(), it.description.as_str()))
+            .map(|metric| (metric.name.as_str(), metric.description.as_str()))
             .collect();
         assert_eq!(
             names,

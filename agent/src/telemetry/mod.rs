@@ -40,31 +40,31 @@ pub fn start(
         traces,
         instance,
     } = settings;
-    let resource = || {
-        let version = KeyValue::new("service.version", env!("CARGO_PKG_VERSION"));
-        let instance = KeyValue::new("service.instance.id", instance.clone());
-        Resource::builder()
-            .with_service_name(SERVICE)
-            .with_attributes([version, instance])
-            .build()
-    };
+
     for sink in metric_sinks {
         let collector = Collector::new(sink, Signal::Metrics)?;
-        let exporting = metrics::export(metrics.clone(), resource(), collector, stop.clone());
+        let exporting = metrics::export(metrics.clone(), resource(instance), collector, stop.clone());
         tasks.spawn_essential("OpenTelemetry metrics exporter", flushed(exporting, stop.clone()));
     }
+
     let Some(traces) = traces else {
         return Ok(Trace::default());
     };
     let (trace, ended) = traces::tracer(traces.sampling_rate);
-    let exporting = traces::export(
-        ended,
-        resource(),
-        Collector::new(&traces.sink, Signal::Traces)?,
-        stop.clone(),
-    );
+    let collector = Collector::new(&traces.sink, Signal::Traces)?;
+    let exporting = traces::export(ended, resource(instance), collector, stop.clone());
     tasks.spawn_essential("OpenTelemetry traces exporter", flushed(exporting, stop.clone()));
     Ok(trace)
+}
+
+/// The attributes that identify the agent named `instance`.
+fn resource(instance: &str) -> Resource {
+    let version = KeyValue::new("service.version", env!("CARGO_PKG_VERSION"));
+    let instance = KeyValue::new("service.instance.id", instance.to_owned());
+    Resource::builder()
+        .with_service_name(SERVICE)
+        .with_attributes([version, instance])
+        .build()
 }
 
 /// Runs `exporting`, which ends after `stop` and a last export, but for at most [`FLUSH`] after `stop`.

@@ -68,21 +68,21 @@ impl TelemetrySettings {
     /// When a field is invalid, with its path.
     pub fn new(file: &EnvoyGateway, instance: &str) -> anyhow::Result<Self> {
         let EnvoyGatewayTelemetry { metrics, traces } = file.telemetry.clone().unwrap_or_default();
-        let sinks = metrics.iter().flat_map(|metrics| &metrics.sinks).enumerate();
-        let sinks = sinks.map(
-            |(
-                index,
-                EnvoyGatewayMetricSink {
+
+        let mut metric_sinks = Vec::new();
+        if let Some(metrics) = &metrics {
+            for (index, sink) in metrics.sinks.iter().enumerate() {
+                let EnvoyGatewayMetricSink {
                     r#type: _,
                     open_telemetry,
-                },
-            )| {
+                } = sink;
                 let path = format!("telemetry.metrics.sinks[{index}].openTelemetry");
-                Sink::new(open_telemetry.as_ref(), &path, METRICS_INTERVAL)
-            },
-        );
+                metric_sinks.push(Sink::new(open_telemetry.as_ref(), &path, METRICS_INTERVAL)?);
+            }
+        }
+
         Ok(Self {
-            metric_sinks: sinks.collect::<anyhow::Result<_>>()?,
+            metric_sinks,
             traces: traces.map(TraceSettings::new).transpose()?,
             instance: instance.to_owned(),
         })
@@ -91,29 +91,45 @@ impl TelemetrySettings {
 
 impl TraceSettings {
     fn new(EnvoyGatewayTraces { sink, sampling_rate }: EnvoyGatewayTraces) -> anyhow::Result<Self> {
-        let sink = sink.and_then(
-            |EnvoyGatewayTraceSink {
-                 r#type: _,
-                 open_telemetry,
-             }| open_telemetry,
-        );
-        let sink = Sink::new(sink.as_ref(), "telemetry.traces.sink.openTelemetry", TRACES_INTERVAL)?;
-        let (numerator, denominator) = sampling_rate.map_or((1, 1), |Fraction { numerator, denominator }| {
-            (numerator, denominator.unwrap_or(100))
-        });
-        ensure!(
-            denominator > 0,
-            "telemetry.traces.samplingRate.denominator {denominator} must be greater than zero"
-        );
-        ensure!(
-            (0..=denominator).contains(&numerator),
-            "telemetry.traces.samplingRate.numerator {numerator} must be between 0 and the denominator, {denominator}"
-        );
-        Ok(Self {
-            sink,
-            sampling_rate: f64::from(numerator) / f64::from(denominator),
-        })
+        let open_telemetry = match sink {
+            Some(EnvoyGatewayTraceSink {
+                r#type: _,
+                open_telemetry,
+            }) => open_telemetry,
+            None => None,
+        };
+        let sink = Sink::new(
+            open_telemetry.as_ref(),
+            "telemetry.traces.sink.openTelemetry",
+            TRACES_INTERVAL,
+        )?;
+        let sampling_rate = match sampling_rate {
+            Some(fraction) => checked_sampling_rate(fraction)?,
+            None => 1.0,
+        };
+        Ok(Self { sink, sampling_rate })
     }
+}
+
+/// The fraction as a number from 0 to 1.
+fn checked_sampling_rate(Fraction { numerator, denominator }: Fraction) -> anyhow::Result<f64> {
+    let denominator = denominator.unwrap_or(100);
+    ensure!(
+        denominator > 0,
+        "telemetry.traces.samplingRate.denominator {denominator} must be greater than zero"
+    );
+    ensure!(
+        (0..=denominator).contains(&numerator),
+        "telemetry.traces.samplingRate.numerator {numerator} must be between 0 and the denominator, {denominator}"
+    );
+    Ok(f64::from(numerator) / f64::from(denominator))
+}
+
+/// Whether `host` is a DNS name, an IPv4 address or an IPv6 address.
+fn is_host(host: &str) -> bool {
+    let is_name_character = |character: char| character.is_ascii_alphanumeric() || "-._".contains(character);
+    let is_name_or_ipv4 = !host.is_empty() && host.chars().all(is_name_character);
+    is_name_or_ipv4 || host.parse::<Ipv6Addr>().is_ok()
 }
 
 impl Sink {
@@ -125,9 +141,9 @@ impl Sink {
             export_interval,
             export_timeout,
         } = sink.with_context(|| format!("{path} is missing: set the collector's host and protocol"))?;
-        let is_name = !host.is_empty() && host.chars().all(|it| it.is_ascii_alphanumeric() || "-._".contains(it));
+
         ensure!(
-            is_name || host.parse::<Ipv6Addr>().is_ok(),
+            is_host(host),
             "{path}.host {host:?} must be a DNS name or an IP address, without a scheme or port"
         );
         let (protocol, default_port) = match protocol.as_str() {
@@ -136,11 +152,13 @@ impl Sink {
             other => bail!("{path}.protocol {other:?} is not supported: use grpc or http"),
         };
         let port = port.filter(|port| *port != 0).unwrap_or(default_port);
+        let Ok(port) = u16::try_from(port) else {
+            bail!("{path}.port {port} must be between 1 and 65535");
+        };
+
         Ok(Self {
             host: host.clone(),
-            port: u16::try_from(port)
-                .ok()
-                .with_context(|| format!("{path}.port {port} must be between 1 and 65535"))?,
+            port,
             protocol,
             interval: positive(*export_interval, &format!("{path}.exportInterval"))?.unwrap_or(interval),
             timeout: positive(*export_timeout, &format!("{path}.exportTimeout"))?.unwrap_or(TIMEOUT),
@@ -189,13 +207,13 @@ mod tests {
             instance: _,
         } = settings.unwrap();
         let TraceSettings { sink, sampling_rate } = traces.unwrap();
-        let shown = |it: &Sink| {
+        let shown = |sink: &Sink| {
             format!(
                 "{:?} {} {:?} {:?}",
-                it.protocol,
-                it.authority(),
-                it.interval,
-                it.timeout
+                sink.protocol,
+                sink.authority(),
+                sink.interval,
+                sink.timeout
             )
         };
         let all: Vec<String> = metric_sinks.iter().chain([&sink]).map(shown).collect();

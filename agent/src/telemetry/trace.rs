@@ -29,34 +29,39 @@ impl Trace {
 
     /// A span for an operation that began at `started`.
     pub fn span(&self, name: &'static str, started: Instant) -> Span {
-        Span(self.0.as_deref().and_then(|(tracer, parent)| {
-            let start = SystemTime::now().checked_sub(started.elapsed())?;
-            let span = tracer.build_with_context(SpanBuilder::from_name(name).with_start_time(start), parent);
-            span.is_recording().then(|| Box::new((tracer.clone(), span)))
-        }))
+        let Some((tracer, parent)) = self.0.as_deref() else {
+            return Span(None);
+        };
+        let Some(start_time) = SystemTime::now().checked_sub(started.elapsed()) else {
+            return Span(None);
+        };
+        let span = tracer.build_with_context(SpanBuilder::from_name(name).with_start_time(start_time), parent);
+        if !span.is_recording() {
+            return Span(None);
+        }
+        Span(Some(Box::new((tracer.clone(), span))))
     }
 }
 
 impl Span {
     /// The handle for its child spans, which may outlive it.
     pub fn children(&self) -> Trace {
-        Trace(self.0.as_deref().map(|(tracer, span)| {
-            Arc::new((
-                tracer.clone(),
-                Context::new().with_remote_span_context(span.span_context().clone()),
-            ))
-        }))
+        let Some((tracer, span)) = self.0.as_deref() else {
+            return Trace(None);
+        };
+        let parent = Context::new().with_remote_span_context(span.span_context().clone());
+        Trace(Some(Arc::new((tracer.clone(), parent))))
     }
 
     /// Sets a string attribute.
-    pub fn text(&mut self, key: &'static str, value: impl Display) {
+    pub fn set_string(&mut self, key: &'static str, value: impl Display) {
         if let Some((_, span)) = self.0.as_deref_mut() {
             span.set_attribute(KeyValue::new(key, value.to_string()));
         }
     }
 
     /// Sets an integer attribute.
-    pub fn count(&mut self, key: &'static str, value: usize) {
+    pub fn set_count(&mut self, key: &'static str, value: usize) {
         if let Some((_, span)) = self.0.as_deref_mut() {
             span.set_attribute(KeyValue::new(key, i64::try_from(value).unwrap_or(i64::MAX)));
         }

@@ -65,6 +65,7 @@ pub(super) async fn export(
     let mut batch = Vec::new();
     let mut ticks = collector.ticks();
     loop {
+        // Waits until a batch is full or due. Queued spans come first, so that none is left behind after `stop`.
         tokio::select! {
             biased;
             Some(span) = ended.recv() => {
