@@ -3,8 +3,7 @@
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::merge;
-use gateway_shared::preview::access::review::review;
-use gateway_shared::preview::report::{FindingState, Preview};
+use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding};
 use gateway_shared::reports::findings::CERTIFICATE_FOR_ANOTHER_NAME;
 use gateway_shared::reports::fix::{Action, Fix};
 use gateway_shared::reports::report::ReportedObject;
@@ -16,6 +15,7 @@ use super::objects;
 use crate::args::connection::ConnectionFlags;
 use crate::client::QueryClient;
 use crate::fix_check::{FixRefusal, PlannedFix};
+use crate::fix_review::review;
 use crate::input::SourceFile;
 
 /// A fix that may be applied.
@@ -28,13 +28,13 @@ pub(in crate::commands) struct CheckedFix {
     /// The objects as it leaves them.
     objects: Vec<AnyObject>,
     /// The objects that it is meant for.
-    own: Vec<ReportedObject>,
+    affected: Vec<ReportedObject>,
 }
 
 /// Checks the fixes of one command.
 pub(in crate::commands) struct LiveCheck<'c, 'a> {
     client: &'c QueryClient<'a>,
-    /// The fixes that were applied, as one. The agent may not have seen them yet.
+    /// All fixes that were applied so far, combined. The agent may not have seen them yet.
     applied: CheckedFix,
 }
 
@@ -49,7 +49,8 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
     /// Makes `fix` a part of the later checks.
     pub(super) fn record(&mut self, fix: CheckedFix) {
         self.applied.reachable.extend(fix.reachable);
-        (self.applied.objects, self.applied.own) = (fix.objects, fix.own);
+        self.applied.objects = fix.objects;
+        self.applied.affected = fix.affected;
     }
 
     /// Checks the fix that gives `file` of a standalone agent the contents `text`.
@@ -59,14 +60,7 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         file: &SourceFile,
         text: &str,
     ) -> Result<CheckedFix, FixRefusal> {
-        let old = decode::applied(&file.name, &file.text).objects;
-        let mut changed = Vec::new();
-        for new in decode::applied(&file.name, text).objects {
-            if !old.iter().any(|old| old.object == new.object) {
-                changed.push(new.object);
-            }
-        }
-        self.preview(planned, changed)
+        self.preview(planned, changed_objects(file, text)?)
     }
 
     /// Checks a fix for an object in the cluster.
@@ -76,15 +70,7 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         connection: &ConnectionFlags,
     ) -> Result<CheckedFix, FixRefusal> {
         self.require_current_state()?;
-        let manifest = match &planned.fix.action {
-            Some(Action::Patch(patch)) => {
-                let mut manifest = objects::read(connection, patch).map_err(unchecked)?;
-                merge::patch::apply(&mut manifest, &patch.operations, "").map_err(|fault| unchecked(fault.message))?;
-                manifest
-            }
-            Some(Action::Create(manifest)) => manifest.clone(),
-            Some(Action::Command(_)) | None => return Err(unchecked("it changes no object")),
-        };
+        let manifest = fixed_manifest(planned.fix, connection)?;
         let kind = manifest.get("kind").and_then(Value::as_str).and_then(ObjectKind::named);
         let kind = kind.ok_or_else(|| unchecked("the kind of its object is unknown"))?;
         let object = decode::object(kind, &manifest).map_err(|fault| unchecked(fault.message))?;
@@ -102,31 +88,75 @@ impl<'c, 'a> LiveCheck<'c, 'a> {
         }
     }
 
+    /// Previews the `changed` objects together with the earlier fixes, and refuses the fix if that opens or breaks
+    /// something.
     fn preview(&self, planned: &PlannedFix<'_>, changed: Vec<AnyObject>) -> Result<CheckedFix, FixRefusal> {
         self.require_current_state()?;
         let objects = [self.applied.objects.clone(), changed].concat();
-        let own = [self.applied.own.clone(), planned.own()].concat();
+        let affected = [self.applied.affected.clone(), planned.affected_objects()].concat();
+
         let preview = self.client.preview(&objects).map_err(unchecked)?;
-        if let Some(source) = &preview.source {
-            let gaps: Vec<&String> = source.unread.iter().map(|it| &it.what).chain(&source.unknown).collect();
-            if !gaps.is_empty() {
-                return Err(unchecked(format!("not everything can be read: {}", list(gaps, "and"))));
-            }
-        }
-        let changes = preview
-            .access
-            .as_deref()
-            .ok_or_else(|| unchecked("the agent is older than the plugin"))?;
-        let mut reachable = review(changes, &own).map_err(FixRefusal::Harmful)?;
+        require_complete(&preview)?;
+        let Some(access_changes) = preview.access.as_deref() else {
+            return Err(unchecked("the agent is older than the plugin"));
+        };
+        let mut reachable = review(access_changes, &affected).map_err(FixRefusal::Harmful)?;
         check_certificate(planned.fix, &preview)?;
+
         reachable.retain(|request| !self.applied.reachable.contains(request));
         Ok(CheckedFix {
             reachable,
             generation: None,
             objects,
-            own,
+            affected,
         })
     }
+}
+
+/// The objects that are new or different if `file` gets the contents `text`.
+fn changed_objects(file: &SourceFile, text: &str) -> Result<Vec<AnyObject>, FixRefusal> {
+    let before = decode::applied(&file.name, &file.text);
+    let after = decode::applied(&file.name, text);
+    let mut changed = Vec::new();
+    for new in after.objects {
+        if !before.objects.iter().any(|old| old.object == new.object) {
+            changed.push(new.object);
+        }
+    }
+
+    // The edit is then in an object that can't be decoded, and a preview without it would find nothing.
+    if changed.is_empty()
+        && let Some(error) = after.errors.first()
+    {
+        return Err(unchecked(error));
+    }
+    Ok(changed)
+}
+
+/// The manifest of the object in the cluster as `fix` would leave it.
+fn fixed_manifest(fix: &Fix, connection: &ConnectionFlags) -> Result<Value, FixRefusal> {
+    match &fix.action {
+        Some(Action::Patch(patch)) => {
+            let mut manifest = objects::read(connection, patch).map_err(unchecked)?;
+            merge::patch::apply(&mut manifest, &patch.operations, "").map_err(|fault| unchecked(fault.message))?;
+            Ok(manifest)
+        }
+        Some(Action::Create(manifest)) => Ok(manifest.clone()),
+        Some(Action::Command(_)) | None => Err(unchecked("it changes no object")),
+    }
+}
+
+/// Refuses a preview that was made without some of the cluster's objects.
+fn require_complete(preview: &Preview) -> Result<(), FixRefusal> {
+    let Some(source) = &preview.source else {
+        return Ok(());
+    };
+    let unread = source.unread.iter().map(|item| &item.what);
+    let gaps: Vec<&String> = unread.chain(&source.unknown).collect();
+    if gaps.is_empty() {
+        return Ok(());
+    }
+    Err(unchecked(format!("not everything can be read: {}", list(gaps, "and"))))
 }
 
 /// Refuses a fix that selects a certificate for other hostnames. The agent reads an unused Secret only for a preview.
@@ -134,17 +164,49 @@ fn check_certificate(fix: &Fix, preview: &Preview) -> Result<(), FixRefusal> {
     let Some(Action::Patch(patch)) = &fix.action else {
         return Ok(());
     };
-    let mut paths = patch.operations.iter().filter_map(|it| it.path.as_deref());
+    let mut paths = patch
+        .operations
+        .iter()
+        .filter_map(|operation| operation.path.as_deref());
     if !paths.any(|path| path.contains("/certificateRefs")) {
         return Ok(());
     }
-    let mut new = preview.findings.iter().filter(|it| it.state == FindingState::New);
-    match new.find(|it| it.finding.code == CERTIFICATE_FOR_ANOTHER_NAME.code()) {
-        Some(mismatch) => Err(FixRefusal::Harmful(mismatch.finding.cause.clone())),
-        None => Ok(()),
+
+    for PreviewFinding { state, finding, .. } in &preview.findings {
+        if *state == FindingState::New && finding.code == CERTIFICATE_FOR_ANOTHER_NAME.code() {
+            return Err(FixRefusal::Harmful(finding.cause.clone()));
+        }
     }
+    Ok(())
 }
 
 fn unchecked(why: impl std::fmt::Display) -> FixRefusal {
     FixRefusal::Unchecked(format!("its effect can't be determined: {why}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The changed objects if a fix corrects the parent of a Route with these `hostnames`.
+    fn fix_parent(hostnames: &str) -> Result<Vec<AnyObject>, FixRefusal> {
+        let route = |parent: &str| {
+            format!(
+                "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {{name: shop}}\n\
+                 spec: {{parentRefs: [{{name: {parent}}}], hostnames: {hostnames}}}\n"
+            )
+        };
+        let file = SourceFile {
+            name: "route.yaml".to_owned(),
+            path: None,
+            text: route("egde"),
+        };
+        changed_objects(&file, &route("edge"))
+    }
+
+    #[test]
+    fn fix_for_an_object_that_cannot_be_decoded_is_unchecked() {
+        assert!(matches!(fix_parent("[shop.example.com]"), Ok(changed) if changed.len() == 1));
+        assert!(matches!(fix_parent("1"), Err(FixRefusal::Unchecked(why)) if why.contains("route.yaml")));
+    }
 }
