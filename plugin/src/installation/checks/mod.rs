@@ -106,6 +106,7 @@ const PREFLIGHT: &[Checker] = &[
     managers::check,
     upgrade::image,
     upgrade::mode,
+    upgrade::stale_objects,
     cluster::objects,
     upgrade::behavior,
     upgrade::differences,

@@ -1026,3 +1026,50 @@ fn control_plane_with_unreadable_configuration_fails_preflight_as_a_possible_con
         "bad: docker.io/envoyproxy/gateway:v1.9.0 in namespace other may also use the controller name",
     );
 }
+
+#[test]
+fn unlisted_gateway_classes_warn_of_a_possible_other_controller() {
+    let facts = ClusterState {
+        are_classes_unlisted: true,
+        ..empty_cluster()
+    };
+    assert_has_line(
+        &facts,
+        PlanFlags::default(),
+        "doubtful: you may not list GatewayClasses",
+    );
+    let output = check_lines(&facts, PlanFlags::default());
+    assert!(
+        !output.iter().any(|line| line.starts_with("good: no other controller")),
+        "{output:#?}"
+    );
+}
+
+/// A cluster with the agent's Deployment, which has these annotations.
+fn installed_with_annotations(annotations: &serde_json::Value) -> ClusterState {
+    let key = (
+        InstallKind::Deployment,
+        Some(NAMESPACE.to_owned()),
+        install::NAME.to_owned(),
+    );
+    let deployment = json!({ "metadata": { "labels": { MANAGED_BY: MANAGER }, "annotations": annotations } });
+    ClusterState {
+        existing: BTreeMap::from([(key, deployment)]),
+        ..empty_cluster()
+    }
+}
+
+#[test]
+fn unknown_obsolete_objects_warn_only_if_an_agent_is_installed() {
+    let hidden = |facts| ClusterState {
+        why_stale_unknown: Some("you may not list roles".to_owned()),
+        ..facts
+    };
+    assert_has_line(
+        &hidden(installed_with_annotations(&json!({}))),
+        PlanFlags::default(),
+        "doubtful: obsolete objects, such as roles, won't be removed, because you may not list roles",
+    );
+    let first_install = check_lines(&hidden(empty_cluster()), PlanFlags::default());
+    assert!(!first_install.concat().contains("obsolete"), "{first_install:#?}");
+}

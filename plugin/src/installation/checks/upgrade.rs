@@ -7,7 +7,7 @@ use gateway_shared::reports::shell::ShellCommand;
 use crate::installation::checks::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::ClusterState;
 use crate::installation::facts::behavior::BehaviorNotice;
-use crate::installation::objects::label;
+use crate::installation::objects::{is_ours, label};
 use crate::installation::settings::PreviousInstall;
 
 /// How many objects a notice of changed behavior names.
@@ -65,6 +65,18 @@ fn abandoned_proxies(namespace: &str) -> InstallCheck {
         ),
         format!("once the new proxies serve traffic: {delete}"),
     )
+}
+
+/// Warns if the objects that an earlier installation no longer needs can't be found.
+pub(super) fn stale_objects(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    let is_installed = managers::deployment(facts, plan).is_some_and(is_ours);
+    if is_installed && let Some(why) = &facts.why_stale_unknown {
+        return vec![InstallCheck::warning(
+            format!("obsolete objects, such as roles, won't be removed, because {why} in all namespaces"),
+            "ask a cluster administrator to run the same command, or act as one: --context, --as",
+        )];
+    }
+    Vec::new()
 }
 
 /// Before a take-over, names the objects whose traffic will differ on purpose.

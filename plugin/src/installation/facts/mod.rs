@@ -46,6 +46,8 @@ pub struct ClusterState {
     pub control_planes: Option<Vec<ControlPlane>>,
     /// The existing GatewayClasses.
     pub classes: Vec<InstalledClass>,
+    /// Whether `classes` is empty because they may not be listed.
+    pub are_classes_unlisted: bool,
     /// The live versions of the objects to be applied, for those that exist.
     pub existing: BTreeMap<Key, Value>,
     /// Which of the control plane's Secrets exist.
@@ -56,6 +58,8 @@ pub struct ClusterState {
     pub unusable_namespaces: BTreeMap<String, NamespaceProblem>,
     /// The objects of an earlier installation of this control plane that are no longer needed.
     pub stale: Vec<Key>,
+    /// Why those objects are unknown, if they are. `stale` is then empty.
+    pub why_stale_unknown: Option<String>,
     /// Whether the Gateway API's admission policy forbids its experimental CRDs.
     pub safe_upgrades: bool,
     /// The objects that would not be served as they are now.
@@ -132,13 +136,19 @@ impl ClusterState {
             .request("get the version", cluster.client.apiserver_version())
             .await?
             .git_version;
-        let stale = stale(cluster, &options.namespace, objects).await?;
+        let (stale, why_stale_unknown) = match ownership::managed_by_plugin(cluster).await {
+            Ok(marked) => (unneeded(&marked, &options.namespace, objects), None),
+            // A role's owner can't be determined without the bindings, so one forbidden list leaves all unknown.
+            Err(failure) if failure.is_forbidden() => (Vec::new(), Some(failure.short_reason())),
+            Err(failure) => return Err(failure),
+        };
 
         let mut required = required_permissions(objects, take_over);
         for (kind, namespace, _) in &stale {
             required.insert(permission("delete", *kind, namespace.as_deref()));
         }
         let denied = denied(cluster, &required).await?;
+        let classes = none_if_forbidden(classes(cluster).await)?;
         let escalate = RequiredPermission {
             verb: "escalate",
             group: InstallKind::ClusterRole.group(),
@@ -153,12 +163,14 @@ impl ClusterState {
             may_escalate: is_allowed(cluster, &escalate).await?,
             definitions: definitions(cluster).await?,
             control_planes: control_planes(cluster).await?,
-            classes: classes(cluster).await?,
+            are_classes_unlisted: classes.is_none(),
+            classes: classes.unwrap_or_default(),
             existing: existing_objects(cluster, objects).await?,
             secrets: secrets(cluster, &options.namespace).await?,
             ca_published: is_ca_published(cluster, &options.namespace).await?,
             unusable_namespaces: unusable_namespaces(cluster, objects).await?,
             stale,
+            why_stale_unknown,
             safe_upgrades: safe_upgrades(cluster).await?,
             differences: Differences::default(),
             running: None,
@@ -280,7 +292,7 @@ fn controller_name(config_map: &Value) -> Option<String> {
 }
 
 async fn classes(cluster: &Cluster) -> Result<Vec<InstalledClass>, Failure> {
-    let found = none_if_forbidden(live::list(cluster, InstallKind::GatewayClass, "").await)?.unwrap_or_default();
+    let found = live::list(cluster, InstallKind::GatewayClass, "").await?;
     Ok(found.iter().map(InstalledClass::from_manifest).collect())
 }
 
@@ -363,15 +375,7 @@ async fn unusable_namespaces(
     Ok(unusable)
 }
 
-/// The objects that carry our label, belong to the control plane in `namespace`, and aren't among `objects`.
-async fn stale(cluster: &Cluster, namespace: &str, objects: &[InstallObject]) -> Result<Vec<Key>, Failure> {
-    let marked = none_if_forbidden(ownership::managed_by_plugin(cluster).await)?;
-    // A role's owner can't be determined without the bindings, so nothing is stale if any list is forbidden.
-    Ok(marked
-        .map(|marked| unneeded(&marked, namespace, objects))
-        .unwrap_or_default())
-}
-
+/// The objects among `marked` that belong to the control plane in `namespace`, and aren't among `objects`.
 fn unneeded(marked: &[(InstallKind, Value)], namespace: &str, objects: &[InstallObject]) -> Vec<Key> {
     let mut wanted: BTreeSet<Key> = objects.iter().map(key).collect();
     // The agent creates it with our label, and the next agent needs it.
