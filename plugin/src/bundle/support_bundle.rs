@@ -67,6 +67,8 @@ pub struct SupportBundle {
     texts: BundleFiles,
     /// The configuration used to translate its objects.
     configuration: Configuration,
+    /// Its objects.
+    resources: Resources,
     /// The result of translating them, computed on first use.
     outcome: OnceCell<PipelineOutput>,
 }
@@ -101,13 +103,17 @@ impl SupportBundle {
             .settings
             .controller_namespace
             .clone_from(&metadata.control_plane_namespace);
-        Ok(Self {
+
+        let mut bundle = Self {
             metadata,
             name,
             texts,
             configuration,
+            resources: Resources::default(),
             outcome: OnceCell::new(),
-        })
+        };
+        bundle.resources = bundle.read_objects()?;
+        Ok(bundle)
     }
 
     /// Parses one of the archive's JSON files.
@@ -130,26 +136,26 @@ impl SupportBundle {
     }
 
     /// The objects, with the clock and the versions of the proxies as they were when the archive was made.
-    fn objects(&self) -> Resources {
+    fn read_objects(&self) -> Result<Resources, Failure> {
         let mut objects = Vec::new();
         for file in self.texts.keys().filter(|file| file.starts_with(OBJECTS)) {
-            if let Ok(Some(list)) = self.document::<ObjectList>(file) {
+            if let Some(list) = self.document::<ObjectList>(file)? {
                 objects.extend(list.items.iter().filter_map(decode_archived_object));
             }
         }
         let mut resources: Resources = objects.into_iter().collect();
         resources.set_now(self.metadata.at);
 
-        let proxies = self.document::<ProxyList>(PROXIES).ok().flatten();
+        let proxies = self.document::<ProxyList>(PROXIES)?;
         let versions = proxies.map(envoy_versions).unwrap_or_default();
         resources.set_older_proxies(Arc::new(versions.into_iter().collect()));
-        resources
+        Ok(resources)
     }
 
     fn outcome(&self) -> &PipelineOutput {
         self.outcome.get_or_init(|| {
             pipeline::run(
-                &self.objects(),
+                &self.resources,
                 &self.configuration.settings,
                 &mut pipeline::Cache::default(),
             )
@@ -617,5 +623,49 @@ fn parse_key(text: &str) -> ObjectKey {
     match text.split_once('/') {
         Some((namespace, name)) => ObjectKey::new(namespace, name),
         None => ObjectKey::cluster(text),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// Opens a bundle that has its metadata and one more `file`.
+    fn open_with(file: &str, text: &str) -> Result<SupportBundle, Failure> {
+        let metadata = json!({
+            "apiVersion": "v", "kind": "Recording", "at": "2026-01-31T12:00:00Z", "program": "0.1.0",
+            "namespace": "shop", "controlPlaneNamespace": "gw", "files": [file], "missing": [], "altered": [],
+        });
+        let texts = BundleFiles::from([
+            (METADATA.to_owned(), metadata.to_string()),
+            (file.to_owned(), text.to_owned()),
+        ]);
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join("bundle.tar.gz");
+        archive::write(&path, &texts, 0).unwrap();
+        SupportBundle::open(&path)
+    }
+
+    #[test]
+    fn bundle_with_a_damaged_list_of_objects_or_proxies_is_refused() {
+        let service = json!({"kind": "Service", "metadata": {"name": "cart", "namespace": "shop"}, "spec": {}});
+        let intact = open_with("objects/services.json", &json!({"items": [service]}).to_string()).unwrap();
+        assert!(
+            intact
+                .resources
+                .get("Service", &ObjectKey::new("shop", "cart"))
+                .is_some()
+        );
+
+        for (file, text) in [
+            ("objects/services.json", r#"{"items": [{"kind": "Service"},]}"#),
+            ("objects/services.json", r#"{"kind": "List"}"#),
+            (PROXIES, r#"{"items": 1}"#),
+        ] {
+            let message = open_with(file, text).unwrap_err().to_string();
+            assert!(message.contains(&format!("{file} can't be read")), "{message}");
+        }
     }
 }
