@@ -3,15 +3,18 @@
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
 use gateway_shared::install::{self, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, NAME};
 use gateway_shared::reports::shell::ShellCommand;
-use serde_json::Value;
+use kube::api::ListParams;
+use serde_json::{Value, json};
 
 use crate::args::installation::install::{ApplyFlags, DryRun, Install, InstallFlags};
+use crate::args::output::DocumentFormat;
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::apply::{ApplyCounts, Installer};
 use crate::installation::checks::{self, InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
+use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
 use crate::installation::objects::{is_from_helm_chart, is_ours, key};
 use crate::installation::platform::Platform;
@@ -32,71 +35,102 @@ pub fn run(args: &Install, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     } = args;
     let input = settings::read(settings, reader, printer)?;
     let settings = &settings::in_namespace(settings, &input)?;
-    let bundle = GatewayApiCrds::new(
-        CrdSource::of(settings.gateway_api_crds.as_deref(), settings.channel),
-        reader,
-    )?;
-    if let (Some(format), None) = (output, doing.dry_run) {
+    let crd_source = CrdSource::from_flag(settings.gateway_api_crds.as_deref(), settings.channel);
+    let crds = GatewayApiCrds::new(crd_source, reader)?;
+
+    if let Some(format) = output
+        && doing.dry_run.is_none()
+    {
         let options = settings::options(&settings.namespace, input, PreviousInstall::default())?;
-        let bundle = without_disabled_crds(bundle, &options);
-        let mut objects = bundle.objects.clone();
-        objects.extend(install::render(&options));
-        documents::print(&objects, *format, printer)?;
-        if let (true, Some(url)) = (bundle.objects.is_empty(), bundle.url()) {
-            let apply = ShellCommand::new("kubectl apply --server-side").option("-f", &url);
-            printer.note(&format!("Install the Gateway API CRDs first: {apply}"));
-        }
+        print_manifests(&options, crds, *format, printer)?;
         return Ok(Exit::Success);
     }
+
+    let mode = InstallMode {
+        take_over: *take_over,
+        upgrade: false,
+        compares: true,
+    };
     cluster::block_on(async {
         let cluster = Cluster::connect(&doing.connection).await?;
-        let prepared = PreparedInstall::new(
-            &cluster,
-            settings,
-            input,
-            bundle,
-            InstallMode {
-                take_over: *take_over,
-                upgrade: false,
-                compares: true,
-            },
-        )
-        .await?;
-        if let Some(format) = output {
-            let checks = prepared.checks();
-            printer.document(*format, &checks::document(&checks, &prepared.facts.differences))?;
-            return Ok(if checks::none_failed(&checks) {
-                Exit::Success
-            } else {
-                Exit::Problem
-            });
+        let prepared = PreparedInstall::new(&cluster, settings, input, crds, mode).await?;
+        match output {
+            Some(format) => print_preflight_document(&prepared, *format, printer),
+            None => check_and_install(&cluster, &prepared, doing, printer).await,
         }
-        if !prepared.print_preflight(printer) {
-            return Err(Failure::new(
-                Exit::Problem,
-                "nothing was installed: a preflight check failed (see above)",
-            ));
-        }
-        if let Some(how) = doing.dry_run {
-            prepared.list(&cluster, how, printer).await?;
-            return Ok(Exit::Success);
-        }
-        printer.note(&format!(
-            "Will apply in namespace {}: {} (--dry-run shows them)",
-            settings.namespace,
-            install::summary(&prepared.objects)
-        ));
-        for stale in prepared.stale() {
-            printer.note(&format!("Will remove (no longer needed): {stale}"));
-        }
-        if !prompt::confirm("Continue?", doing.yes, true)? {
-            printer.note("Nothing was done.");
-            return Ok(Exit::Problem);
-        }
-        let tally = prepared.apply(&cluster, doing, printer).await?;
-        prepared.print_next_steps(tally, printer);
-        Ok(Exit::Success)
     })
+}
+
+/// Prints the objects of an installation, without contacting a cluster.
+fn print_manifests(
+    options: &InstallOptions,
+    crds: GatewayApiCrds,
+    format: DocumentFormat,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    let crds = without_disabled_crds(crds, options);
+    let mut objects = crds.objects.clone();
+    objects.extend(install::render(options));
+    documents::print(&objects, format, printer)?;
+
+    if crds.objects.is_empty()
+        && let Some(url) = crds.url()
+    {
+        let apply = ShellCommand::new("kubectl apply --server-side").option("-f", &url);
+        printer.note(&format!("Install the Gateway API CRDs first: {apply}"));
+    }
+    Ok(())
+}
+
+/// Prints the preflight checks for `--dry-run` with `-o`.
+fn print_preflight_document(
+    prepared: &PreparedInstall,
+    format: DocumentFormat,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let checks = prepared.checks();
+    printer.document(format, &checks::document(&checks, &prepared.facts.differences))?;
+    Ok(if checks::none_failed(&checks) {
+        Exit::Success
+    } else {
+        Exit::Problem
+    })
+}
+
+/// Runs the preflight checks, asks for confirmation, and applies the objects.
+async fn check_and_install(
+    cluster: &Cluster,
+    prepared: &PreparedInstall,
+    doing: &ApplyFlags,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    if !prepared.print_preflight(printer) {
+        return Err(Failure::new(
+            Exit::Problem,
+            "nothing was installed: a preflight check failed (see above)",
+        ));
+    }
+    if let Some(how) = doing.dry_run {
+        prepared.list(cluster, how, printer).await?;
+        return Ok(Exit::Success);
+    }
+
+    printer.note(&format!(
+        "Will apply in namespace {}: {} (--dry-run shows them)",
+        prepared.options.namespace,
+        install::summary(&prepared.objects)
+    ));
+    for stale in prepared.stale() {
+        printer.note(&format!("Will remove (no longer needed): {stale}"));
+    }
+    if !prompt::confirm("Continue?", doing.yes, true)? {
+        printer.note("Nothing was done.");
+        return Ok(Exit::Problem);
+    }
+
+    let counts = prepared.apply(cluster, doing, printer).await?;
+    prepared.print_next_steps(counts, printer);
+    Ok(Exit::Success)
 }
 
 /// What kind of installation it is.
@@ -115,10 +149,11 @@ pub(super) struct PreparedInstall {
     pub(super) options: InstallOptions,
     pub(super) objects: Vec<InstallObject>,
     pub(super) facts: ClusterState,
-    bundle: GatewayApiCrds,
+    crds: GatewayApiCrds,
     mode: InstallMode,
     replace_crds: bool,
     accept_differences: bool,
+    /// The image that the previous installation pinned, if the new settings name none.
     kept_image: Option<String>,
 }
 
@@ -128,50 +163,50 @@ impl PreparedInstall {
         cluster: &Cluster,
         settings: &InstallFlags,
         input: InstallInput,
-        bundle: GatewayApiCrds,
+        crds: GatewayApiCrds,
         mode: InstallMode,
     ) -> Result<Self, Failure> {
         let namespace = &settings.namespace;
-        let there = |kind, name| async move {
-            live::none_if_forbidden(live::get(cluster, kind, Some(namespace), name).await).map(Option::flatten)
-        };
-        let deployment = there(InstallKind::Deployment, NAME).await?;
-        let config = there(InstallKind::ConfigMap, CONFIG_MAP).await?;
-        let autoscalers = live::none_if_forbidden(live::list(cluster, InstallKind::HorizontalPodAutoscaler, "").await)?;
-        let mut earlier = PreviousInstall::of(deployment.as_ref(), config.as_ref())
+        let autoscalers = list_autoscalers(cluster, namespace).await?;
+        let mut previous = previous_install(cluster, namespace)
+            .await?
             .scaled_by(autoscalers.as_deref().unwrap_or_default(), namespace);
-        let platform = Platform::detect(cluster).await;
-        earlier.values = platform.values().overlaid(earlier.values);
-        let kept_image = (earlier.values.pins_image() && !input.values.pins_image()).then(|| earlier.values.image());
-        let options = settings::options(namespace, input, earlier)?;
+        let platform = Platform::detect(cluster).await?;
+        previous.values = platform.values().overlaid(previous.values);
+        let kept_image = if previous.values.pins_image() && !input.values.pins_image() {
+            Some(previous.values.image())
+        } else {
+            None
+        };
+
+        let options = settings::options(namespace, input, previous)?;
         let mut objects = install::render(&options);
+
         let mut facts = ClusterState::gather(cluster, &options, &objects, mode.take_over, platform).await?;
+        if autoscalers.is_none() {
+            require_autoscaler_permission(&mut facts, namespace);
+        }
         if mode.compares {
             facts.differences = differences::gather(cluster, &options).await?;
         }
-        let replace_crds = settings.replace_crds;
-        objects.retain(|object| !is_kept(object, &facts, replace_crds));
-        let bundle = without_disabled_crds(bundle, &options);
+        objects.retain(|object| !is_kept(object, &facts, settings.replace_crds));
+
+        let mut crds = without_disabled_crds(crds, &options);
         // Skip the download if the user may not even list CRDs.
-        let wanted = facts.definitions.is_some() && bundle.should_apply(facts.has_gateway_api());
-        let bundle = if wanted {
-            without_disabled_crds(bundle.fetched().await?, &options)
-        } else {
-            bundle
-        };
-        if wanted {
-            facts.gather_more(cluster, &bundle.objects).await?;
-            objects.splice(0..0, bundle.objects.iter().cloned());
+        if facts.definitions.is_some() && crds.should_apply(facts.has_gateway_api()) {
+            crds = without_disabled_crds(crds.fetched().await?, &options);
+            facts.gather_more(cluster, &crds.objects).await?;
+            objects.splice(0..0, crds.objects.iter().cloned());
         }
-        let accept_differences = settings.accept_differences;
+
         Ok(Self {
             options,
             objects,
             facts,
-            bundle,
+            crds,
             mode,
-            replace_crds,
-            accept_differences,
+            replace_crds: settings.replace_crds,
+            accept_differences: settings.accept_differences,
             kept_image,
         })
     }
@@ -198,7 +233,7 @@ impl PreparedInstall {
         InstallPlan {
             options: &self.options,
             objects: &self.objects,
-            bundle: &self.bundle,
+            bundle: &self.crds,
             take_over: self.mode.take_over,
             upgrade: self.mode.upgrade,
             replace_crds: self.replace_crds,
@@ -241,6 +276,7 @@ impl PreparedInstall {
             Ok((live::ApplyResult::Created, _)) => "created".to_owned(),
             Ok((live::ApplyResult::Changed, _)) => "changed".to_owned(),
             Ok((live::ApplyResult::Unchanged, _)) => "unchanged".to_owned(),
+            // A dry run doesn't create the namespace or the CRD, so the API server says that it is "not found".
             Err(failure)
                 if failure.to_string().contains("not found") && prerequisite_is_planned(object, &self.objects) =>
             {
@@ -261,43 +297,41 @@ impl PreparedInstall {
         if self.mode.take_over {
             backup::save(cluster, namespace, &self.facts, &self.objects).await?;
         }
-        let objects = self.objects.clone();
-        Installer {
+        let installer = Installer {
             cluster,
             namespace,
-            objects,
+            objects: self.objects.clone(),
             facts: &self.facts,
             timeout: doing.timeout,
-        }
-        .run(printer)
-        .await
+        };
+        installer.run(printer).await
     }
 
     /// Prints the result and the next steps.
-    fn print_next_steps(&self, tally: ApplyCounts, printer: &mut Printer<'_>) {
+    fn print_next_steps(&self, counts: ApplyCounts, printer: &mut Printer<'_>) {
         let InstallOptions {
             namespace,
             values,
             config,
             ..
         } = &self.options;
-        let state = if tally.is_unchanged() {
+        let state = if counts.is_unchanged() {
             "The agent is ready; nothing had to be changed."
         } else {
             "The agent is ready."
         };
         printer.note(state);
-        let before = self
-            .facts
-            .existing
-            .get(&(InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned()));
-        let helm = "Don't run `helm uninstall`: the Helm release still lists these objects and would delete them.";
-        if before.is_some_and(is_from_helm_chart) {
-            printer.note(helm);
+
+        let deployment_key = (InstallKind::Deployment, Some(namespace.clone()), NAME.to_owned());
+        let previous_deployment = self.facts.existing.get(&deployment_key);
+        let helm_warning =
+            "Don't run `helm uninstall`: the Helm release still lists these objects and would delete them.";
+        if previous_deployment.is_some_and(is_from_helm_chart) {
+            printer.note(helm_warning);
         } else if self.mode.take_over {
             let restore = ShellCommand::new("kubectl gateway uninstall --restore").namespace(namespace);
             printer.note(&format!("Envoy Gateway was taken over. To roll back: {restore}"));
-            printer.note(helm);
+            printer.note(helm_warning);
         } else if values.gateway_class.is_none() && self.facts.classes.is_empty() {
             printer.note(&format!(
                 "Next: create a GatewayClass with controllerName {}, a Gateway and a Route.",
@@ -309,28 +343,65 @@ impl PreparedInstall {
     }
 }
 
-/// The Gateway API's objects without those that the values in `crds` disable. CRDs from a file or URL always apply.
-fn without_disabled_crds(mut bundle: GatewayApiCrds, options: &InstallOptions) -> GatewayApiCrds {
+/// The settings of the control plane that runs in `namespace`, or the defaults if there is none.
+async fn previous_install(cluster: &Cluster, namespace: &str) -> Result<PreviousInstall, Failure> {
+    // A forbidden object counts as absent only here. The checks report the missing permission, and nothing is applied.
+    let deployment = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await;
+    let deployment = live::none_if_forbidden(deployment)?.flatten();
+    let config = live::get(cluster, InstallKind::ConfigMap, Some(namespace), CONFIG_MAP).await;
+    let config = live::none_if_forbidden(config)?.flatten();
+    Ok(PreviousInstall::from_objects(deployment.as_ref(), config.as_ref()))
+}
+
+/// The HorizontalPodAutoscalers, at least those in `namespace`. `None` if the user may not list them.
+async fn list_autoscalers(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<Value>>, Failure> {
+    let kind = InstallKind::HorizontalPodAutoscaler;
+    if let Some(everywhere) = live::none_if_forbidden(live::list(cluster, kind, "").await)? {
+        return Ok(Some(everywhere));
+    }
+
+    let api = live::api(cluster, kind, Some(namespace));
+    let what = format!("list {} in namespace {namespace}", kind.plural());
+    let list = live::none_if_forbidden(cluster.request(&what, api.list(&ListParams::default())).await)?;
+    Ok(list.map(|list| list.items.iter().map(|autoscaler| json!(autoscaler)).collect()))
+}
+
+/// Fails the preflight checks if the agent's Deployment exists. An autoscaler that the user can't see may have set its
+/// replica count, which applying the Deployment would reset.
+fn require_autoscaler_permission(facts: &mut ClusterState, namespace: &str) {
+    let deployment = (InstallKind::Deployment, Some(namespace.to_owned()), NAME.to_owned());
+    if facts.existing.contains_key(&deployment) {
+        let kind = InstallKind::HorizontalPodAutoscaler;
+        facts.denied.push(RequiredPermission {
+            verb: "list",
+            group: kind.group(),
+            resource: kind.plural(),
+            namespace: Some(namespace.to_owned()),
+        });
+    }
+}
+
+/// `crds` without the objects that the chart values `crds.*` disable. CRDs from a file or URL always apply.
+fn without_disabled_crds(mut crds: GatewayApiCrds, options: &InstallOptions) -> GatewayApiCrds {
     let is_disabled = |key| options.values.chart.flag(key) == Some(false);
-    if matches!(bundle.source, CrdSource::Release(_))
+    if matches!(crds.source, CrdSource::Release(_))
         && (is_disabled("crds.enabled") || is_disabled("crds.gatewayAPI.enabled"))
     {
-        bundle.source = CrdSource::None;
+        crds.source = CrdSource::None;
     }
     if is_disabled("crds.gatewayAPI.safeUpgradePolicy.enabled") {
-        bundle
-            .objects
+        crds.objects
             .retain(|object| object.kind == InstallKind::CustomResourceDefinition);
     }
-    bundle
+    crds
 }
 
 /// Whether the namespace or the CRD of `object` is among the objects about to be created.
 fn prerequisite_is_planned(object: &InstallObject, objects: &[InstallObject]) -> bool {
     let definition = format!("{}.{}", object.kind.plural(), object.kind.group());
-    objects.iter().any(|made| match made.kind {
-        InstallKind::Namespace => Some(&made.name) == object.namespace.as_ref(),
-        InstallKind::CustomResourceDefinition => made.name == definition,
+    objects.iter().any(|planned| match planned.kind {
+        InstallKind::Namespace => Some(&planned.name) == object.namespace.as_ref(),
+        InstallKind::CustomResourceDefinition => planned.name == definition,
         _ => false,
     })
 }
@@ -338,17 +409,19 @@ fn prerequisite_is_planned(object: &InstallObject, objects: &[InstallObject]) ->
 /// Whether an existing object is left untouched: CRDs that others manage, unless they are to be replaced, and a
 /// namespace, GatewayClass or PodDisruptionBudget that we didn't create, so that `uninstall` leaves them alone.
 fn is_kept(object: &InstallObject, facts: &ClusterState, replace: bool) -> bool {
-    let Some(there) = facts.existing.get(&key(object)) else {
+    let Some(existing) = facts.existing.get(&key(object)) else {
         return false;
     };
-    let ours = is_ours(there) || is_from_helm_chart(there);
+    if is_ours(existing) || is_from_helm_chart(existing) {
+        return false;
+    }
     match object.kind {
-        InstallKind::CustomResourceDefinition => object.name.ends_with(ENVOY_GATEWAY) && !replace && !ours,
+        InstallKind::CustomResourceDefinition => object.name.ends_with(ENVOY_GATEWAY) && !replace,
         // The author of a PodDisruptionBudget has already chosen how many agents may be unavailable.
-        InstallKind::Namespace | InstallKind::PodDisruptionBudget => !ours,
+        InstallKind::Namespace | InstallKind::PodDisruptionBudget => true,
         InstallKind::GatewayClass => {
-            let name = |class: &Value| class.pointer("/spec/controllerName").cloned();
-            !ours && name(there) == name(&object.content)
+            let controller = |class: &Value| class.pointer("/spec/controllerName").cloned();
+            controller(existing) == controller(&object.content)
         }
         _ => false,
     }
@@ -357,9 +430,55 @@ fn is_kept(object: &InstallObject, facts: &ClusterState, replace: bool) -> bool 
 #[cfg(test)]
 mod tests {
     use gateway_shared::install::{InstallStep, MANAGED_BY, MANAGER};
-    use serde_json::json;
 
     use super::*;
+    use crate::installation::fake_cluster::{response, with_handler};
+
+    /// A cluster with an autoscaler for the agent in `gw`, which can be listed only in that namespace.
+    fn cluster_with_autoscaler() -> Cluster {
+        with_handler(|request| {
+            if request
+                .uri()
+                .path()
+                .ends_with("/namespaces/gw/horizontalpodautoscalers")
+            {
+                let autoscaler = json!({
+                    "metadata": { "name": "mine", "namespace": "gw" },
+                    "spec": { "scaleTargetRef": { "kind": "Deployment", "name": NAME } },
+                });
+                let list = json!({ "apiVersion": "v1", "kind": "List", "metadata": {}, "items": [autoscaler] });
+                return response(200, list.to_string());
+            }
+            let status =
+                json!({ "metadata": {}, "status": "Failure", "reason": "Forbidden", "message": "no", "code": 403 });
+            response(403, status.to_string())
+        })
+    }
+
+    #[tokio::test]
+    async fn autoscaler_is_found_in_the_namespace_if_listing_all_is_forbidden() {
+        let cluster = cluster_with_autoscaler();
+        let autoscalers = list_autoscalers(&cluster, "gw").await.unwrap().unwrap();
+        assert!(PreviousInstall::default().scaled_by(&autoscalers, "gw").autoscaled);
+        assert_eq!(list_autoscalers(&cluster, "other").await.unwrap(), None);
+    }
+
+    #[test]
+    fn permission_to_list_autoscalers_is_required_only_for_an_existing_deployment() {
+        let mut facts = ClusterState::default();
+        require_autoscaler_permission(&mut facts, "gw");
+        assert!(facts.denied.is_empty());
+
+        let deployment = (InstallKind::Deployment, Some("gw".to_owned()), NAME.to_owned());
+        facts.existing.insert(deployment, json!({}));
+        require_autoscaler_permission(&mut facts, "gw");
+        let denied: Vec<_> = facts
+            .denied
+            .iter()
+            .map(|denied| (denied.verb, denied.resource))
+            .collect();
+        assert_eq!(denied, [("list", "horizontalpodautoscalers")]);
+    }
 
     #[test]
     fn shared_objects_of_other_managers_are_not_overwritten() {
