@@ -184,7 +184,7 @@ pub struct PreviousInstall {
 
 impl PreviousInstall {
     /// Reads the live Deployment and ConfigMap. The plugin and the agent's Helm chart save their values on the
-    /// Deployment, which are ignored if they can't be parsed. For another Deployment, the values come from its spec.
+    /// Deployment. For another Deployment, the values come from its spec.
     pub fn from_objects(deployment: Option<&Value>, config_map: Option<&Value>) -> Self {
         let mut previous = Self {
             config: config_map.and_then(config_text).map(str::to_owned),
@@ -258,6 +258,13 @@ impl PreviousInstall {
             .and_then(|config| config.without_shutdown_manager(self.replaced_image.as_deref()))
             .map_err(|findings| invalid_configuration(&findings))
     }
+}
+
+/// The values that the plugin or the agent's Helm chart saved on `deployment`, if it has any.
+pub(super) fn saved_values(deployment: &Value) -> serde_json::Result<Option<Values>> {
+    annotation(deployment, VALUES_ANNOTATION)
+        .map(serde_json::from_str)
+        .transpose()
 }
 
 /// Whether `autoscaler` targets the agent's Deployment in `namespace`.

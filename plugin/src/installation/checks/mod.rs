@@ -104,6 +104,7 @@ const PREFLIGHT: &[Checker] = &[
     crds::check,
     control_planes::check,
     managers::check,
+    upgrade::values,
     upgrade::image,
     upgrade::mode,
     upgrade::stale_objects,

@@ -1073,3 +1073,15 @@ fn unknown_obsolete_objects_warn_only_if_an_agent_is_installed() {
     let first_install = check_lines(&hidden(empty_cluster()), PlanFlags::default());
     assert!(!first_install.concat().contains("obsolete"), "{first_install:#?}");
 }
+
+#[test]
+fn saved_values_warn_only_if_they_cannot_be_parsed() {
+    let with_values = |text: &str| installed_with_annotations(&json!({ install::VALUES_ANNOTATION: text }));
+    assert_has_line(
+        &with_values(r#"{"replicas": "three"}"#),
+        PlanFlags::default(),
+        "doubtful: the saved values in the Deployment's annotation kubectl-gateway/values can't be parsed",
+    );
+    let valid = check_lines(&with_values(r#"{"replicas": 3}"#), PlanFlags::default());
+    assert!(!valid.concat().contains("saved values"), "{valid:#?}");
+}

@@ -1,6 +1,6 @@
 //! Checks of what an installation would change about the control plane that runs now.
 
-use gateway_shared::install::{CONFIG_MAP, InstallKind, VERSION};
+use gateway_shared::install::{CONFIG_MAP, InstallKind, VALUES_ANNOTATION, VERSION};
 use gateway_shared::names::FLEET_MANAGED_BY;
 use gateway_shared::reports::shell::ShellCommand;
 
@@ -8,10 +8,23 @@ use crate::installation::checks::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::ClusterState;
 use crate::installation::facts::behavior::BehaviorNotice;
 use crate::installation::objects::{is_ours, label};
-use crate::installation::settings::PreviousInstall;
+use crate::installation::settings::{PreviousInstall, saved_values};
 
 /// How many objects a notice of changed behavior names.
 const MAX_NAMED_OBJECTS: usize = 3;
+
+/// Warns if the values of the earlier installation are lost.
+pub(super) fn values(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    if let Some(deployment) = managers::deployment(facts, plan)
+        && let Err(error) = saved_values(deployment)
+    {
+        return vec![InstallCheck::warning(
+            format!("the saved values in the Deployment's annotation {VALUES_ANNOTATION} can't be parsed ({error})"),
+            "they are not kept: pass all values again, with flags or --values",
+        )];
+    }
+    Vec::new()
+}
 
 /// Checks for an image override left over from another version.
 pub(super) fn image(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
