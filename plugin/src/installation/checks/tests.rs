@@ -1085,3 +1085,22 @@ fn saved_values_warn_only_if_they_cannot_be_parsed() {
     let valid = check_lines(&with_values(r#"{"replicas": 3}"#), PlanFlags::default());
     assert!(!valid.concat().contains("saved values"), "{valid:#?}");
 }
+
+#[test]
+fn invalid_existing_configuration_warns_that_its_namespace_mode_is_unknown() {
+    let key = (
+        InstallKind::ConfigMap,
+        Some(NAMESPACE.to_owned()),
+        CONFIG_MAP.to_owned(),
+    );
+    let config_map = json!({ "metadata": { "labels": { MANAGED_BY: MANAGER } }, "data": { CONFIG_KEY: "kind: [" } });
+    let facts = ClusterState {
+        existing: BTreeMap::from([(key, config_map)]),
+        ..empty_cluster()
+    };
+    assert_has_line(
+        &facts,
+        PlanFlags::default(),
+        "doubtful: ConfigMap envoy-gateway-config has no valid configuration, so its namespace mode is unknown",
+    );
+}

@@ -5,10 +5,10 @@ use gateway_shared::names::FLEET_MANAGED_BY;
 use gateway_shared::reports::shell::ShellCommand;
 
 use crate::installation::checks::{InstallCheck, InstallPlan, managers};
-use crate::installation::facts::ClusterState;
 use crate::installation::facts::behavior::BehaviorNotice;
+use crate::installation::facts::{ClusterState, ownership};
 use crate::installation::objects::{is_ours, label};
-use crate::installation::settings::{PreviousInstall, saved_values};
+use crate::installation::settings::saved_values;
 
 /// How many objects a notice of changed behavior names.
 const MAX_NAMED_OBJECTS: usize = 3;
@@ -48,7 +48,12 @@ pub(super) fn mode(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallC
     let Some(config_map) = facts.existing_in(namespace, InstallKind::ConfigMap, CONFIG_MAP) else {
         return Vec::new();
     };
-    let old_config = PreviousInstall::from_objects(None, Some(config_map)).config_file().file;
+    let Some(old_config) = ownership::configuration(config_map) else {
+        return vec![InstallCheck::warning(
+            format!("ConfigMap {CONFIG_MAP} has no valid configuration, so its namespace mode is unknown"),
+            "if the mode changes, the proxies get new addresses: set the earlier one with --namespace-mode",
+        )];
+    };
 
     let were_beside_gateways = old_config.gateway_namespace_mode();
     let will_be_beside_gateways = plan.options.config.file.gateway_namespace_mode();
