@@ -1,12 +1,13 @@
 //! Gathers what may explain failures, once there are any: probes of endpoints, recent changes, and the errors of
 //! scripts.
 
+use std::sync::Arc;
 use std::time::SystemTime;
 
 use futures::StreamExt as _;
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::counters::ScriptError;
+use gateway_shared::reports::facts::counters::{Counters, ScriptError};
 use gateway_shared::reports::facts::evidence::{LiveEvidence, MaybeKnown, ProxyFacts};
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::traffic::probes;
@@ -30,64 +31,85 @@ impl EvidenceSources {
         let (Some(log), Some(requests)) = (&self.request_log, &live.requests) else {
             return live;
         };
-        let mut has_failures = requests.values().any(|it| !it.others.is_empty());
-        let wanted = probes::endpoints_to_probe(&ExplainContext::new(outcome, &Sources::default(), Some(&live)));
-        live.probes = probe::all(wanted, self.host.is_some()).await;
+        let mut has_failures = requests.values().any(|rule| !rule.others.is_empty());
+
+        let endpoints = probes::endpoints_to_probe(&ExplainContext::new(outcome, &Sources::default(), Some(&live)));
+        live.probes = probe::probe_endpoints(endpoints, self.host.is_some()).await;
+
         for (ir_key, fleet) in &mut live.fleets {
             let MaybeKnown::Is(proxies) = &mut fleet.proxies else {
                 continue;
             };
-            let failing = proxies
-                .iter_mut()
-                .find_map(|ProxyFacts { node, admin, .. }| match admin {
-                    Some(MaybeKnown::Is(admin))
-                        if admin.counters.scripts.values().any(|it| it.is_recent && it.errors > 0) =>
-                    {
-                        Some((node, admin))
-                    }
-                    _ => None,
-                });
-            let Some((node, admin)) = failing else { continue };
+            let Some((node, counters)) = first_with_failing_script(proxies) else {
+                continue;
+            };
             has_failures = true;
-            let reachable = self.reachable(outcome, ir_key).await.unwrap_or_default();
-            if let Some((name, proxy)) = reachable.into_iter().find(|(name, _)| name == node) {
-                let lines = last_lines(name, proxy).await;
-                let now = SystemTime::now();
-                let errors = lines
-                    .iter()
-                    .rev()
-                    .filter_map(|line| script_error(line, now))
-                    .take(MAX_SCRIPT_ERRORS);
-                admin.counters.script_error = errors.reduce(|mut latest, earlier| {
-                    latest.ages.extend(earlier.ages);
-                    latest
-                });
+            // The counters already show that the script fails. The log only adds the line and the message.
+            match self.last_log_lines(outcome, ir_key, node).await {
+                Ok(lines) => counters.script_error = latest_script_error(&lines, SystemTime::now()),
+                Err(why) => tracing::debug!(proxy = node, "can't search the proxy's log for script errors: {why}"),
             }
         }
+
         if has_failures {
             live.changes = log.journal.recent_changes(SystemTime::now());
         }
         live
     }
+
+    /// The end of the log of the proxy `node`.
+    async fn last_log_lines(
+        &self,
+        outcome: &PipelineOutput,
+        ir_key: &Arc<str>,
+        node: &str,
+    ) -> Result<Vec<String>, String> {
+        let proxies = self.reachable(outcome, ir_key).await?;
+        let found = proxies.into_iter().find(|(name, _)| name == node);
+        let (name, proxy) = found.ok_or("the proxy is not connected")?;
+        match proxy {
+            ReachableProxy::Local { admin, log } => {
+                let mut batches = Box::pin(ProxyLogReader::new(name, admin, log).read(SEARCHED_LOG_LINES, false));
+                match batches.next().await {
+                    Some(batch) => Ok(batch?.lines),
+                    None => Ok(Vec::new()),
+                }
+            }
+            ReachableProxy::Pod { pods, pod } => {
+                let text = pods.last_lines(&pod).await?;
+                Ok(text.lines().map(str::to_owned).collect())
+            }
+        }
+    }
 }
 
-/// The end of a proxy's log; empty if it can't be read.
-async fn last_lines(name: String, proxy: ReachableProxy<'_>) -> Vec<String> {
-    match proxy {
-        ReachableProxy::Local { admin, log } => {
-            let lines = Box::pin(ProxyLogReader::new(name, admin, log).read(SEARCHED_LOG_LINES, false))
-                .next()
-                .await;
-            lines.and_then(Result::ok).map(|it| it.lines).unwrap_or_default()
+/// The name and the counters of the first proxy at which a script has failed recently.
+fn first_with_failing_script(proxies: &mut [ProxyFacts]) -> Option<(&str, &mut Counters)> {
+    for ProxyFacts { node, admin, .. } in proxies {
+        let Some(MaybeKnown::Is(admin)) = admin else { continue };
+        let is_failing = admin
+            .counters
+            .scripts
+            .values()
+            .any(|period| period.is_recent && period.errors > 0);
+        if is_failing {
+            return Some((node.as_str(), &mut admin.counters));
         }
-        ReachableProxy::Pod { pods, pod } => pods
-            .last_lines(&pod)
-            .await
-            .unwrap_or_default()
-            .lines()
-            .map(str::to_owned)
-            .collect(),
     }
+    None
+}
+
+/// The last script error in the log `lines`, with the ages of the errors before it.
+fn latest_script_error(lines: &[String], now: SystemTime) -> Option<ScriptError> {
+    let newest_first = lines.iter().rev();
+    let mut errors = newest_first
+        .filter_map(|line| script_error(line, now))
+        .take(MAX_SCRIPT_ERRORS);
+    let mut latest = errors.next()?;
+    for earlier in errors {
+        latest.ages.extend(earlier.ages);
+    }
+    Some(latest)
 }
 
 /// Reads `[2026-01-31 12:00:05.123]… script log: [string "function envoy_on_request(h)..."]:3: attempt to index …`.
@@ -109,10 +131,15 @@ fn least_age(line: &str, now: SystemTime) -> Option<u64> {
     const QUARTER: u64 = 15 * 60 * 1000;
     /// How far Envoy's clock may be ahead.
     const SKEW: u64 = 60 * 1000;
-    let mut numbers = line.split_once(']')?.0.rsplit([':', '.']).map(str::parse::<u16>);
-    let mut next = || numbers.next()?.ok().map(u64::from);
-    let written = next()? + next()? * 1000 + next()? * 60 * 1000;
-    Some(((milliseconds(now) + SKEW).checked_sub(written)? % QUARTER).saturating_sub(SKEW))
+    let (timestamp, _) = line.split_once(']')?;
+    let mut fields = timestamp.rsplit([':', '.']);
+    let millis: u16 = fields.next()?.parse().ok()?;
+    let seconds: u16 = fields.next()?.parse().ok()?;
+    let minutes: u16 = fields.next()?.parse().ok()?;
+    let since_full_hour = u64::from(millis) + u64::from(seconds) * 1000 + u64::from(minutes) * 60 * 1000;
+
+    let age_with_skew = (milliseconds(now) + SKEW).checked_sub(since_full_hour)? % QUARTER;
+    Some(age_with_skew.saturating_sub(SKEW))
 }
 
 #[cfg(test)]

@@ -6,19 +6,23 @@ use std::sync::{Mutex, PoisonError};
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::reports::facts::evidence::FailingEndpoint;
 
-use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, by_name};
 use super::endpoints::EndpointHistory;
+use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
+use crate::infra::admin_client::AdminConnection;
 use crate::program::clock::Clock;
 
 /// Fetches all clusters.
-pub(super) async fn all(admin: &mut AdminConnection) -> Result<ClusterStatuses, String> {
+pub(super) async fn fetch_all(admin: &mut AdminConnection) -> Result<ClusterStatuses, String> {
     fetch(admin, "/clusters").await
 }
 
 /// Fetches the clusters in `names`, and possibly others.
-pub(super) async fn named(admin: &mut AdminConnection, names: &BTreeSet<String>) -> Result<ClusterStatuses, String> {
+pub(super) async fn fetch_named(
+    admin: &mut AdminConnection,
+    names: &BTreeSet<String>,
+) -> Result<ClusterStatuses, String> {
     if names.len() > MAX_NAMES_PER_QUERY {
-        return all(admin).await;
+        return fetch_all(admin).await;
     }
     let path = by_name("/clusters?filter=", names.iter().map(String::as_str));
     fetch(admin, &path).await

@@ -10,7 +10,7 @@ use gateway_shared::reports::facts::counters::{CounterPeriod, Counters, LastIncr
 use gateway_shared::reports::facts::requests::{MIN_STREAK, WINDOW_SECONDS};
 use rustc_hash::FxBuildHasher;
 
-use super::admin::AdminConnection;
+use crate::infra::admin_client::AdminConnection;
 
 /// Asks for the counters that have been used, as text.
 const PATH: &str = "/stats?usedonly&type=Counters&filter=(gateway_agent%5C.logs_(written|dropped)|proxy_proto%5C..*(not_found_disallowed|error)\
@@ -22,8 +22,40 @@ const RETENTION: Duration = Duration::from_secs(60 * 60);
 /// The most values that are kept of each kind, over all proxies. Beyond it, all are forgotten.
 const MAX_ENTRIES: usize = 100_000;
 
-/// Attempts, errors and replies.
-type Counts = [u64; 3];
+/// The values of one group of counters, or their increase.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+struct Counts {
+    attempts: u64,
+    errors: u64,
+    replies: u64,
+}
+
+impl Counts {
+    const fn new(attempts: u64, errors: u64, replies: u64) -> Self {
+        Self {
+            attempts,
+            errors,
+            replies,
+        }
+    }
+
+    const fn plus(self, other: Self) -> Self {
+        Self {
+            attempts: self.attempts.saturating_add(other.attempts),
+            errors: self.errors.saturating_add(other.errors),
+            replies: self.replies.saturating_add(other.replies),
+        }
+    }
+
+    /// The increase since `earlier`; `None` if a counter is lower than it was.
+    fn increase_since(self, earlier: Self) -> Option<Self> {
+        Some(Self {
+            attempts: self.attempts.checked_sub(earlier.attempts)?,
+            errors: self.errors.checked_sub(earlier.errors)?,
+            replies: self.replies.checked_sub(earlier.replies)?,
+        })
+    }
+}
 
 /// What a group of counters is about.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -47,78 +79,170 @@ impl CounterTotals {
     /// Fetches them.
     pub(super) async fn fetch(admin: &mut AdminConnection) -> Result<Self, String> {
         let mut totals = Self::default();
-        admin.lines(PATH, |line| totals.read(line).unwrap_or_default()).await?;
+        admin.lines(PATH, |line| totals.read(line)).await?;
         Ok(totals)
     }
 
-    /// Reads `NAME: VALUE`.
-    fn read(&mut self, line: &str) -> Option<()> {
-        let (name, value) = line.rsplit_once(": ")?;
-        let (value, (owner, counter)): (u64, _) = (value.parse().ok()?, name.rsplit_once('.')?);
-        let scripts = || {
-            Some(CounterGroup::Scripts(
-                owner.strip_prefix("http.")?.split_once(".lua")?.0.to_owned(),
-            ))
+    /// Adds a line `NAME: VALUE`. Lines of other counters are ignored.
+    fn read(&mut self, line: &str) {
+        let Some((name, value)) = line.rsplit_once(": ") else {
+            return;
         };
-        let datagrams = || {
-            Some(CounterGroup::Datagrams(
-                owner.strip_prefix("cluster.")?.strip_suffix(".udp")?.to_owned(),
-            ))
+        let Ok(value) = value.parse::<u64>() else { return };
+        let Some((owner, counter)) = name.rsplit_once('.') else {
+            return;
         };
-        let (group, counts) = match counter {
-            _ if name.contains("proxy_proto.") && datagrams().is_none() => {
-                self.missing_proxy_headers += value;
-                return Some(());
-            }
-            "logs_written" => (CounterGroup::LogEntries, [value, 0, 0]),
-            "logs_dropped" => (CounterGroup::LogEntries, [value, value, 0]),
-            "executions" => (scripts()?, [value, 0, 0]),
-            "errors" => (scripts()?, [0, value, 0]),
-            "sess_tx_datagrams" => (datagrams()?, [value, 0, 0]),
-            "sess_tx_errors" => (datagrams()?, [value, value, 0]),
-            "sess_rx_errors" => (datagrams()?, [0, value, 0]),
-            "sess_rx_datagrams" => (datagrams()?, [0, 0, value]),
-            "downstream_sess_no_route" => (CounterGroup::DeniedDatagrams, [value, value, 0]),
-            _ => return None,
-        };
-        let sum = self.groups.entry(group).or_default();
-        *sum = combined(*sum, counts, u64::saturating_add);
-        Some(())
+
+        // The name of a UDP cluster may contain `proxy_proto` too.
+        if name.contains("proxy_proto.") && datagram_group(owner).is_none() {
+            self.missing_proxy_headers += value;
+        } else if let Some((group, counts)) = classify(owner, counter, value) {
+            let sum = self.groups.entry(group).or_default();
+            *sum = sum.plus(counts);
+        }
     }
 }
 
-fn combined([a, b, c]: Counts, [x, y, z]: Counts, with: fn(u64, u64) -> u64) -> Counts {
-    [with(a, x), with(b, y), with(c, z)]
+/// The group of the counter `OWNER.COUNTER`, and what its `value` adds to the group.
+fn classify(owner: &str, counter: &str, value: u64) -> Option<(CounterGroup, Counts)> {
+    let attempts = Counts::new(value, 0, 0);
+    let failed_attempts = Counts::new(value, value, 0);
+    let errors = Counts::new(0, value, 0);
+    let replies = Counts::new(0, 0, value);
+    match counter {
+        "logs_written" => Some((CounterGroup::LogEntries, attempts)),
+        "logs_dropped" => Some((CounterGroup::LogEntries, failed_attempts)),
+        "executions" => Some((script_group(owner)?, attempts)),
+        "errors" => Some((script_group(owner)?, errors)),
+        "sess_tx_datagrams" => Some((datagram_group(owner)?, attempts)),
+        "sess_tx_errors" => Some((datagram_group(owner)?, failed_attempts)),
+        "sess_rx_errors" => Some((datagram_group(owner)?, errors)),
+        "sess_rx_datagrams" => Some((datagram_group(owner)?, replies)),
+        "downstream_sess_no_route" => Some((CounterGroup::DeniedDatagrams, failed_attempts)),
+        _ => None,
+    }
+}
+
+/// The group of the counters under `http.PREFIX.lua`.
+fn script_group(owner: &str) -> Option<CounterGroup> {
+    let (prefix, _) = owner.strip_prefix("http.")?.split_once(".lua")?;
+    Some(CounterGroup::Scripts(prefix.to_owned()))
+}
+
+/// The group of the counters under `cluster.NAME.udp`.
+fn datagram_group(owner: &str) -> Option<CounterGroup> {
+    let cluster = owner.strip_prefix("cluster.")?.strip_suffix(".udp")?;
+    Some(CounterGroup::Datagrams(cluster.to_owned()))
 }
 
 /// The previous values of counters.
 #[derive(Debug, Default)]
 pub(super) struct CounterHistory {
-    periods: HashMap<u64, SeenPeriod>,
-    successes: HashMap<u64, SeenGrowth>,
+    groups: HashMap<u64, GroupSample>,
+    successes: HashMap<u64, SuccessSample>,
 }
 
+/// One group of counters at the last query.
 #[derive(Clone, Copy, Debug)]
-struct SeenPeriod {
+struct GroupSample {
     at: Instant,
     totals: Counts,
-    /// A hash of the endpoints at that time.
+    /// A hash of the endpoints at that time; 0 if none are known.
     endpoints: u64,
-    /// The latest period with any count, and when it was seen; `None` if other endpoints served it.
-    period: (Counts, Option<Instant>),
+    period: Period,
+}
+
+/// The latest period in which a group of counters increased.
+#[derive(Clone, Copy, Debug)]
+struct Period {
+    counts: Counts,
+    /// When the last increase was seen; `None` if other endpoints served it.
+    seen: Option<Instant>,
+    /// Whether it lies between two queries in quick succession.
     is_short: bool,
 }
 
+impl GroupSample {
+    /// The latest period, after the counters have grown by `increase` since this sample.
+    fn next_period(&self, increase: Counts, endpoints: u64, now: Instant) -> Period {
+        let has_same_endpoints = self.endpoints == endpoints || self.endpoints == 0;
+        let is_short = self.at + 2 * WINDOW > now;
+
+        if increase == Counts::default() {
+            let seen = if has_same_endpoints { self.period.seen } else { None };
+            return Period { seen, ..self.period };
+        }
+
+        // The old or the new endpoints may have caused the errors, so only replies are evidence.
+        if !has_same_endpoints {
+            if increase.replies == 0 {
+                return Period {
+                    counts: increase,
+                    seen: None,
+                    is_short,
+                };
+            }
+            let counts = Counts::new(increase.replies, 0, increase.replies);
+            return Period {
+                counts,
+                seen: Some(now),
+                is_short,
+            };
+        }
+
+        if self.period.is_ended_by(increase, now) {
+            return Period {
+                counts: increase,
+                seen: Some(now),
+                is_short,
+            };
+        }
+        Period {
+            counts: self.period.counts.plus(increase),
+            seen: Some(now),
+            is_short: self.period.is_short || (is_short && increase.errors > 0),
+        }
+    }
+}
+
+impl Period {
+    /// Whether `increase` starts a period of its own: it shows a recovery or an outage, or this period is old.
+    fn is_ended_by(&self, increase: Counts, now: Instant) -> bool {
+        let streak = MIN_STREAK as u64;
+        let has_mostly_failed = self.counts.errors * 2 >= self.counts.attempts;
+        let is_recovery =
+            increase.errors == 0 && (increase.attempts >= streak || increase.replies > 0 || has_mostly_failed);
+        let is_outage = increase.errors >= streak && increase.replies == 0;
+        let is_old = self.seen.is_none_or(|seen| seen + WINDOW < now);
+        is_recovery || is_outage || is_old
+    }
+}
+
+/// The successful requests of one cluster at the last query.
 #[derive(Clone, Copy, Debug)]
-struct SeenGrowth {
+struct SuccessSample {
     at: Instant,
     total: u64,
-    /// The last query before it grew, and the first one after.
-    grew_between: (Option<Instant>, Instant),
+    /// The last query before the total grew, if there was one.
+    grew_after: Option<Instant>,
+    /// The first query after the total grew.
+    grew_before: Instant,
 }
 
 fn hash(key: impl std::hash::Hash) -> u64 {
     std::hash::BuildHasher::hash_one(&FxBuildHasher, key)
+}
+
+/// A hash of the endpoints that serve `group`, if it has any.
+fn endpoints_hash(group: &CounterGroup, statuses: &ClusterStatuses) -> Option<u64> {
+    let CounterGroup::Datagrams(cluster) = group else {
+        return None;
+    };
+    let addresses: Vec<&str> = statuses.addresses(cluster).collect();
+    if addresses.is_empty() {
+        return None;
+    }
+    Some(hash(addresses))
 }
 
 /// Whether successes and errors came in an unknown order, so that a second sample may settle it.
@@ -128,7 +252,7 @@ pub(super) fn is_mixed(counters: &Counters) -> bool {
         .values()
         .chain(counters.datagrams.values())
         .chain([&counters.log_entries]);
-    periods.any(|it| it.is_recent && it.errors > 0 && it.errors < it.attempts)
+    periods.any(|period| period.is_recent && period.errors > 0 && period.errors < period.attempts)
 }
 
 impl CounterHistory {
@@ -140,117 +264,102 @@ impl CounterHistory {
         statuses: &ClusterStatuses,
         now: Instant,
     ) -> Counters {
-        self.periods.retain(|_, it| it.at + RETENTION > now);
-        self.successes.retain(|_, it| it.at + RETENTION > now);
-        if self.periods.len().max(self.successes.len()) > MAX_ENTRIES {
-            *self = Self::default();
-        }
+        self.evict(now);
+
         let mut counters = Counters {
             missing_proxy_headers: totals.missing_proxy_headers,
             ..Counters::default()
         };
         for (group, totals) in &totals.groups {
-            let addresses: Vec<&str> = if let CounterGroup::Datagrams(name) = group {
-                statuses.addresses(name).collect()
-            } else {
-                Vec::new()
-            };
-            let period = self.period(
-                hash((node, group)),
-                *totals,
-                (!addresses.is_empty()).then(|| hash(addresses)),
-                now,
-            );
+            let period = self.period(hash((node, group)), *totals, endpoints_hash(group, statuses), now);
             match group {
                 CounterGroup::LogEntries => counters.log_entries = period,
-                CounterGroup::Scripts(prefix) => drop(counters.scripts.insert(prefix.clone(), period)),
-                CounterGroup::Datagrams(cluster) => drop(counters.datagrams.insert(cluster.clone(), period)),
+                CounterGroup::Scripts(prefix) => {
+                    counters.scripts.insert(prefix.clone(), period);
+                }
+                CounterGroup::Datagrams(cluster) => {
+                    counters.datagrams.insert(cluster.clone(), period);
+                }
                 CounterGroup::DeniedDatagrams => counters.denied_datagrams = period,
             }
         }
+
         for (cluster, total) in statuses.successes().filter(|(_, total)| *total > 0) {
-            counters
-                .successes
-                .insert(cluster.to_owned(), self.growth(hash((node, cluster)), total, now));
+            let increase = self.last_increase(hash((node, cluster)), total, now);
+            counters.successes.insert(cluster.to_owned(), increase);
         }
         counters
     }
 
+    /// Forgets expired samples, and all of them if there are too many.
+    fn evict(&mut self, now: Instant) {
+        self.groups.retain(|_, sample| sample.at + RETENTION > now);
+        self.successes.retain(|_, sample| sample.at + RETENTION > now);
+        if self.groups.len().max(self.successes.len()) > MAX_ENTRIES {
+            *self = Self::default();
+        }
+    }
+
+    /// Records the `totals` of the group `key`, and returns its latest period.
     fn period(&mut self, key: u64, totals: Counts, endpoints: Option<u64>, now: Instant) -> CounterPeriod {
-        // A restarted Envoy resets its counters.
-        let earlier = self
-            .periods
-            .get(&key)
-            .filter(|it| it.totals.iter().zip(totals).all(|(old, new)| *old <= new));
-        let endpoints = endpoints.or_else(|| earlier.map(|it| it.endpoints)).unwrap_or_default();
-        let (period, is_short) = match earlier {
-            None => ((totals, Some(now)), false),
-            Some(it) => {
-                let new @ [attempts, errors, replies] = combined(totals, it.totals, u64::saturating_sub);
-                let (old @ [old_attempts, old_errors, _], seen) = it.period;
-                let is_same = it.endpoints == endpoints || it.endpoints == 0;
-                let is_clean =
-                    errors == 0 && (attempts >= MIN_STREAK as u64 || replies > 0 || old_errors * 2 >= old_attempts);
-                let is_new = is_clean
-                    || (errors >= MIN_STREAK as u64 && replies == 0)
-                    || seen.is_none_or(|at| at + WINDOW < now);
-                let is_short = it.at + 2 * WINDOW > now;
-                match new {
-                    [0, 0, 0] => ((old, seen.filter(|_| is_same)), it.is_short),
-                    // Either endpoints may have caused the errors.
-                    _ if !is_same => (
-                        (
-                            if replies > 0 { [replies, 0, replies] } else { new },
-                            (replies > 0).then_some(now),
-                        ),
-                        is_short,
-                    ),
-                    _ if is_new => ((new, Some(now)), is_short),
-                    _ => (
-                        (combined(old, new, u64::saturating_add), Some(now)),
-                        it.is_short || (is_short && errors > 0),
-                    ),
-                }
-            }
-        };
-        self.periods.insert(
-            key,
-            SeenPeriod {
+        // An earlier sample is of no use after Envoy has restarted, which resets its counters.
+        let sample = if let Some(earlier) = self.groups.get(&key)
+            && let Some(increase) = totals.increase_since(earlier.totals)
+        {
+            let endpoints = endpoints.unwrap_or(earlier.endpoints);
+            let period = earlier.next_period(increase, endpoints, now);
+            GroupSample {
                 at: now,
                 totals,
                 endpoints,
                 period,
-                is_short,
-            },
-        );
-        let ([attempts, errors, replies], seen) = period;
+            }
+        } else {
+            let period = Period {
+                counts: totals,
+                seen: Some(now),
+                is_short: false,
+            };
+            GroupSample {
+                at: now,
+                totals,
+                endpoints: endpoints.unwrap_or_default(),
+                period,
+            }
+        };
+        self.groups.insert(key, sample);
+
+        let Period { counts, seen, is_short } = sample.period;
         CounterPeriod {
-            attempts: attempts.max(errors),
-            errors,
-            replies,
-            is_recent: seen.is_some_and(|at| at + WINDOW > now),
+            attempts: counts.attempts.max(counts.errors),
+            errors: counts.errors,
+            replies: counts.replies,
+            is_recent: seen.is_some_and(|seen| seen + WINDOW > now),
             is_short,
         }
     }
 
-    fn growth(&mut self, key: u64, total: u64, now: Instant) -> LastIncrease {
-        let grew_between = match self.successes.get(&key) {
-            Some(it) if it.total == total => it.grew_between,
-            Some(it) if it.total < total => (Some(it.at), now),
+    /// Records the `total` of successes at the cluster `key`, and returns when it last grew.
+    fn last_increase(&mut self, key: u64, total: u64, now: Instant) -> LastIncrease {
+        let (grew_after, grew_before) = match self.successes.get(&key) {
+            Some(earlier) if earlier.total == total => (earlier.grew_after, earlier.grew_before),
+            Some(earlier) if earlier.total < total => (Some(earlier.at), now),
             _ => (None, now),
         };
         self.successes.insert(
             key,
-            SeenGrowth {
+            SuccessSample {
                 at: now,
                 total,
-                grew_between,
+                grew_after,
+                grew_before,
             },
         );
+
         let age = |time: Instant| u64::try_from(now.saturating_duration_since(time).as_millis()).unwrap_or(u64::MAX);
         LastIncrease {
-            at_least: age(grew_between.1),
-            at_most: grew_between.0.map(age),
+            at_least: age(grew_before),
+            at_most: grew_after.map(age),
         }
     }
 }
@@ -263,7 +372,8 @@ mod tests {
     fn counter_period_tracks_outage_idle_time_and_recovery() {
         let mut memory = CounterHistory::default();
         let start = Instant::now();
-        let mut after = |seconds, totals| {
+        let mut after = |seconds, [attempts, errors, replies]: [u64; 3]| {
+            let totals = Counts::new(attempts, errors, replies);
             let period = memory.period(1, totals, Some(7), start + Duration::from_secs(seconds));
             ([period.attempts, period.errors, period.replies], period.is_recent)
         };
@@ -277,7 +387,7 @@ mod tests {
     fn errors_at_replaced_endpoints_are_not_recent() {
         let mut memory = CounterHistory::default();
         let now = Instant::now();
-        assert!(memory.period(1, [9, 9, 0], Some(7), now).is_recent);
-        assert!(!memory.period(1, [12, 12, 0], Some(8), now).is_recent);
+        assert!(memory.period(1, Counts::new(9, 9, 0), Some(7), now).is_recent);
+        assert!(!memory.period(1, Counts::new(12, 12, 0), Some(8), now).is_recent);
     }
 }

@@ -30,11 +30,99 @@ struct EndpointSample {
     counts: EndpointCounters,
     /// When the current run of connection failures began, and the failure count at that time.
     refusing_since: Option<(Instant, u64)>,
-    unsure: bool,
+    /// Whether connections have failed, and it is unknown whether the last request came before or after that.
+    may_refuse: bool,
     /// The number of failed requests when the last one succeeded, as far as samples show.
     bad_before: u64,
     /// Whether requests both succeeded and failed since the sample before, in unknown order.
     is_mixed: bool,
+}
+
+impl EndpointSample {
+    /// The sample of an endpoint that has no earlier one.
+    const fn first(counts: EndpointCounters, now: Instant) -> Self {
+        let bad_before = if counts.good == 0 { 0 } else { counts.bad };
+        Self {
+            at: now,
+            counts,
+            refusing_since: None,
+            may_refuse: counts.refused > 0 && counts.requests > 0 && counts.open == 0,
+            bad_before,
+            is_mixed: bad_before > 0,
+        }
+    }
+
+    /// Whether `counts` continue this sample: it hasn't expired, and Envoy hasn't restarted, which resets its counters.
+    fn is_continued_by(&self, counts: EndpointCounters, now: Instant) -> bool {
+        self.counts.requests <= counts.requests && self.counts.refused <= counts.refused && self.at + RETENTION > now
+    }
+
+    /// The sample that follows this one.
+    fn next(&self, counts: EndpointCounters, now: Instant) -> Self {
+        let has_new_requests = counts.requests > self.counts.requests;
+        let has_new_refusals = counts.refused > self.counts.refused;
+        let has_only_new_failures = counts.good == self.counts.good && counts.bad > self.counts.bad;
+        let has_no_connection = counts.open == 0;
+        let run_start = self.refusing_since.unwrap_or((self.at, self.counts.refused));
+
+        let (refusing_since, may_refuse) = match (has_new_requests, has_new_refusals) {
+            (false, false) => (self.refusing_since, self.may_refuse && has_no_connection),
+            (false, true) => (Some(run_start), false),
+            // Requests on connections that broke, and no new connection after them.
+            (true, true) if has_no_connection && has_only_new_failures => (Some(run_start), false),
+            // Both successes and failures, in unknown order.
+            (true, true) => (None, has_no_connection),
+            (true, false) => (None, false),
+        };
+
+        let bad_before = if counts.good == self.counts.good {
+            self.bad_before
+        } else if counts.good == 0 {
+            0
+        } else {
+            counts.bad
+        };
+        Self {
+            at: now,
+            counts,
+            refusing_since,
+            may_refuse,
+            bad_before,
+            is_mixed: bad_before > self.counts.bad,
+        }
+    }
+
+    /// How the endpoint fails at the time of this sample, if it does.
+    fn failure(&self) -> Option<EndpointFailure> {
+        let EndpointCounters {
+            refused,
+            open: _,
+            requests,
+            good: _,
+            bad,
+        } = self.counts;
+        if refused > 0 && requests == 0 {
+            return Some(EndpointFailure::Refuses {
+                attempts: refused,
+                seconds: None,
+            });
+        }
+        if let Some((since, refused_before)) = self.refusing_since {
+            return Some(EndpointFailure::Refuses {
+                attempts: refused.saturating_sub(refused_before),
+                seconds: Some(self.at.saturating_duration_since(since).as_secs()),
+            });
+        }
+        if self.may_refuse {
+            return Some(EndpointFailure::MayRefuse { attempts: refused });
+        }
+        if bad > self.bad_before {
+            return Some(EndpointFailure::Fails {
+                requests: bad - self.bad_before,
+            });
+        }
+        None
+    }
 }
 
 impl EndpointHistory {
@@ -46,86 +134,31 @@ impl EndpointHistory {
         now: Instant,
     ) -> Option<EndpointFailure> {
         let key = self.hasher.hash_one((node, cluster, address));
-        // A restarted Envoy resets its counters.
-        let earlier = self.samples.get(&key).filter(|it| {
-            it.counts.requests <= counts.requests && it.counts.refused <= counts.refused && it.at + RETENTION > now
-        });
-        let (refusing_since, unsure) = match earlier {
-            Some(it) => {
-                let since = it.refusing_since.unwrap_or((it.at, it.counts.refused));
-                let nothing_went_well = counts.good == it.counts.good && counts.bad > it.counts.bad;
-                match (counts.requests > it.counts.requests, counts.refused > it.counts.refused) {
-                    (false, false) => (it.refusing_since, it.unsure && counts.open == 0),
-                    (false, true) => (Some(since), false),
-                    // Requests on connections that broke, and no new connection after them.
-                    (true, true) if counts.open == 0 && nothing_went_well => (Some(since), false),
-                    // Both successes and failures, in unknown order.
-                    (true, true) => (None, counts.open == 0),
-                    (true, false) => (None, false),
-                }
-            }
-            None => (None, counts.refused > 0 && counts.requests > 0 && counts.open == 0),
+        let sample = match self.samples.get(&key) {
+            Some(earlier) if earlier.is_continued_by(counts, now) => earlier.next(counts, now),
+            _ => EndpointSample::first(counts, now),
         };
-        let bad_before = match earlier {
-            Some(it) if it.counts.good == counts.good => it.bad_before,
-            _ if counts.good == 0 => 0,
-            _ => counts.bad,
-        };
-        let is_mixed = bad_before > earlier.map_or(0, |it| it.counts.bad);
-        self.samples.insert(
-            key,
-            EndpointSample {
-                at: now,
-                counts,
-                refusing_since,
-                unsure,
-                bad_before,
-                is_mixed,
-            },
-        );
-        let EndpointCounters {
-            refused,
-            open: _,
-            requests,
-            good: _,
-            bad,
-        } = counts;
-        if refused > 0 && requests == 0 {
-            Some(EndpointFailure::Refuses {
-                attempts: refused,
-                seconds: None,
-            })
-        } else if let Some((since, before)) = refusing_since {
-            let seconds = Some(now.saturating_duration_since(since).as_secs());
-            Some(EndpointFailure::Refuses {
-                attempts: refused.saturating_sub(before),
-                seconds,
-            })
-        } else if unsure {
-            Some(EndpointFailure::MayRefuse { attempts: refused })
-        } else {
-            (bad > bad_before).then(|| EndpointFailure::Fails {
-                requests: bad - bad_before,
-            })
-        }
+        self.samples.insert(key, sample);
+        sample.failure()
     }
 
     /// Whether the last sample of an endpoint, given as for [`Self::diagnose`], had new successes and new failures.
     pub(super) fn is_mixed(&self, endpoint: (&str, &str, &str)) -> bool {
         self.samples
             .get(&self.hasher.hash_one(endpoint))
-            .is_some_and(|it| it.is_mixed)
+            .is_some_and(|sample| sample.is_mixed)
     }
 
     /// Evicts expired entries, and the oldest ones over the limit.
     pub(super) fn evict(&mut self, now: Instant) {
-        self.samples.retain(|_, it| it.at + RETENTION > now);
-        let Some(last_gone) = self.samples.len().checked_sub(MAX_ENTRIES + 1) else {
+        self.samples.retain(|_, sample| sample.at + RETENTION > now);
+        if self.samples.len() <= MAX_ENTRIES {
             return;
-        };
-        let mut times: Vec<Instant> = self.samples.values().map(|it| it.at).collect();
-        let (_, &mut last_gone, _) = times.select_nth_unstable(last_gone);
-        self.samples.retain(|_, it| it.at > last_gone);
+        }
+        let excess = self.samples.len() - MAX_ENTRIES;
+        let mut times: Vec<Instant> = self.samples.values().map(|sample| sample.at).collect();
+        let (_, &mut newest_evicted, _) = times.select_nth_unstable(excess - 1);
+        self.samples.retain(|_, sample| sample.at > newest_evicted);
     }
 }
 

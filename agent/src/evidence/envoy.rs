@@ -6,20 +6,23 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
+use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::config_dump::{
     CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, admin_facts,
     requests,
 };
 use gateway_shared::reports::facts::concern::ClusterSelection;
-use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure};
+use gateway_shared::reports::facts::counters::Counters;
+use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint};
 use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::xds::{plain_name, rate_limit_service};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, by_name};
 use super::clusters;
 use super::counters::{self, CounterTotals};
 use super::endpoints::EndpointHistory;
+use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
+use crate::infra::admin_client::AdminConnection;
 use crate::program::clock::Clock;
 use crate::translation::journal::milliseconds;
 
@@ -44,109 +47,151 @@ pub(super) struct AdminQuery {
 pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(
     stream: S,
     node: &str,
-    question: &AdminQuery,
-    memory: &Mutex<EndpointHistory>,
+    query: &AdminQuery,
+    history: &Mutex<EndpointHistory>,
     clock: &Clock,
 ) -> Result<AdminFacts, String> {
     let AdminQuery {
-        clusters,
+        clusters: selection,
         routes: served,
-    } = question;
+    } = query;
+    let proxy = SampledProxy { node, history, clock };
     let mut admin = AdminConnection::open(stream, None).await?;
-    let (listeners, warming): (ConfigDump, ConfigDump) =
-        (admin.json(LISTENERS).await?, admin.json(WARMING_CLUSTERS).await?);
-    let routes = loaded_routes(&mut admin, served).await?;
-    let mut made = ConfigDump::default();
-    let statuses = match clusters {
-        ClusterSelection::Named(names) => {
-            if (1..=MAX_NAMES_PER_QUERY).contains(&names.len()) {
-                let path = by_name(CLUSTER_UPDATE_TIMES, names.iter().map(String::as_str));
-                made = admin.json(&path).await?;
-            }
-            clusters::named(&mut admin, names).await?
-        }
-        ClusterSelection::All | ClusterSelection::Unasked => clusters::all(&mut admin).await?,
+
+    let listeners = admin.json(LISTENERS).await?;
+    let warming = admin.json(WARMING_CLUSTERS).await?;
+    let routes = loaded_route_configurations(&mut admin, served).await?;
+    let update_times = cluster_update_times(&mut admin, selection).await?;
+    let statuses = match selection {
+        ClusterSelection::Named(names) => clusters::fetch_named(&mut admin, names).await?,
+        ClusterSelection::All | ClusterSelection::Unasked => clusters::fetch_all(&mut admin).await?,
     };
-    let mut facts = AdminFacts {
-        routes,
-        ..admin_facts(listeners, warming, &statuses)
-    };
-    let outdated: Vec<&str> = served
-        .iter()
-        .filter(|name| !facts.routes.iter().any(|it| *it == ***name))
-        .map(|it| plain_name(it))
-        .collect();
-    let older: Vec<&str> = facts
-        .routes
-        .iter()
-        .map(String::as_str)
-        .filter(|name| outdated.contains(&plain_name(name)))
-        .collect();
-    if !older.is_empty() {
-        let older: ConfigDump = admin.json(&by_name(ROUTES_BY_NAME, older.into_iter())).await?;
-        facts.older_routes = older.routes().collect();
+
+    let mut facts = admin_facts(listeners, warming, &statuses);
+    let outdated = outdated_route_configurations(&routes, served);
+    if !outdated.is_empty() {
+        let path = by_name(ROUTES_BY_NAME, outdated.into_iter());
+        let dump: ConfigDump = admin.json(&path).await?;
+        facts.older_routes = dump.routes().collect();
     }
+    facts.routes = routes;
     facts.asked_at = milliseconds(SystemTime::now());
-    facts.requests = requests(&statuses, made);
-    facts.ailing = clusters::failing_endpoints(&statuses, node, memory, clock);
-    let compare = |totals: CounterTotals| {
-        let mut memory = memory.lock().unwrap_or_else(PoisonError::into_inner);
-        memory.counters.compare(node, &totals, &statuses, clock.now())
-    };
-    facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
-    let unsure = facts
-        .ailing
-        .iter()
-        .filter(|it| matches!(it.what, EndpointFailure::MayRefuse { .. }));
-    // Requests that bypass a failing rate limit service succeed, so only its counters show the failure.
-    let limiter = Some(rate_limit_service::CLUSTER).filter(|name| clusters::is_mixed(&statuses, node, name, memory));
-    // Likewise, retries hide an endpoint that has begun to fail.
-    let asked = if let ClusterSelection::Named(names) = clusters {
-        Some(names)
-    } else {
-        None
-    };
-    let retried = asked.into_iter().flatten().map(String::as_str).filter(|name| {
-        RuleId::parse(name).is_some()
-            && statuses.addresses(name).count() > 1
-            && clusters::is_mixed(&statuses, node, name, memory)
-    });
-    let unsure = limiter
-        .into_iter()
-        .chain(retried)
-        .chain(unsure.map(|it| it.cluster.as_str()));
-    let unsure: BTreeSet<String> = unsure.map(str::to_owned).take(MAX_NAMES_PER_QUERY).collect();
-    let is_mixed = counters::is_mixed(&facts.counters);
-    if is_mixed || !unsure.is_empty() {
-        // If there is traffic, a second sample shortly after settles it.
+    facts.requests = requests(&statuses, update_times);
+    facts.ailing = proxy.failing_endpoints(&statuses);
+    facts.counters = proxy.counters(&mut admin, &statuses).await?;
+
+    // Counters don't say whether successes or failures came last. If there is traffic, a second sample settles that.
+    let has_mixed_counters = counters::is_mixed(&facts.counters);
+    let unsure_clusters = proxy.unsure_clusters(selection, &statuses, &facts.ailing);
+    if has_mixed_counters || !unsure_clusters.is_empty() {
         clock.sleep(RESAMPLE_DELAY).await;
     }
-    if is_mixed {
-        facts.counters = compare(CounterTotals::fetch(&mut admin).await?);
+    if has_mixed_counters {
+        facts.counters = proxy.counters(&mut admin, &statuses).await?;
     }
-    if !unsure.is_empty() {
-        let again = clusters::failing_endpoints(&clusters::named(&mut admin, &unsure).await?, node, memory, clock);
-        facts.ailing.retain(|it| !unsure.contains(&it.cluster));
-        facts.ailing.extend(again);
+    if !unsure_clusters.is_empty() {
+        let resampled = clusters::fetch_named(&mut admin, &unsure_clusters).await?;
+        facts
+            .ailing
+            .retain(|endpoint| !unsure_clusters.contains(&endpoint.cluster));
+        facts.ailing.extend(proxy.failing_endpoints(&resampled));
     }
+
     facts.ailing.sort_by(|a, b| a.cluster.cmp(&b.cluster));
     Ok(facts)
 }
 
+/// A proxy whose counters are compared with its earlier samples.
+struct SampledProxy<'q> {
+    node: &'q str,
+    history: &'q Mutex<EndpointHistory>,
+    clock: &'q Clock,
+}
+
+impl SampledProxy<'_> {
+    fn failing_endpoints(&self, statuses: &ClusterStatuses) -> Vec<FailingEndpoint> {
+        clusters::failing_endpoints(statuses, self.node, self.history, self.clock)
+    }
+
+    /// Fetches the counters, and compares them with the previous sample.
+    async fn counters(&self, admin: &mut AdminConnection, statuses: &ClusterStatuses) -> Result<Counters, String> {
+        let totals = CounterTotals::fetch(admin).await?;
+        let mut history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
+        Ok(history.counters.compare(self.node, &totals, statuses, self.clock.now()))
+    }
+
+    /// The clusters for which one sample doesn't show whether an endpoint is failing.
+    fn unsure_clusters(
+        &self,
+        selection: &ClusterSelection,
+        statuses: &ClusterStatuses,
+        failing: &[FailingEndpoint],
+    ) -> BTreeSet<String> {
+        let is_mixed = |cluster: &str| clusters::is_mixed(statuses, self.node, cluster, self.history);
+        let mut unsure: Vec<&str> = Vec::new();
+
+        // Requests that bypass a failing rate limit service succeed, so only its counters show the failure.
+        if is_mixed(rate_limit_service::CLUSTER) {
+            unsure.push(rate_limit_service::CLUSTER);
+        }
+        // Likewise, retries hide an endpoint that has begun to fail.
+        if let ClusterSelection::Named(names) = selection {
+            for name in names {
+                if RuleId::parse(name).is_some() && statuses.addresses(name).count() > 1 && is_mixed(name) {
+                    unsure.push(name);
+                }
+            }
+        }
+        for endpoint in failing {
+            if matches!(endpoint.what, EndpointFailure::MayRefuse { .. }) {
+                unsure.push(&endpoint.cluster);
+            }
+        }
+
+        unsure
+            .into_iter()
+            .take(MAX_NAMES_PER_QUERY)
+            .map(str::to_owned)
+            .collect()
+    }
+}
+
 /// The names of the route configurations that Envoy has loaded. Returns just `served` if it has all of those.
-async fn loaded_routes(admin: &mut AdminConnection, served: &[Arc<str>]) -> Result<Vec<String>, String> {
+async fn loaded_route_configurations(admin: &mut AdminConnection, served: &[Arc<str>]) -> Result<Vec<String>, String> {
     if (1..=MAX_NAMES_PER_QUERY).contains(&served.len()) {
         let path = by_name(ROUTE_VERSIONS, served.iter().map(AsRef::as_ref));
-        if admin
-            .json::<ConfigDump>(&path)
-            .await
-            .is_ok_and(|found| found.count() == served.len())
+        // This is only a shortcut. If it fails, the full request below succeeds or reports the error.
+        if let Ok(found) = admin.json::<ConfigDump>(&path).await
+            && found.count() == served.len()
         {
             return Ok(served.iter().map(ToString::to_string).collect());
         }
     }
-    let all: ConfigDump = admin.json(ROUTES).await?;
-    Ok(all.route_configurations())
+    let dump: ConfigDump = admin.json(ROUTES).await?;
+    Ok(dump.route_configurations())
+}
+
+/// The `loaded` route configurations that are earlier versions of `served` ones that Envoy doesn't have yet.
+fn outdated_route_configurations<'l>(loaded: &'l [String], served: &[Arc<str>]) -> Vec<&'l str> {
+    let mut missing: Vec<&str> = Vec::new();
+    for name in served {
+        if !loaded.iter().any(|loaded_name| *loaded_name == **name) {
+            missing.push(plain_name(name));
+        }
+    }
+    let loaded = loaded.iter().map(String::as_str);
+    loaded.filter(|name| missing.contains(&plain_name(name))).collect()
+}
+
+/// When the selected clusters were last updated. The dump is empty unless a few clusters are selected by name.
+async fn cluster_update_times(admin: &mut AdminConnection, selection: &ClusterSelection) -> Result<ConfigDump, String> {
+    match selection {
+        ClusterSelection::Named(names) if (1..=MAX_NAMES_PER_QUERY).contains(&names.len()) => {
+            let path = by_name(CLUSTER_UPDATE_TIMES, names.iter().map(String::as_str));
+            admin.json(&path).await
+        }
+        _ => Ok(ConfigDump::default()),
+    }
 }
 
 #[cfg(test)]
@@ -241,7 +286,10 @@ mod tests {
             facts.endpoints.get("cart"),
             Some(&EndpointCount { healthy: 1, total: 1 })
         );
-        assert_eq!(facts.counters.scripts.get("http-80").map(|it| it.errors), Some(3));
+        assert_eq!(
+            facts.counters.scripts.get("http-80").map(|period| period.errors),
+            Some(3)
+        );
         // A second sample shows that the failures came after the successes.
         let dead = facts.ailing.first().unwrap();
         assert!(

@@ -13,7 +13,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;
 
 use super::EvidenceSources;
-use super::admin::AdminConnection;
+use crate::infra::admin_client::AdminConnection;
 
 /// A fleet and one of its proxies; an empty name means all of them.
 type ProxySelector = (Arc<str>, String);
@@ -54,17 +54,17 @@ impl LogLevelOverrides {
         levels: BTreeMap<String, String>,
         after: Duration,
     ) -> LevelResponses {
-        let changes = self.clone();
-        let made = self.tasks.spawn(async move {
+        let overrides = self.clone();
+        let task = self.tasks.spawn(async move {
             let (ir_key, proxy) = &selector;
-            let responses = evidence.levels(&outcome, ir_key, selected_proxy(proxy), &levels).await;
+            let (changed, unresponsive) = evidence.levels(&outcome, ir_key, selected_proxy(proxy), &levels).await;
             // A proxy that didn't respond may still have applied the change.
-            if !responses.0.is_empty() || changes.seconds_left(ir_key, proxy).is_none() {
-                changes.schedule_revert(evidence, outcome, selector, after);
+            if !changed.is_empty() || overrides.seconds_left(ir_key, proxy).is_none() {
+                overrides.schedule_revert(evidence, outcome, selector, after);
             }
-            responses
+            (changed, unresponsive)
         });
-        made.await.unwrap_or_default()
+        task.await.unwrap_or_default()
     }
 
     /// Schedules the revert for the proxies of `selector`, replacing any earlier schedule.
@@ -85,11 +85,8 @@ impl LogLevelOverrides {
             }
             let (ir_key, proxy) = &target;
             let levels = configured_levels(&outcome, ir_key);
-            for UnresponsiveProxy { proxy, why } in evidence
-                .levels(&outcome, ir_key, selected_proxy(proxy), &levels)
-                .await
-                .1
-            {
+            let (_, unresponsive) = evidence.levels(&outcome, ir_key, selected_proxy(proxy), &levels).await;
+            for UnresponsiveProxy { proxy, why } in unresponsive {
                 tracing::warn!(proxy, "can't restore the proxy's log level: {why}");
             }
             pending.lock().unwrap_or_else(PoisonError::into_inner).remove(&target);
@@ -111,8 +108,9 @@ impl LogLevelOverrides {
     /// The seconds until a proxy's override is reverted.
     pub fn seconds_left(&self, ir_key: &Arc<str>, proxy: &str) -> Option<u64> {
         let pending = self.lock();
-        let of = |proxy: &str| pending.get(&(Arc::clone(ir_key), proxy.to_owned()));
-        let (until, _) = of(proxy).or_else(|| of(""))?;
+        let for_proxy = pending.get(&(Arc::clone(ir_key), proxy.to_owned()));
+        let for_fleet = pending.get(&(Arc::clone(ir_key), String::new()));
+        let (until, _) = for_proxy.or(for_fleet)?;
         Some(until.saturating_duration_since(Instant::now()).as_secs())
     }
 
@@ -122,19 +120,18 @@ impl LogLevelOverrides {
 }
 
 /// The selected proxy; `None` for all proxies.
-fn selected_proxy(proxy: &str) -> Option<&str> {
+pub(crate) fn selected_proxy(proxy: &str) -> Option<&str> {
     Some(proxy).filter(|proxy| !proxy.is_empty())
 }
 
 /// The configured log levels of a fleet's proxies, without overrides.
 pub fn configured_levels(outcome: &PipelineOutput, ir_key: &str) -> BTreeMap<String, String> {
-    let infra = outcome
-        .translation
-        .infra()
-        .find(|(key, _)| ***key == *ir_key)
-        .map(|(_, infra)| infra);
-    let proxy = infra.and_then(|infra| infra.proxy.as_ref()?.config.as_ref());
-    configured(&log_levels(&proxy.map(|proxy| proxy.spec.clone()).unwrap_or_default()))
+    let fleet = outcome.translation.infra().find(|(key, _)| ***key == *ir_key);
+    let envoy_proxy = fleet.and_then(|(_, infra)| infra.proxy.as_ref()?.config.as_ref());
+    let spec = envoy_proxy
+        .map(|envoy_proxy| envoy_proxy.spec.clone())
+        .unwrap_or_default();
+    configured(&log_levels(&spec))
 }
 
 impl EvidenceSources {
@@ -146,22 +143,26 @@ impl EvidenceSources {
         proxy: Option<&str>,
         change: &BTreeMap<String, String>,
     ) -> LevelResponses {
-        let wanted = configured_levels(outcome, ir_key);
-        let configured = &wanted;
-        let ask = |mut admin: AdminConnection| async move {
+        let configured = &configured_levels(outcome, ir_key);
+        let change_and_read = |mut admin: AdminConnection| async move {
             for path in requests(change)? {
                 admin.post(&path).await?;
             }
-            Ok(overridden_loggers(&admin.post("/logging").await?, configured))
+            let loggers = admin.post("/logging").await?;
+            Ok(overridden_loggers(&loggers, configured))
         };
-        let (responses, silent) = self.query_each(outcome, ir_key, proxy, ask).await;
-        let default = wanted.get("").cloned().unwrap_or_default();
-        let levels = |(proxy, others)| ProxyLevels {
-            proxy,
-            configured: default.clone(),
-            others,
-            resets_in_seconds: None,
-        };
-        (responses.into_iter().map(levels).collect(), silent)
+        let (responses, unresponsive) = self.query_each(outcome, ir_key, proxy, change_and_read).await;
+
+        let default_level = configured.get("").cloned().unwrap_or_default();
+        let mut levels = Vec::new();
+        for (proxy, others) in responses {
+            levels.push(ProxyLevels {
+                proxy,
+                configured: default_level.clone(),
+                others,
+                resets_in_seconds: None,
+            });
+        }
+        (levels, unresponsive)
     }
 }

@@ -59,12 +59,13 @@ impl EvidenceSources {
     /// # Errors
     /// Why there are none.
     pub async fn log_files(&self, outcome: &PipelineOutput, ir_key: &Arc<str>) -> Result<Vec<ProxyLogReader>, String> {
-        let proxies = self.reachable(outcome, ir_key).await?.into_iter();
-        let files = proxies.filter_map(|(proxy, way)| match way {
-            ReachableProxy::Local { admin, log } => Some(ProxyLogReader::new(proxy, admin, log)),
-            ReachableProxy::Pod { .. } => None,
-        });
-        Ok(files.collect())
+        let mut readers = Vec::new();
+        for (name, proxy) in self.reachable(outcome, ir_key).await? {
+            if let ReachableProxy::Local { admin, log } = proxy {
+                readers.push(ProxyLogReader::new(name, admin, log));
+            }
+        }
+        Ok(readers)
     }
 }
 
@@ -81,54 +82,70 @@ impl ProxyLogReader {
 
     /// Streams the last `tail` lines and, with `follow`, new lines as they are written.
     pub fn read(self, tail: usize, follow: bool) -> impl Stream<Item = Result<LogLines, String>> + Send {
-        let first = stream::once(async move {
-            let mut file = self;
-            let mut lines = file.read_new_lines().await;
-            if let Ok(lines) = &mut lines {
-                lines.lines.drain(..lines.lines.len().saturating_sub(tail));
-            }
-            (file, lines)
-        });
-        first.flat_map(move |(file, lines)| {
-            let later = stream::unfold(file, |mut file| async move {
-                file.clock.sleep(POLL_INTERVAL).await;
-                let lines = file.read_new_lines().await;
-                Some((lines, file))
-            });
-            let later = later.filter(|lines| {
-                let is_news = !matches!(lines, Ok(lines) if lines.lines.is_empty());
-                std::future::ready(is_news)
-            });
-            stream::once(std::future::ready(lines)).chain(later.take(if follow { usize::MAX } else { 0 }))
+        let first_read = stream::once(self.read_tail(tail));
+        first_read.flat_map(move |(reader, first_lines)| {
+            let later_batches = if follow { usize::MAX } else { 0 };
+            stream::iter([first_lines]).chain(reader.follow().take(later_batches))
         })
     }
 
-    /// The complete lines written since the last read.
+    /// Reads the last `tail` lines. It also returns the reader, which continues after them.
+    async fn read_tail(mut self, tail: usize) -> (Self, Result<LogLines, String>) {
+        let mut result = self.read_new_lines().await;
+        if let Ok(batch) = &mut result {
+            let excess = batch.lines.len().saturating_sub(tail);
+            batch.lines.drain(..excess);
+        }
+        (self, result)
+    }
+
+    /// Polls the log without end, and yields new lines and errors.
+    fn follow(self) -> impl Stream<Item = Result<LogLines, String>> + Send {
+        stream::unfold(self, |mut reader| async move {
+            loop {
+                reader.clock.sleep(POLL_INTERVAL).await;
+                match reader.read_new_lines().await {
+                    Ok(batch) if batch.lines.is_empty() => {}
+                    result => return Some((result, reader)),
+                }
+            }
+        })
+    }
+
+    /// Flushes Envoy's log, and returns the complete lines written since the last read.
     async fn read_new_lines(&mut self) -> Result<LogLines, String> {
         // If the flush fails, a later read gets the buffered lines.
         if self.admin.post("/reopen_logs").await.is_ok() {
             self.clock.sleep(FLUSH_DELAY).await;
         }
-        let read = async {
-            let mut file = tokio::fs::File::open(&self.path).await?;
-            let length = file.metadata().await?.len();
-            // A file that has shrunk was rotated, so read from the start.
-            let from =
-                if length < self.position { 0 } else { self.position }.max(length.saturating_sub(MAX_READ_BYTES));
-            file.seek(std::io::SeekFrom::Start(from)).await?;
-            let mut bytes = Vec::new();
-            file.take(MAX_READ_BYTES).read_to_end(&mut bytes).await?;
-            let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-            bytes.truncate(whole);
-            self.position = from + whole as u64;
-            Ok(String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect())
-        };
-        let lines: Result<Vec<String>, std::io::Error> = read.await;
-        let lines = lines.map_err(|error| format!("can't read {}: {error}", self.path.display()))?;
-        Ok(LogLines {
-            proxy: self.proxy.clone(),
-            lines,
-        })
+        match self.read_from_position().await {
+            Ok(lines) => Ok(LogLines {
+                proxy: self.proxy.clone(),
+                lines,
+            }),
+            Err(error) => Err(format!("can't read {}: {error}", self.path.display())),
+        }
+    }
+
+    /// Reads the complete lines after `position`, and moves it past them.
+    async fn read_from_position(&mut self) -> std::io::Result<Vec<String>> {
+        let mut file = tokio::fs::File::open(&self.path).await?;
+        let length = file.metadata().await?.len();
+        // A file that has shrunk was rotated, so read from the start.
+        let first_unread = if length < self.position { 0 } else { self.position };
+        let start = first_unread.max(length.saturating_sub(MAX_READ_BYTES));
+
+        let mut bytes = Vec::new();
+        file.seek(std::io::SeekFrom::Start(start)).await?;
+        file.take(MAX_READ_BYTES).read_to_end(&mut bytes).await?;
+
+        let end_of_last_line = bytes
+            .iter()
+            .rposition(|byte| *byte == b'\n')
+            .map_or(0, |index| index + 1);
+        bytes.truncate(end_of_last_line);
+        self.position = start + end_of_last_line as u64;
+        Ok(String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect())
     }
 }
 

@@ -1,6 +1,5 @@
 //! Gathers live evidence for API responses: snapshots, the ledger, and data from each Envoy's admin interface.
 
-mod admin;
 mod causes;
 mod clusters;
 mod counters;
@@ -9,6 +8,7 @@ mod envoy;
 pub mod levels;
 pub mod live;
 pub mod logs;
+mod name_filter;
 pub mod peers;
 pub mod pods;
 mod proxy;
@@ -17,7 +17,7 @@ pub mod resources;
 pub mod traffic;
 pub mod write_time;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -36,6 +36,7 @@ use self::envoy::{AdminQuery, MAX_CONCURRENT_QUERIES};
 use self::peers::{FleetProxy, PeerResponses, Peers};
 use self::pods::{ProxyPods, ReadyPods};
 use self::rate_limits::RateLimitStatus;
+use crate::infra::admin_client::AdminAddress;
 use crate::infra::host::guard_protocol::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
 use crate::infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
@@ -78,6 +79,24 @@ pub struct EvidenceSources {
     endpoint_history: Arc<Mutex<EndpointHistory>>,
     permits: Arc<Semaphore>,
     started: Instant,
+}
+
+/// What is gathered once for all fleets of a query.
+struct FleetInputs {
+    /// The proxies that are connected to any agent.
+    proxies: Vec<FleetProxy>,
+    /// A sentence for each agent whose proxies are missing.
+    gaps: Vec<String>,
+    ready_pods: ReadyPods,
+    host: Option<HostStatus>,
+}
+
+/// The proxies of one fleet, and what runs them.
+struct FleetState {
+    proxies: Vec<ProxyFacts>,
+    infra: MaybeKnown<InfraFacts>,
+    /// Why `proxies` may lack some, if it may.
+    incomplete: Option<String>,
 }
 
 impl EvidenceSources {
@@ -144,22 +163,22 @@ impl EvidenceSources {
         let Some(log) = &self.request_log else {
             return (None, Vec::new());
         };
-        let of_peers = async {
-            match self.peers.as_ref().filter(|_| !scope.fleets.is_empty()) {
-                Some(peers) => peers.query_all(Some(scope)).await,
-                None => PeerResponses::default(),
+        let query_peers = async {
+            match &self.peers {
+                Some(peers) if !scope.fleets.is_empty() => peers.query_all(Some(scope)).await,
+                _ => PeerResponses::default(),
             }
         };
-        let (mut all, PeerResponses { requests, gaps, .. }) = tokio::join!(log.read_after_flush(scope), of_peers);
-        requests
-            .into_iter()
-            .for_each(|(id, requests)| all.entry(id).or_default().merge(requests));
-        (Some(all), gaps)
+        let (mut requests, peer_responses) = tokio::join!(log.read_after_flush(scope), query_peers);
+        for (rule, peer_requests) in peer_responses.requests {
+            requests.entry(rule).or_default().merge(peer_requests);
+        }
+        (Some(requests), peer_responses.gaps)
     }
 
     /// How many rate limit services are connected to us.
     pub fn rate_limit_services(&self) -> usize {
-        self.rate_limits.as_ref().map_or(0, |it| it.connections.count())
+        self.rate_limits.as_ref().map_or(0, |status| status.connections.count())
     }
 
     /// The proxies that are connected to us.
@@ -179,14 +198,18 @@ impl EvidenceSources {
 
     /// Like `proxies`, with a sentence for each agent whose proxies are missing.
     async fn proxies_and_gaps(&self, concern: &EvidenceScope) -> (Vec<FleetProxy>, Vec<String>) {
-        let PeerResponses { mut proxies, gaps, .. } = match self.peers.as_ref().filter(|_| !concern.is_empty()) {
-            Some(peers) => peers.query_all(None).await,
-            None => PeerResponses::default(),
+        let PeerResponses { mut proxies, gaps, .. } = match &self.peers {
+            Some(peers) if !concern.is_empty() => peers.query_all(None).await,
+            _ => PeerResponses::default(),
         };
         proxies.extend(self.connected());
+
         // A proxy that has just switched agents is reported by both. Its newer stream is the one that it uses.
-        proxies.sort_by(|(of_a, a), (of_b, b)| (of_a, &a.node, b.connected_at).cmp(&(of_b, &b.node, a.connected_at)));
-        proxies.dedup_by(|(of_later, later), (of_first, first)| of_later == of_first && later.node == first.node);
+        proxies.sort_by(|(fleet_a, a), (fleet_b, b)| {
+            let newest_first = b.connected_at.cmp(&a.connected_at);
+            (fleet_a, &a.node).cmp(&(fleet_b, &b.node)).then(newest_first)
+        });
+        proxies.dedup_by(|(fleet_a, a), (fleet_b, b)| fleet_a == fleet_b && a.node == b.node);
         (proxies, gaps)
     }
 
@@ -200,7 +223,7 @@ impl EvidenceSources {
     ) -> LiveEvidence {
         let rate_limits = async {
             match &self.rate_limits {
-                Some(known) => Some(known.facts().await),
+                Some(status) => Some(status.facts().await),
                 None => None,
             }
         };
@@ -209,6 +232,7 @@ impl EvidenceSources {
             rate_limits,
             self.requests_and_gaps(scope)
         );
+        // With a clock before 1970, the time is unknown.
         let now = std::time::UNIX_EPOCH
             .elapsed()
             .ok()
@@ -227,92 +251,101 @@ impl EvidenceSources {
     /// The evidence on each fleet in `concern`.
     async fn fleets(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> BTreeMap<Arc<str>, FleetEvidence> {
         let host = self.host.as_ref().map(|host| host.borrow().clone());
-        let ready = async {
+        let list_ready_pods = async {
             match &self.pods {
                 Some(pods) => pods.ready(outcome, concern.keys()).await,
                 None => ReadyPods::new(),
             }
         };
-        let ((all, gaps), ready) = tokio::join!(self.proxies_and_gaps(concern), ready);
-        let concerned = outcome
-            .snapshots
-            .iter()
-            .filter_map(|(key, made)| Some((key, made, concern.get(key)?)));
-        let fleets = concerned.map(|(key, snapshot, clusters)| {
-            let all = &all;
-            let gaps = &gaps;
-            let ready = ready.get(&**key);
-            let host = host.as_ref();
-            async move {
-                let of_fleet = all
-                    .iter()
-                    .filter(|(ir_key, _)| ir_key == key)
-                    .map(|(_, proxy)| proxy.clone());
-                let mut found: Vec<ProxyFacts> = of_fleet.collect();
-                let connected = found.len();
-                let routes = snapshot
-                    .table
-                    .of(ResourceType::Route)
-                    .iter()
-                    .map(|it| Arc::clone(&it.name))
-                    .collect();
-                let question = AdminQuery {
-                    clusters: clusters.clone(),
-                    routes,
-                };
-                let (infra, uncounted) = match (&self.remote, &self.pods) {
-                    // The number of remote proxies is unknown, so any agent may have more.
-                    (Some(remote), _) => (
-                        remote_infra(key, remote.borrow().as_deref(), &mut found),
-                        gaps.first().cloned(),
-                    ),
-                    (None, Some(pods)) => {
-                        let mut admin_facts = pods.query_fleet(outcome, key, &found, &question).await;
-                        found
-                            .iter_mut()
-                            .for_each(|proxy| proxy.admin = admin_facts.remove(&proxy.node));
-                        let infra = pods.infra_with_remedy(outcome, key);
-                        found.extend(pods::not_connected(ready, &infra, &found));
-                        let uncounted = match &infra {
-                            MaybeKnown::Unknown(why) if ready.is_none() && connected > 0 => Some(why.clone()),
-                            _ => none_connected(connected, found.len(), gaps),
-                        };
-                        (infra, uncounted)
-                    }
-                    (None, None) => {
-                        let admin_facts = match host {
-                            Some(host) if *clusters != ClusterSelection::Unasked => {
-                                self.query_local_envoy(host, key, &question).await
-                            }
-                            _ => None,
-                        };
-                        let unknown =
-                            || MaybeKnown::unknown("the agent does not manage this proxy, so it can't query it");
-                        found.iter_mut().for_each(|proxy| {
-                            proxy.admin = Some(admin_facts.clone().unwrap_or_else(unknown));
-                        });
-                        found.extend(
-                            admin_facts
-                                .iter()
-                                .filter(|_| connected == 0)
-                                .map(disconnected_local_envoy),
-                        );
-                        (host_infra(key, host), None)
-                    }
-                };
-                let why = self.reconnect_note(connected, &infra).or(uncounted);
-                let proxies = why.map_or(MaybeKnown::Is(found), MaybeKnown::Unknown);
-                (
-                    Arc::clone(key),
-                    FleetEvidence {
-                        snapshot: self.snapshot(key, snapshot),
-                        proxies,
-                        infra,
-                    },
-                )
+        let ((proxies, gaps), ready_pods) = tokio::join!(self.proxies_and_gaps(concern), list_ready_pods);
+        let inputs = FleetInputs {
+            proxies,
+            gaps,
+            ready_pods,
+            host,
+        };
+
+        let mut queries = Vec::new();
+        for (key, snapshot) in &outcome.snapshots {
+            if let Some(clusters) = concern.get(key) {
+                queries.push(self.fleet(outcome, key, snapshot, clusters, &inputs));
             }
-        });
-        futures::future::join_all(fleets).await.into_iter().collect()
+        }
+        futures::future::join_all(queries).await.into_iter().collect()
+    }
+
+    /// The evidence on the fleet `key`, with that key.
+    async fn fleet(
+        &self,
+        outcome: &PipelineOutput,
+        key: &Arc<str>,
+        snapshot: &pipeline::Snapshot,
+        clusters: &ClusterSelection,
+        inputs: &FleetInputs,
+    ) -> (Arc<str>, FleetEvidence) {
+        let mut connected = Vec::new();
+        for (fleet, proxy) in &inputs.proxies {
+            if fleet == key {
+                connected.push(proxy.clone());
+            }
+        }
+        let connected_count = connected.len();
+        let routes = snapshot.table.of(ResourceType::Route);
+        let query = AdminQuery {
+            clusters: clusters.clone(),
+            routes: routes.iter().map(|route| Arc::clone(&route.name)).collect(),
+        };
+
+        let FleetState {
+            proxies,
+            infra,
+            incomplete,
+        } = match (&self.remote, &self.pods) {
+            (Some(remote), _) => remote_fleet(remote, key, connected, &inputs.gaps),
+            (None, Some(pods)) => pod_fleet(pods, outcome, key, connected, &query, inputs).await,
+            (None, None) => self.host_fleet(inputs.host.as_ref(), key, connected, &query).await,
+        };
+
+        let proxies = match self.reconnect_note(connected_count, &infra).or(incomplete) {
+            Some(why) => MaybeKnown::Unknown(why),
+            None => MaybeKnown::Is(proxies),
+        };
+        let evidence = FleetEvidence {
+            snapshot: self.snapshot(key, snapshot),
+            proxies,
+            infra,
+        };
+        (Arc::clone(key), evidence)
+    }
+
+    /// The state of a fleet outside a cluster, given its connected `proxies`.
+    async fn host_fleet(
+        &self,
+        host: Option<&HostStatus>,
+        key: &str,
+        mut proxies: Vec<ProxyFacts>,
+        query: &AdminQuery,
+    ) -> FleetState {
+        let admin = match host {
+            Some(host) if query.clusters != ClusterSelection::Unasked => self.query_local_envoy(host, key, query).await,
+            _ => None,
+        };
+        if proxies.is_empty() {
+            if let Some(admin) = admin {
+                proxies.push(disconnected_local_envoy(admin));
+            }
+        } else {
+            let admin = admin
+                .unwrap_or_else(|| MaybeKnown::unknown("the agent does not manage this proxy, so it can't query it"));
+            for proxy in &mut proxies {
+                proxy.admin = Some(admin.clone());
+            }
+        }
+        FleetState {
+            proxies,
+            infra: host_infra(key, host),
+            incomplete: None,
+        }
     }
 
     /// Why having no connected proxy is inconclusive: the agent has just started, and proxies are still reconnecting.
@@ -330,22 +363,17 @@ impl EvidenceSources {
         &self,
         host: &HostStatus,
         key: &str,
-        question: &AdminQuery,
+        query: &AdminQuery,
     ) -> Option<MaybeKnown<AdminFacts>> {
-        let fleet = host.fleets.get(key)?;
-        let instances = || fleet.values().filter(|instance| instance.state.admin.is_some());
-        let instance = instances()
-            .find(|instance| instance.ready)
-            .or_else(|| instances().next());
-        let Some(address) = instance.and_then(|instance| instance.state.admin.as_ref()) else {
+        let Some(address) = local_admin_address(host.fleets.get(key)?) else {
             return Some(MaybeKnown::unknown("Envoy is not running yet"));
         };
-        let asked = async {
-            let _room = self.permits.acquire().await;
+        let response = async {
+            let _permit = self.permits.acquire().await;
             let stream = address.connect().await.map_err(|error| error.to_string())?;
-            envoy::query_admin(stream, key, question, &self.endpoint_history, &Clock::System).await
+            envoy::query_admin(stream, key, query, &self.endpoint_history, &Clock::System).await
         };
-        let facts = match tokio::time::timeout(ADMIN_TIMEOUT, asked).await {
+        let facts = match tokio::time::timeout(ADMIN_TIMEOUT, response).await {
             Ok(Ok(facts)) => MaybeKnown::Is(facts),
             Ok(Err(why)) => MaybeKnown::unknown(format!("can't query Envoy's admin interface at {address}: {why}")),
             Err(_) => MaybeKnown::unknown(format!(
@@ -365,6 +393,62 @@ impl EvidenceSources {
             held_back: made.stale_reason(),
         })
     }
+}
+
+/// The state of a fleet that a remote provider runs, given its connected `proxies`.
+fn remote_fleet(remote: &RemoteStatus, key: &str, mut proxies: Vec<ProxyFacts>, gaps: &[String]) -> FleetState {
+    let infra = remote_infra(key, remote.borrow().as_deref(), &mut proxies);
+    // The number of remote proxies is unknown, so any agent that didn't respond may have more.
+    let incomplete = gaps.first().cloned();
+    FleetState {
+        proxies,
+        infra,
+        incomplete,
+    }
+}
+
+/// The state of a fleet of pods, given its connected `proxies`. It adds the ready pods that aren't connected.
+async fn pod_fleet(
+    pods: &ProxyPods,
+    outcome: &PipelineOutput,
+    key: &str,
+    mut proxies: Vec<ProxyFacts>,
+    query: &AdminQuery,
+    inputs: &FleetInputs,
+) -> FleetState {
+    let mut admin_facts = pods.query_fleet(outcome, key, &proxies, query).await;
+    for proxy in &mut proxies {
+        proxy.admin = admin_facts.remove(&proxy.node);
+    }
+
+    let connected = proxies.len();
+    let ready: Option<&BTreeSet<String>> = inputs.ready_pods.get(key);
+    let infra = pods.infra_with_remedy(outcome, key);
+    proxies.extend(pods::not_connected(ready, &infra, &proxies));
+
+    let incomplete = match &infra {
+        // Neither the names of the ready pods nor their number is known.
+        MaybeKnown::Unknown(why) if ready.is_none() && connected > 0 => Some(why.clone()),
+        _ => none_connected(connected, proxies.len(), &inputs.gaps),
+    };
+    FleetState {
+        proxies,
+        infra,
+        incomplete,
+    }
+}
+
+/// The admin address of the fleet's ready Envoy on this host, or else of any that has one.
+fn local_admin_address(fleet: &FleetStatus) -> Option<&AdminAddress> {
+    let mut not_ready = None;
+    for instance in fleet.values() {
+        let Some(address) = &instance.state.admin else { continue };
+        if instance.ready {
+            return Some(address);
+        }
+        not_ready = not_ready.or(Some(address));
+    }
+    not_ready
 }
 
 /// The ledger's facts about a proxy that is connected to the agent named `agent`.
@@ -397,6 +481,7 @@ fn proxy_facts(delivery: &NodeDelivery, agent: &str, now: SystemTime) -> ProxyFa
     }
 }
 
+/// The age of `then`; 0 if the clock was set back since.
 fn seconds_since(then: SystemTime, now: SystemTime) -> u64 {
     now.duration_since(then).map(|age| age.as_secs()).unwrap_or_default()
 }
@@ -409,7 +494,7 @@ fn reconnect_explanation(
     running: Duration,
     reconnect_time: Duration,
 ) -> Option<String> {
-    let nobody_can = matches!(
+    let no_proxy_can_run = matches!(
         infra,
         MaybeKnown::Is(InfraFacts {
             trouble: Some(_),
@@ -417,18 +502,22 @@ fn reconnect_explanation(
             ..
         })
     );
-    (connected == 0 && running < reconnect_time && !nobody_can).then(|| {
-        let more = reconnect_time.saturating_sub(running).as_secs().max(1);
-        format!(
-            "the agent started {} s ago and its proxies should reconnect within {more} s: try again then",
-            running.as_secs()
-        )
-    })
+    if connected > 0 || running >= reconnect_time || no_proxy_can_run {
+        return None;
+    }
+    let remaining = reconnect_time.saturating_sub(running).as_secs().max(1);
+    Some(format!(
+        "the agent started {} s ago and its proxies should reconnect within {remaining} s: try again then",
+        running.as_secs()
+    ))
 }
 
 /// Why nothing is known about a fleet that has `ready` proxies, if none is `connected`. `gaps` are the agents that
 /// didn't respond.
 fn none_connected(connected: usize, ready: usize, gaps: &[String]) -> Option<String> {
+    if connected > 0 || ready == 0 {
+        return None;
+    }
     let proxies = if ready == 1 {
         "1 proxy is ready and not".to_owned()
     } else {
@@ -437,79 +526,72 @@ fn none_connected(connected: usize, ready: usize, gaps: &[String]) -> Option<Str
     let next = gaps
         .first()
         .map_or("check that proxies can reach the agent's xDS port", String::as_str);
-    (connected == 0 && ready > 0).then(|| format!("{proxies} connected to an agent replica that responds: {next}"))
+    Some(format!("{proxies} connected to an agent replica that responds: {next}"))
 }
 
 /// An Envoy that runs on this host and isn't connected.
-fn disconnected_local_envoy(admin: &MaybeKnown<AdminFacts>) -> ProxyFacts {
-    let node = "the local Envoy".to_owned();
+fn disconnected_local_envoy(admin: MaybeKnown<AdminFacts>) -> ProxyFacts {
     ProxyFacts {
-        node,
-        admin: Some(admin.clone()),
+        node: "the local Envoy".to_owned(),
+        admin: Some(admin),
         ..ProxyFacts::default()
     }
 }
 
+/// The ledger's facts about the resources of one `kind` at one proxy.
 fn delivery_facts(kind: ResourceType, delivery: &TypeDelivery, now: SystemTime) -> Delivery {
-    Delivery {
-        kind,
-        sent: delivery.sent.as_ref().map(|sent| sent.version.clone()),
-        acked: delivery
-            .acknowledged
-            .as_ref()
-            .map(|acknowledged| acknowledged.version.clone()),
-        acked_seconds: delivery
-            .acknowledged
-            .as_ref()
-            .map(|acknowledged| seconds_since(acknowledged.at, now)),
-        rejected: delivery.rejected.as_ref().map(|rejected| ProxyRejection {
+    let acknowledged = delivery.acknowledged.as_ref();
+    let rejected = delivery.rejected.as_ref().map(|rejected| {
+        let resources = rejected.resources.iter().map(|resource| RejectedResource {
+            name: resource.name.to_string(),
+            error: resource.text.to_string(),
+        });
+        ProxyRejection {
             version: rejected.version.clone(),
             error: rejected.text.clone(),
             seconds_ago: seconds_since(rejected.at, now),
-            resources: rejected
-                .resources
-                .iter()
-                .map(|resource| RejectedResource {
-                    name: resource.name.to_string(),
-                    error: resource.text.to_string(),
-                })
-                .collect(),
-        }),
-        held: delivery
-            .held
-            .iter()
-            .map(|held| PendingUpdate {
-                name: held.name.to_string(),
-                because: held.because.clone(),
-            })
-            .collect(),
-        passages: delivery
-            .timings
-            .iter()
-            .map(|it| ResponseTiming {
-                version: it.version.clone(),
-                sent: milliseconds(it.sent),
-                acked: it.acknowledged.map(milliseconds),
-            })
-            .collect(),
+            resources: resources.collect(),
+        }
+    });
+    let held = delivery.held.iter().map(|held| PendingUpdate {
+        name: held.name.to_string(),
+        because: held.because.clone(),
+    });
+    let timings = delivery.timings.iter().map(|timing| ResponseTiming {
+        version: timing.version.clone(),
+        sent: milliseconds(timing.sent),
+        acked: timing.acknowledged.map(milliseconds),
+    });
+
+    Delivery {
+        kind,
+        sent: delivery.sent.as_ref().map(|sent| sent.version.clone()),
+        acked: acknowledged.map(|ack| ack.version.clone()),
+        acked_seconds: acknowledged.map(|ack| seconds_since(ack.at, now)),
+        rejected,
+        held: held.collect(),
+        passages: timings.collect(),
     }
+}
+
+/// The problem of one of the fleet's Envoys on this host, or else why one of them keeps exiting.
+fn host_trouble(fleet: &FleetStatus) -> Option<String> {
+    if let Some(problem) = fleet.values().find_map(|instance| instance.problem.clone()) {
+        return Some(problem);
+    }
+    let failing = fleet
+        .values()
+        .find(|instance| instance.state.phase == Phase::BackingOff)?;
+    failing.state.last_exit.clone()
 }
 
 fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
     let Some(host) = host else {
         return MaybeKnown::unknown("the agent does not manage these proxies");
     };
-    let nothing = FleetStatus::new();
-    let fleet = host.fleets.get(key).unwrap_or(&nothing);
-    let trouble = fleet
-        .values()
-        .find_map(|instance| instance.problem.clone())
-        .or_else(|| {
-            let failing = fleet
-                .values()
-                .find(|instance| instance.state.phase == Phase::BackingOff);
-            failing.and_then(|instance| instance.state.last_exit.clone())
-        });
+    let no_instances = FleetStatus::new();
+    let fleet = host.fleets.get(key).unwrap_or(&no_instances);
+    let trouble = host_trouble(fleet);
     MaybeKnown::Is(InfraFacts {
         wanted: 1,
         ready: fleet.values().filter(|instance| instance.ready).count().min(1),
@@ -523,25 +605,27 @@ fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
 
 /// The state of a fleet that a remote provider runs. The agent can't query its `proxies`, and notes the reason on each.
 fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [ProxyFacts]) -> MaybeKnown<InfraFacts> {
-    let why = match results.map(|results| results.get(key)) {
-        Some(Some(Err(error))) if proxies.is_empty() => {
-            return MaybeKnown::Is(InfraFacts {
-                wanted: 1,
-                trouble: Some(error.clone()),
-                ..InfraFacts::default()
-            });
-        }
-        Some(Some(Err(error))) => error.as_str(),
-        Some(Some(Ok(()))) => "a remote infrastructure provider manages this proxy, so the agent can't query it",
-        Some(None) => UNCONFIRMED,
+    let why = match results {
+        Some(results) => match results.get(key) {
+            Some(Err(error)) if proxies.is_empty() => {
+                return MaybeKnown::Is(InfraFacts {
+                    wanted: 1,
+                    trouble: Some(error.clone()),
+                    ..InfraFacts::default()
+                });
+            }
+            Some(Err(error)) => error.as_str(),
+            Some(Ok(())) => "a remote infrastructure provider manages this proxy, so the agent can't query it",
+            None => UNCONFIRMED,
+        },
         None => {
             "this agent replica has no response from the remote infrastructure provider: see the Gateway's Programmed \
              condition"
         }
     };
-    proxies
-        .iter_mut()
-        .for_each(|proxy| proxy.admin = Some(MaybeKnown::unknown(why)));
+    for proxy in proxies {
+        proxy.admin = Some(MaybeKnown::unknown(why));
+    }
     MaybeKnown::unknown(why)
 }
 

@@ -20,8 +20,9 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
 use tonic::Request;
-use tonic::transport::Endpoint;
+use tonic::transport::{Channel, Endpoint};
 
+use super::pods::is_ready;
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::generate::SERVICE;
 use crate::tls::client::{Trust, authorities, client};
@@ -59,7 +60,32 @@ impl PeerResponses {
         }
     }
 
-    fn merged(mut self, other: Self) -> Self {
+    /// Decodes the response of one agent.
+    fn decode(response: ConnectedResponse) -> anyhow::Result<Self> {
+        let ConnectedResponse {
+            proxies: encoded_proxies,
+            rate_limit_services,
+            requests,
+        } = response;
+        let mut proxies = Vec::new();
+        for proxy in encoded_proxies {
+            proxies.push((proxy.ir_key.into(), serde_json::from_slice(&proxy.facts)?));
+        }
+        Ok(Self {
+            proxies,
+            rate_limit_services: usize::try_from(rate_limit_services)?,
+            // An agent without a request log sends none.
+            requests: if requests.is_empty() {
+                Vec::new()
+            } else {
+                serde_json::from_slice(&requests)?
+            },
+            is_complete: true,
+            gaps: Vec::new(),
+        })
+    }
+
+    fn merge(&mut self, other: Self) {
         let Self {
             proxies,
             rate_limit_services,
@@ -72,7 +98,6 @@ impl PeerResponses {
         self.requests.extend(requests);
         self.is_complete &= is_complete;
         self.gaps.extend(gaps);
-        self
     }
 }
 
@@ -123,8 +148,10 @@ impl Peers {
     /// and its proxies stay unknown.
     pub async fn responses(&self) -> PeerResponses {
         let cached = self.cache.lock().unwrap_or_else(PoisonError::into_inner).clone();
-        if let Some((_, known)) = cached.filter(|(at, _)| at.elapsed() < CACHE_TTL) {
-            return known;
+        if let Some((at, responses)) = cached
+            && at.elapsed() < CACHE_TTL
+        {
+            return responses;
         }
         let found = self.query_all(None).await;
         *self.cache.lock().unwrap_or_else(PoisonError::into_inner) = Some((Instant::now(), found.clone()));
@@ -134,30 +161,35 @@ impl Peers {
     /// Like `responses`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK
     /// and the last request.
     pub(super) async fn query_all(&self, scope: Option<&RequestScope>) -> PeerResponses {
-        let why = match tokio::time::timeout(QUERY_TIMEOUT, self.replicas()).await {
-            Ok(Ok(replicas)) => {
-                let each = join_all(replicas.iter().map(|replica| self.query_replica(replica, scope))).await;
-                return each.into_iter().fold(
-                    PeerResponses {
-                        is_complete: true,
-                        ..PeerResponses::default()
-                    },
-                    PeerResponses::merged,
-                );
+        let replicas = match self.replicas().await {
+            Ok(replicas) => replicas,
+            Err(why) => {
+                tracing::warn!(error = why, "can't discover the other agent replicas");
+                return PeerResponses::missing(format!("the agent can't list its other replicas: {why}"));
             }
-            Ok(Err(error)) => error.to_string(),
-            Err(_) => format!("the API server did not respond within {} s", QUERY_TIMEOUT.as_secs()),
         };
-        tracing::warn!(error = why, "can't discover the other agent replicas");
-        PeerResponses::missing(format!("the agent can't list its other replicas: {why}"))
+
+        let mut merged = PeerResponses {
+            is_complete: true,
+            ..PeerResponses::default()
+        };
+        for response in join_all(replicas.iter().map(|replica| self.query_replica(replica, scope))).await {
+            merged.merge(response);
+        }
+        merged
     }
 
-    async fn replicas(&self) -> Result<Vec<Replica>, kube::Error> {
+    async fn replicas(&self) -> Result<Vec<Replica>, String> {
         let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), &self.namespace);
-        let slices = slices
-            .list(&ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}")))
-            .await?;
-        Ok(other_replicas(&slices.items, &self.pod))
+        let params = ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"));
+        match tokio::time::timeout(QUERY_TIMEOUT, slices.list(&params)).await {
+            Ok(Ok(list)) => Ok(other_replicas(&list.items, &self.pod)),
+            Ok(Err(error)) => Err(error.to_string()),
+            Err(_) => Err(format!(
+                "the API server did not respond within {} s",
+                QUERY_TIMEOUT.as_secs()
+            )),
+        }
     }
 
     async fn query_replica(&self, Replica { name, address }: &Replica, scope: Option<&RequestScope>) -> PeerResponses {
@@ -174,70 +206,67 @@ impl Peers {
         PeerResponses::missing(format!("agent replica {name} {why}"))
     }
 
+    /// Calls `Connected` on the agent at `address`, with our service account's token.
     async fn connected(&self, address: &str, scope: Option<&RequestScope>) -> anyhow::Result<PeerResponses> {
-        let trusted = authorities(&TlsFiles::read(&self.certificates)?.authorities);
-        let tls = trusted.and_then(|trusted| client(Trust::Authorities(trusted), None, &[b"h2"]));
-        let tls = TlsConnector::from(Arc::new(tls.map_err(anyhow::Error::msg)?));
-        let tcp = TcpStream::connect((address, API_PORT)).await?;
-        tcp.set_nodelay(true)?;
-        let mut stream = Some(TokioIo::new(tls.connect(ServerName::try_from(SERVICE)?, tcp).await?));
-        let connector = tower::service_fn(move |_| {
-            std::future::ready(
-                stream
-                    .take()
-                    .ok_or_else(|| std::io::Error::other("the connection is closed")),
-            )
-        });
-        let channel = Endpoint::from_static("http://envoy-gateway")
-            .connect_with_connector(connector)
-            .await?;
-        let requests_of = scope.map(serde_json::to_vec).transpose()?.unwrap_or_default();
+        let channel = self.open_channel(address).await?;
+
+        let requests_of = match scope {
+            Some(scope) => serde_json::to_vec(scope)?,
+            None => Vec::new(),
+        };
         let mut request = Request::new(ConnectedRequest { requests_of });
         let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await?;
         request
             .metadata_mut()
             .insert("authorization", format!("Bearer {}", token.trim()).parse()?);
-        let answer = AgentClient::new(channel)
-            .max_decoding_message_size(64 << 20)
-            .connected(request)
-            .await?
-            .into_inner();
-        let ConnectedResponse {
-            proxies,
-            rate_limit_services,
-            requests,
-        } = answer;
-        let read = proxies
-            .into_iter()
-            .map(|proxy| Ok((proxy.ir_key.into(), serde_json::from_slice(&proxy.facts)?)));
-        Ok(PeerResponses {
-            proxies: read.collect::<anyhow::Result<_>>()?,
-            rate_limit_services: usize::try_from(rate_limit_services)?,
-            // An agent without a request log sends none.
-            requests: if requests.is_empty() {
-                Vec::new()
-            } else {
-                serde_json::from_slice(&requests)?
-            },
-            is_complete: true,
-            gaps: Vec::new(),
-        })
+
+        let mut agent = AgentClient::new(channel).max_decoding_message_size(64 << 20);
+        let response = agent.connected(request).await?;
+        PeerResponses::decode(response.into_inner())
+    }
+
+    /// A gRPC channel to the agent at `address`, whose certificate has to be from our CA.
+    async fn open_channel(&self, address: &str) -> anyhow::Result<Channel> {
+        let files = TlsFiles::read(&self.certificates)?;
+        let trusted = authorities(&files.authorities).map_err(anyhow::Error::msg)?;
+        let config = client(Trust::Authorities(trusted), None, &[b"h2"]).map_err(anyhow::Error::msg)?;
+
+        let tcp = TcpStream::connect((address, API_PORT)).await?;
+        tcp.set_nodelay(true)?;
+        let tls = TlsConnector::from(Arc::new(config))
+            .connect(ServerName::try_from(SERVICE)?, tcp)
+            .await?;
+
+        // The channel gets this one stream, and can't reconnect.
+        let mut stream = Some(TokioIo::new(tls));
+        let connector = tower::service_fn(move |_| {
+            let stream = stream
+                .take()
+                .ok_or_else(|| std::io::Error::other("the connection is closed"));
+            std::future::ready(stream)
+        });
+        Ok(Endpoint::from_static("http://envoy-gateway")
+            .connect_with_connector(connector)
+            .await?)
     }
 }
 
-/// The ready replicas, except for the pod `own`. A dual-stack Service lists each of them twice.
-fn other_replicas(slices: &[EndpointSlice], own: &str) -> Vec<Replica> {
-    let endpoints = slices.iter().flat_map(|slice| &slice.endpoints);
-    let ready = endpoints.filter(|it| it.conditions.as_ref().and_then(|conditions| conditions.ready) != Some(false));
-    let replicas = ready.filter_map(|endpoint| {
-        let address = endpoint.addresses.first()?.clone();
-        let pod = endpoint.target_ref.as_ref().and_then(|target| target.name.clone());
-        Some(Replica {
-            name: pod.unwrap_or_else(|| address.clone()),
-            address,
-        })
-    });
-    let mut replicas: Vec<Replica> = replicas.filter(|replica| replica.name != own).collect();
+/// The ready replicas, except for `own_pod`. A dual-stack Service lists each of them twice.
+fn other_replicas(slices: &[EndpointSlice], own_pod: &str) -> Vec<Replica> {
+    let mut replicas = Vec::new();
+    for endpoint in slices.iter().flat_map(|slice| &slice.endpoints) {
+        let Some(address) = endpoint.addresses.first() else {
+            continue;
+        };
+        let pod = endpoint.target_ref.as_ref().and_then(|target| target.name.as_ref());
+        let name = pod.unwrap_or(address);
+        if is_ready(endpoint) && name != own_pod {
+            replicas.push(Replica {
+                name: name.clone(),
+                address: address.clone(),
+            });
+        }
+    }
     replicas.sort_by(|a, b| a.name.cmp(&b.name));
     replicas.dedup_by(|later, first| later.name == first.name);
     replicas

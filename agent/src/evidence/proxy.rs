@@ -8,9 +8,8 @@ use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
 use tokio::net::TcpStream;
 
 use super::EvidenceSources;
-use super::admin::{AdminConnection, PortForward};
 use super::pods::{ADMIN_PORT, PodName, ProxyPods};
-use crate::infra::admin_client::AdminAddress;
+use crate::infra::admin_client::{AdminAddress, AdminConnection, PortForward};
 use crate::program::sockets::ByteStream;
 
 /// One proxy, and how it is reached.
@@ -35,52 +34,67 @@ impl EvidenceSources {
         outcome: &PipelineOutput,
         ir_key: &Arc<str>,
     ) -> Result<Vec<(String, ReachableProxy<'_>)>, String> {
-        if let Some(pods) = &self.pods {
-            let concern: EvidenceScope = [(Arc::clone(ir_key), ClusterSelection::Unasked)].into();
-            let namespace = pods
-                .namespace_of(outcome, ir_key)
-                .ok_or("the namespace of its proxies is unknown")?;
-            let of_fleet = self
-                .proxies(&concern)
-                .await
-                .into_iter()
-                .filter(|(key, _)| key == ir_key);
-            let proxy = |node: String| {
-                (
-                    node.clone(),
-                    ReachableProxy::Pod {
-                        pods,
-                        pod: (namespace.clone(), node),
-                    },
-                )
-            };
-            let mut found: Vec<_> = of_fleet.map(|(_, facts)| proxy(facts.node)).collect();
-            found.sort_by(|(a, _), (b, _)| a.cmp(b));
-            return if found.is_empty() {
-                Err("none of its proxies is connected".to_owned())
-            } else {
-                Ok(found)
-            };
+        match &self.pods {
+            Some(pods) => self.connected_pods(pods, outcome, ir_key).await,
+            None => Ok(vec![self.local_envoy(ir_key)?]),
         }
+    }
+
+    /// The pods of a fleet that are connected to any agent replica, sorted by name.
+    async fn connected_pods<'s>(
+        &self,
+        pods: &'s ProxyPods,
+        outcome: &PipelineOutput,
+        ir_key: &Arc<str>,
+    ) -> Result<Vec<(String, ReachableProxy<'s>)>, String> {
+        let namespace = pods
+            .namespace_of(outcome, ir_key)
+            .ok_or("the namespace of its proxies is unknown")?;
+        let concern: EvidenceScope = [(Arc::clone(ir_key), ClusterSelection::Unasked)].into();
+        let connected = self.proxies(&concern).await;
+
+        let mut proxies = Vec::new();
+        for (fleet, facts) in connected {
+            if fleet == *ir_key {
+                let pod = (namespace.clone(), facts.node.clone());
+                proxies.push((facts.node, ReachableProxy::Pod { pods, pod }));
+            }
+        }
+        if proxies.is_empty() {
+            return Err("none of its proxies is connected".to_owned());
+        }
+        proxies.sort_by(|(a, _), (b, _)| a.cmp(b));
+        Ok(proxies)
+    }
+
+    /// The ready Envoy of a fleet on this host, with its name.
+    fn local_envoy(&self, ir_key: &Arc<str>) -> Result<(String, ReachableProxy<'_>), String> {
         let host = self
             .host
             .as_ref()
             .ok_or("this agent does not manage the proxies, so it can't reach them")?;
         let host = host.borrow();
         let instances = host.fleets.get(&**ir_key).into_iter().flat_map(|fleet| fleet.values());
-        let instance = instances.filter(|instance| instance.ready).find_map(|instance| {
-            Some(ReachableProxy::Local {
-                admin: instance.state.admin.clone()?,
-                log: instance.log.clone(),
-            })
-        });
-        let connected = self
-            .connected()
-            .into_iter()
-            .find(|(key, _)| key == ir_key)
-            .map(|(_, facts)| facts.node);
-        let name = connected.unwrap_or_else(|| "the local Envoy".to_owned());
-        Ok(vec![(name, instance.ok_or("none of its Envoy processes is ready")?)])
+        for instance in instances {
+            if instance.ready
+                && let Some(admin) = &instance.state.admin
+            {
+                let proxy = ReachableProxy::Local {
+                    admin: admin.clone(),
+                    log: instance.log.clone(),
+                };
+                return Ok((self.local_envoy_name(ir_key), proxy));
+            }
+        }
+        Err("none of its Envoy processes is ready".to_owned())
+    }
+
+    /// The node ID of a fleet's Envoy on this host, or a description of it until it connects.
+    fn local_envoy_name(&self, ir_key: &Arc<str>) -> String {
+        match self.connected().into_iter().find(|(fleet, _)| fleet == ir_key) {
+            Some((_, facts)) => facts.node,
+            None => "the local Envoy".to_owned(),
+        }
     }
 }
 
@@ -91,6 +105,7 @@ impl ReachableProxy<'_> {
             Self::Local { .. } => {
                 let stream = TcpStream::connect(("127.0.0.1", port)).await;
                 let stream = stream.map_err(|error| format!("can't connect to local port {port}: {error}"))?;
+                // The address only helps to find the request in the access log.
                 let address = stream.local_addr().ok().map(|address| address.to_string());
                 Ok(ProxyConnection {
                     stream: Box::new(stream),

@@ -2,7 +2,7 @@
 
 use gateway_shared::reports::facts::evidence::{MaybeKnown, RateLimitFacts};
 
-use super::peers::{PeerResponses, Peers};
+use super::peers::Peers;
 use crate::rate_limit::connections::RateLimitConnections;
 
 /// Reports whether a rate limit service is connected to enforce global rate limits.
@@ -29,16 +29,14 @@ impl RateLimitStatus {
         if connected == 0
             && let Some(peers) = peers
         {
-            PeerResponses {
-                rate_limit_services: connected,
-                is_complete,
-                ..
-            } = peers.responses().await;
+            let responses = peers.responses().await;
+            connected = responses.rate_limit_services;
+            is_complete = responses.is_complete;
         }
         let connected = match connections.reconnect_grace() {
-            Some(more) if connected == 0 => MaybeKnown::unknown(format!(
+            Some(remaining) if connected == 0 => MaybeKnown::unknown(format!(
                 "the rate limit service may be reconnecting to the agent: try again in {} s",
-                more.as_secs().max(1)
+                remaining.as_secs().max(1)
             )),
             None if connected == 0 && !is_complete => MaybeKnown::unknown(
                 "the rate limit service may be connected to another agent replica, which is not responding: try \

@@ -19,8 +19,10 @@ use rustc_hash::FxHashMap;
 use serde_json::Value;
 
 use super::EvidenceSources;
-use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, by_name};
 use super::clusters;
+use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
+use super::proxy::ReachableProxy;
+use crate::infra::admin_client::AdminConnection;
 
 /// The timeout for all requests to one proxy, including the wait for a free slot.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(8);
@@ -102,63 +104,69 @@ impl EvidenceSources {
             "stats_sinks",
             "node.locality",
         ];
-        let path = format!(
-            "/config_dump?mask={}",
-            FIELDS.map(|field| format!("bootstrap.{field}")).join(",")
-        );
-        let path = path.as_str();
-        let ask = |mut admin: AdminConnection| async move {
+        let mask = FIELDS.map(|field| format!("bootstrap.{field}")).join(",");
+        let path = &format!("/config_dump?mask={mask}");
+        let fetch_bootstrap = |mut admin: AdminConnection| async move {
             let dump: Value = admin.json(path).await?;
             Ok(dump.pointer("/configs/0/bootstrap").cloned().unwrap_or_default())
         };
-        self.query_each(outcome, ir_key, proxy, ask).await
+        self.query_each(outcome, ir_key, proxy, fetch_bootstrap).await
     }
 
-    /// Runs `ask` on each proxy concurrently. Returns the results, and the proxies that failed.
+    /// Runs `query` concurrently on each proxy of a fleet, or on `only_proxy`. Returns the results, and the proxies
+    /// that failed.
     pub(super) async fn query_each<T, F, A>(
         &self,
         outcome: &PipelineOutput,
         ir_key: &Arc<str>,
-        named: Option<&str>,
-        ask: F,
+        only_proxy: Option<&str>,
+        query: F,
     ) -> (Vec<(String, T)>, Vec<UnresponsiveProxy>)
     where
         F: Fn(AdminConnection) -> A,
         A: Future<Output = Result<T, String>>,
     {
-        let mut proxies = match self.reachable(outcome, ir_key).await {
+        let proxies = match self.reachable(outcome, ir_key).await {
             Ok(proxies) => proxies,
             Err(why) => {
-                return (
-                    Vec::new(),
-                    vec![UnresponsiveProxy {
-                        proxy: format!("the proxies of {ir_key}"),
-                        why,
-                    }],
-                );
+                let proxy = format!("the proxies of {ir_key}");
+                return (Vec::new(), vec![UnresponsiveProxy { proxy, why }]);
             }
         };
-        proxies.retain(|(name, _)| named.is_none_or(|wanted| wanted == name));
-        let ask = &ask;
-        let asked = proxies.into_iter().map(|(name, proxy)| async move {
-            let answer = async {
-                let _room = self.permits.acquire().await;
-                ask(proxy.admin().await?).await
-            };
-            let answer = tokio::time::timeout(QUERY_TIMEOUT, answer)
-                .await
-                .unwrap_or_else(|_| Err(format!("Envoy did not respond within {} s", QUERY_TIMEOUT.as_secs())));
-            (name, answer)
-        });
-        let mut responses = Vec::new();
-        let mut silent = Vec::new();
-        for (proxy, answer) in join_all(asked).await {
-            match answer {
-                Ok(answer) => responses.push((proxy, answer)),
-                Err(why) => silent.push(UnresponsiveProxy { proxy, why }),
+
+        let mut queries = Vec::new();
+        for (name, proxy) in proxies {
+            if only_proxy.is_none_or(|only| only == name) {
+                let result = self.query_proxy(proxy, &query);
+                queries.push(async move { (name, result.await) });
             }
         }
-        (responses, silent)
+
+        let mut responses = Vec::new();
+        let mut unresponsive = Vec::new();
+        for (proxy, result) in join_all(queries).await {
+            match result {
+                Ok(response) => responses.push((proxy, response)),
+                Err(why) => unresponsive.push(UnresponsiveProxy { proxy, why }),
+            }
+        }
+        (responses, unresponsive)
+    }
+
+    /// Runs `query` on a new connection to one proxy, within the timeout.
+    async fn query_proxy<T, F, A>(&self, proxy: ReachableProxy<'_>, query: &F) -> Result<T, String>
+    where
+        F: Fn(AdminConnection) -> A,
+        A: Future<Output = Result<T, String>>,
+    {
+        let response = async {
+            let _permit = self.permits.acquire().await;
+            query(proxy.admin().await?).await
+        };
+        match tokio::time::timeout(QUERY_TIMEOUT, response).await {
+            Ok(result) => result,
+            Err(_) => Err(format!("Envoy did not respond within {} s", QUERY_TIMEOUT.as_secs())),
+        }
     }
 }
 
@@ -169,82 +177,98 @@ async fn fetch_resources(
     kind: ResourceType,
 ) -> Result<Vec<ProxyResource>, String> {
     if kind == ResourceType::Endpoints {
-        // Runs concurrently with the request to Envoy.
-        let table = table.clone();
-        let backend_names = tokio::task::spawn_blocking(move || {
-            backends(
-                &table,
-                &table
-                    .of(ResourceType::Cluster)
-                    .iter()
-                    .map(|it| Arc::clone(&it.name))
-                    .collect::<Vec<_>>(),
-            )
-        });
-        let statuses = clusters::all(admin).await?;
-        return Ok(endpoints(
-            statuses,
-            &backend_names.await.map_err(|broken| broken.to_string())?,
-        ));
+        return fetch_endpoints(admin, table).await;
     }
-    let mut found = Vec::new();
+    let mut resources = Vec::new();
     for section in dump_sections(kind) {
-        let DumpSection {
-            list,
-            field,
-            content: _,
-            warming,
-        } = &section;
-        // To return a name, Envoy unpacks the whole resource, which takes eight times as long.
-        if kind == ResourceType::Cluster {
-            let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
-            if let Some(loaded) = identify_by_version(&admin.json(&path).await?, &section, table.of(kind)) {
-                found.extend(loaded);
-                continue;
-            }
-        }
-        let states = ["active_state", "warming_state"].map(|it| format!("{it}.version_info,{it}.last_updated"));
-        let mask = if kind == ResourceType::Listener {
-            format!("name,{}", states.join(","))
-        } else if kind == ResourceType::Secret {
-            "name,version_info,last_updated".to_owned()
-        } else {
-            format!("{field}.name,version_info,last_updated")
-        };
-        let dump: Value = admin
-            .json(&format!("/config_dump?resource={list}&mask={mask},error_state.details"))
-            .await?;
-        let mut loaded: Vec<ProxyResource> = configs(&dump)
-            .flat_map(|config| parse_entry(config, field, *warming))
-            .collect();
-        for one in &mut loaded {
-            let served = table.of(kind).get(&one.name).map(|resource| resource.version_info());
-            // With state-of-the-world xDS, all resources of a type share one version.
-            one.as_served = served.as_ref() == Some(&one.version)
-                || (served.is_some() && one.version == table.of(kind).version_info());
-        }
-        fetch_contents(admin, kind, &section, &mut loaded).await?;
-        found.extend(loaded);
+        resources.extend(fetch_section(admin, kind, &section, table.of(kind)).await?);
     }
-    Ok(found)
+    Ok(resources)
+}
+
+/// The endpoints that one Envoy has, by cluster.
+async fn fetch_endpoints(admin: &mut AdminConnection, table: &XdsResources) -> Result<Vec<ProxyResource>, String> {
+    // Runs concurrently with the request to Envoy.
+    let table = table.clone();
+    let backend_names = tokio::task::spawn_blocking(move || {
+        let clusters = table.of(ResourceType::Cluster);
+        let names: Vec<Arc<str>> = clusters.iter().map(|cluster| Arc::clone(&cluster.name)).collect();
+        backends(&table, &names)
+    });
+    let statuses = clusters::fetch_all(admin).await?;
+    let backend_names = backend_names.await.map_err(|error| error.to_string())?;
+    Ok(endpoints(statuses, &backend_names))
+}
+
+/// The resources in one `section` of Envoy's dump, compared with those that it is `served`.
+async fn fetch_section(
+    admin: &mut AdminConnection,
+    kind: ResourceType,
+    section: &DumpSection,
+    served: &ResourcesOfType,
+) -> Result<Vec<ProxyResource>, String> {
+    let DumpSection {
+        list,
+        field,
+        content: _,
+        warming: _,
+    } = section;
+
+    // To return a name, Envoy unpacks the whole resource, which takes eight times as long.
+    if kind == ResourceType::Cluster {
+        let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
+        let dump: Value = admin.json(&path).await?;
+        if let Some(loaded) = identify_by_version(&dump, section, served) {
+            return Ok(loaded);
+        }
+    }
+
+    let mask = name_and_version_mask(kind, field);
+    let dump: Value = admin
+        .json(&format!("/config_dump?resource={list}&mask={mask},error_state.details"))
+        .await?;
+    let mut loaded = parse_dump(&dump, section);
+    for resource in &mut loaded {
+        resource.as_served = has_served_version(resource, served);
+    }
+    fetch_contents(admin, kind, section, &mut loaded).await?;
+    Ok(loaded)
+}
+
+/// The field mask for the name, the version and the update time of resources that the dump has under `field`.
+fn name_and_version_mask(kind: ResourceType, field: &str) -> String {
+    match kind {
+        ResourceType::Listener => "name,active_state.version_info,active_state.last_updated,\
+                                   warming_state.version_info,warming_state.last_updated"
+            .to_owned(),
+        ResourceType::Secret => "name,version_info,last_updated".to_owned(),
+        _ => format!("{field}.name,version_info,last_updated"),
+    }
+}
+
+/// Whether the `loaded` resource is `served`, and in the version that the proxy has.
+fn has_served_version(loaded: &ProxyResource, served: &ResourcesOfType) -> bool {
+    let Some(resource) = served.get(&loaded.name) else {
+        return false;
+    };
+    // With state-of-the-world xDS, all resources of a type share one version.
+    loaded.version == resource.version_info() || loaded.version == served.version_info()
 }
 
 /// Identifies the resources of a nameless dump by version, which is the hash of a resource including its name. `None`
 /// unless all are `served`.
 fn identify_by_version(dump: &Value, section: &DumpSection, served: &ResourcesOfType) -> Option<Vec<ProxyResource>> {
-    let mut names: FxHashMap<u64, &str> = served.iter().map(|it| (it.version, &*it.name)).collect();
-    let named = |loaded: ProxyResource| {
-        let name = names.remove(&u64::from_str_radix(&loaded.version, 16).ok()?)?;
-        Some(ProxyResource {
-            name: name.to_owned(),
-            as_served: true,
-            ..loaded
-        })
-    };
-    configs(dump)
-        .flat_map(|config| parse_entry(config, section.field, section.warming))
-        .map(named)
-        .collect()
+    let mut names: FxHashMap<u64, &str> = served
+        .iter()
+        .map(|resource| (resource.version, &*resource.name))
+        .collect();
+    let mut loaded = parse_dump(dump, section);
+    for resource in &mut loaded {
+        let version = u64::from_str_radix(&resource.version, 16).ok()?;
+        resource.name = names.remove(&version)?.to_owned();
+        resource.as_served = true;
+    }
+    Some(loaded)
 }
 
 /// Fetches the content of the resources in `loaded` that differ from what is served.
@@ -260,87 +284,110 @@ async fn fetch_contents(
         content,
         warming: _,
     } = section;
-    let others: Vec<&str> = loaded
+    let differing: Vec<&str> = loaded
         .iter()
-        .filter(|one| !one.as_served)
-        .map(|one| one.name.as_str())
+        .filter(|resource| !resource.as_served)
+        .map(|resource| resource.name.as_str())
         .take(MAX_NAMES_PER_QUERY)
         .collect();
-    if others.is_empty() {
+    if differing.is_empty() {
         return Ok(());
     }
-    let mask = if content.is_empty() {
-        String::new()
+
+    let path = if content.is_empty() {
+        format!("/config_dump?resource={list}&name_regex=")
     } else {
-        format!("mask={content}&")
+        format!("/config_dump?resource={list}&mask={content}&name_regex=")
     };
-    let path = by_name(
-        &format!("/config_dump?resource={list}&{mask}name_regex="),
-        others.into_iter(),
-    );
-    let dump: Value = admin.json(&path).await?;
-    for config in configs(&dump) {
-        let holder = config
-            .get("active_state")
-            .or_else(|| config.get("warming_state"))
-            .unwrap_or(config);
-        let Some(mut resource) = holder.get(*field).cloned() else {
+    let dump: Value = admin.json(&by_name(&path, differing.into_iter())).await?;
+
+    for entry in entries(&dump) {
+        let Some(json) = resource_json(entry, field) else {
             continue;
         };
-        if let Some(fields) = resource.as_object_mut() {
-            fields.remove("@type");
-        }
-        let Ok(resource) = from_json(kind, &resource) else {
-            continue;
+        let fetched = match from_json(kind, &json) {
+            Ok(fetched) => fetched,
+            // The resource is still reported as different, only without its fields.
+            Err(error) => {
+                tracing::debug!(%error, "can't parse a resource in a proxy's configuration dump");
+                continue;
+            }
         };
-        if let Some(one) = loaded
+        let listed = loaded
             .iter_mut()
-            .find(|one| !one.as_served && *one.name == *resource.name)
-        {
-            one.content = Some(resource);
+            .find(|resource| !resource.as_served && *resource.name == *fetched.name);
+        if let Some(listed) = listed {
+            listed.content = Some(fetched);
         }
     }
     Ok(())
 }
 
-fn configs(dump: &Value) -> impl Iterator<Item = &Value> {
+/// The resource under `field` of a dump's entry, without its `@type`. For a listener, the active one is preferred.
+fn resource_json(entry: &Value, field: &str) -> Option<Value> {
+    let state = entry
+        .get("active_state")
+        .or(entry.get("warming_state"))
+        .unwrap_or(entry);
+    let mut resource = state.get(field)?.clone();
+    if let Some(fields) = resource.as_object_mut() {
+        fields.remove("@type");
+    }
+    Some(resource)
+}
+
+fn entries(dump: &Value) -> impl Iterator<Item = &Value> {
     dump.get("configs").and_then(Value::as_array).into_iter().flatten()
 }
 
-/// Parses a dump entry into its active resource, its warming one, or both.
-fn parse_entry(config: &Value, field: &str, warming: bool) -> Vec<ProxyResource> {
-    let text = |of: &Value, name: &str| of.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let name = match text(config, "name") {
-        name if name.is_empty() => config
-            .get(field)
-            .map(|resource| text(resource, "name"))
-            .unwrap_or_default(),
-        name => name,
-    };
-    let error = config
-        .get("error_state")
-        .map(|error| text(error, "details"))
-        .unwrap_or_default();
-    let one = |state: &Value, warming: bool| ProxyResource {
-        name: name.clone(),
-        version: text(state, "version_info"),
-        updated: milliseconds(&text(state, "last_updated")),
-        warming,
-        error: error.clone(),
-        ..ProxyResource::default()
-    };
-    let states = [("active_state", false), ("warming_state", true)];
-    let states: Vec<ProxyResource> = states
-        .iter()
-        .filter_map(|(of, warming)| Some(one(config.get(*of)?, *warming)))
-        .collect();
-    if states.is_empty() {
-        vec![one(config, warming)]
-    } else {
-        states
-    }
+/// The resources in the dump of one `section`, without their content.
+fn parse_dump(dump: &Value, section: &DumpSection) -> Vec<ProxyResource> {
+    entries(dump)
+        .flat_map(|entry| parse_entry(entry, section.field, section.warming))
+        .collect()
 }
 
+/// Parses a dump entry into its active resource, its warming one, or both.
+fn parse_entry(entry: &Value, field: &str, warming: bool) -> Vec<ProxyResource> {
+    let mut name = string_field(entry, "name");
+    if name.is_empty()
+        && let Some(resource) = entry.get(field)
+    {
+        name = string_field(resource, "name");
+    }
+    let error = entry
+        .pointer("/error_state/details")
+        .and_then(Value::as_str)
+        .unwrap_or_default();
+    let resource_in = |state: &Value, warming: bool| ProxyResource {
+        name: name.to_owned(),
+        version: string_field(state, "version_info").to_owned(),
+        updated: milliseconds(string_field(state, "last_updated")),
+        warming,
+        error: error.to_owned(),
+        ..ProxyResource::default()
+    };
+
+    // Only listeners have states. Other entries have the version and the time themselves.
+    let mut resources = Vec::new();
+    if let Some(state) = entry.get("active_state") {
+        resources.push(resource_in(state, false));
+    }
+    if let Some(state) = entry.get("warming_state") {
+        resources.push(resource_in(state, true));
+    }
+    if resources.is_empty() {
+        resources.push(resource_in(entry, warming));
+    }
+    resources
+}
+
+/// A string in a JSON object; empty if it is absent.
+fn string_field<'v>(object: &'v Value, field: &str) -> &'v str {
+    object.get(field).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// A timestamp in milliseconds since 1970; `None` if the dump has none.
 fn milliseconds(time: &str) -> Option<u64> {
     u64::try_from(time.parse::<Timestamp>().ok()?.unix_milliseconds()).ok()
 }
@@ -350,25 +397,26 @@ fn endpoints(
     statuses: ClusterStatuses,
     backend_names: &BTreeMap<(Arc<str>, String), impl ToString>,
 ) -> Vec<ProxyResource> {
-    let one = |(name, hosts): (String, Vec<(String, String, String)>)| {
+    let mut resources = Vec::new();
+    for (name, hosts) in statuses.endpoints() {
         let cluster: Arc<str> = Arc::from(name.as_str());
-        let parts = hosts.into_iter().map(|(region, address, wrong)| ResourcePart {
-            what: format!("{address} {wrong}").trim_end().to_owned(),
-            leads_to: backend_names
-                .get(&(Arc::clone(&cluster), region))
-                .map(ToString::to_string)
-                .into_iter()
-                .collect(),
-            ..ResourcePart::default()
-        });
-        ProxyResource {
+        let mut parts = Vec::with_capacity(hosts.len());
+        for (region, address, health_problem) in hosts {
+            let backend = backend_names.get(&(Arc::clone(&cluster), region));
+            parts.push(ResourcePart {
+                what: format!("{address} {health_problem}").trim_end().to_owned(),
+                leads_to: backend.into_iter().map(ToString::to_string).collect(),
+                ..ResourcePart::default()
+            });
+        }
+        resources.push(ProxyResource {
             name,
             as_served: true,
-            parts: parts.collect(),
+            parts,
             ..ProxyResource::default()
-        }
-    };
-    statuses.endpoints().into_iter().map(one).collect()
+        });
+    }
+    resources
 }
 
 #[cfg(test)]
@@ -384,7 +432,7 @@ mod tests {
             "warming_state": {"version_info": "2"}, "error_state": {"details": "no such port"}});
         let responses: Vec<String> = parse_entry(&config, "listener", false)
             .iter()
-            .map(|it| format!("{} {} {}", it.version, it.warming, it.error))
+            .map(|resource| format!("{} {} {}", resource.version, resource.warming, resource.error))
             .collect();
         assert_eq!(responses, ["1 false no such port", "2 true no such port"]);
         let cluster =
@@ -412,7 +460,7 @@ mod tests {
                 &dump_sections(ResourceType::Cluster)[0],
                 &served,
             )?;
-            Some(loaded.into_iter().map(|it| it.name).collect::<String>())
+            Some(loaded.into_iter().map(|resource| resource.name).collect::<String>())
         };
         assert_eq!(names(&[&version]).as_deref(), Some("cart"));
         assert_eq!((names(&[&version, "0123"]), names(&[&version, &version])), (None, None));

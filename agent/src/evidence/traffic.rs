@@ -13,18 +13,20 @@ use gateway_shared::inspect::traffic::{Counts, ProxySample, Sample, Series, Traf
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
-use gateway_shared::reports::facts::requests::{RequestScope, RuleId};
+use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope, RuleId};
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::translate::decision::RouteKind;
+use gateway_shared::translate::engine::assembly::RouteId;
 use serde::Deserialize;
 
 use super::EvidenceSources;
-use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, any_of};
 use super::clusters;
+use super::name_filter::{MAX_NAMES_PER_QUERY, any_of};
 use super::proxy::ReachableProxy;
+use crate::infra::admin_client::AdminConnection;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::Snapshot;
 
@@ -48,6 +50,22 @@ pub struct TrafficSampler {
     names: HashMap<Arc<str>, (String, Arc<ClusterStatNames>)>,
 }
 
+/// The stats to fetch from each proxy of one fleet.
+struct StatsQuery<'q> {
+    clusters: &'q ClusterSelection,
+    snapshot: &'q Snapshot,
+    names: &'q ClusterStatNames,
+}
+
+/// The result of a [`StatsQuery`] at one proxy.
+struct StatsResponse {
+    proxy: String,
+    /// When it ended, in milliseconds since 1970.
+    at: u64,
+    /// The stats, with the connection to use for the next sample.
+    result: Result<(AdminConnection, EnvoyStats), String>,
+}
+
 /// The objects that traffic is counted for.
 pub fn traffic_filter() -> Filter {
     let kinds = RouteKind::ALL
@@ -66,126 +84,161 @@ impl EvidenceSources {
         &self,
         outcome: &PipelineOutput,
         concern: &EvidenceScope,
-        counting: &mut TrafficSampler,
+        sampler: &mut TrafficSampler,
     ) -> Sample {
         let mut sample = Sample::default();
         for (ir_key, clusters) in concern {
-            let Some(snapshot) = self.cache.get(ir_key) else {
-                continue;
-            };
-            let names = counting.names_of(&snapshot);
-            let proxies = match self.reachable(outcome, ir_key).await {
-                Ok(proxies) => proxies,
-                Err(why) => {
-                    sample.proxies.push(ProxySample {
-                        proxy: ir_key.to_string(),
-                        unknown: Some(why),
-                        ..ProxySample::default()
-                    });
-                    continue;
-                }
-            };
-            let asked = proxies.into_iter().map(|(name, proxy)| {
-                let open = counting.open.remove(&(Arc::clone(ir_key), name.clone()));
-                let snapshot = &snapshot;
-                let names = &names;
-                async move {
-                    let _room = self.permits.acquire().await;
-                    let asked = fetch_stats(&proxy, open, clusters, snapshot, names);
-                    let figures = tokio::time::timeout(QUERY_TIMEOUT, asked)
-                        .await
-                        .unwrap_or_else(|_| Err(format!("Envoy did not respond within {} s", QUERY_TIMEOUT.as_secs())));
-                    (name, milliseconds(SystemTime::now()), figures)
-                }
-            });
-            let sources = Sources::default();
-            let answers = join_all(asked).await;
-            let context = ExplainContext::new(outcome, &sources, None);
-            for (proxy, at, answer) in answers {
-                let counted = ProxySample {
-                    proxy: proxy.clone(),
-                    at,
-                    ..ProxySample::default()
-                };
-                sample.proxies.push(match answer {
-                    Ok((admin, figures)) => {
-                        counting.open.insert((Arc::clone(ir_key), proxy), admin);
-                        ProxySample {
-                            series: names.series(&context, ir_key, &snapshot.table, &figures),
-                            ..counted
-                        }
-                    }
-                    Err(why) => ProxySample {
-                        unknown: Some(why),
-                        ..counted
-                    },
-                });
-            }
+            sample
+                .proxies
+                .extend(self.count_fleet(outcome, ir_key, clusters, sampler).await);
+        }
+
+        let request_log = self.count_request_log(outcome, concern).await;
+        if sample.counting() > 0 {
+            sample.proxies.extend(request_log);
         }
         sample
-            .proxies
-            .extend(self.rejected(outcome, concern).await.filter(|_| sample.counting() > 0));
-        sample
+    }
+
+    /// The current counters of each proxy of one fleet.
+    async fn count_fleet(
+        &self,
+        outcome: &PipelineOutput,
+        ir_key: &Arc<str>,
+        clusters: &ClusterSelection,
+        sampler: &mut TrafficSampler,
+    ) -> Vec<ProxySample> {
+        let Some(snapshot) = self.cache.get(ir_key) else {
+            return Vec::new();
+        };
+        let names = sampler.names_of(&snapshot);
+        let proxies = match self.reachable(outcome, ir_key).await {
+            Ok(proxies) => proxies,
+            Err(why) => return vec![unknown_sample(ir_key, why)],
+        };
+
+        let query = StatsQuery {
+            clusters,
+            snapshot: &snapshot,
+            names: &names,
+        };
+        let mut queries = Vec::new();
+        for (name, proxy) in proxies {
+            let open = sampler.open.remove(&(Arc::clone(ir_key), name.clone()));
+            queries.push(self.query_stats(name, proxy, open, &query));
+        }
+        let responses = join_all(queries).await;
+
+        let sources = Sources::default();
+        let context = ExplainContext::new(outcome, &sources, None);
+        let mut samples = Vec::new();
+        for StatsResponse { proxy, at, result } in responses {
+            let mut sample = ProxySample {
+                proxy: proxy.clone(),
+                at,
+                ..ProxySample::default()
+            };
+            match result {
+                Ok((admin, stats)) => {
+                    sampler.open.insert((Arc::clone(ir_key), proxy), admin);
+                    sample.series = names.series(&context, ir_key, &snapshot.table, &stats);
+                }
+                Err(why) => sample.unknown = Some(why),
+            }
+            samples.push(sample);
+        }
+        samples
+    }
+
+    /// Waits for a free slot, and then fetches the stats of one proxy within the timeout.
+    async fn query_stats(
+        &self,
+        name: String,
+        proxy: ReachableProxy<'_>,
+        open: Option<AdminConnection>,
+        query: &StatsQuery<'_>,
+    ) -> StatsResponse {
+        let _permit = self.permits.acquire().await;
+        let result = match tokio::time::timeout(QUERY_TIMEOUT, fetch_stats(&proxy, open, query)).await {
+            Ok(result) => result,
+            Err(_) => Err(format!("Envoy did not respond within {} s", QUERY_TIMEOUT.as_secs())),
+        };
+        StatsResponse {
+            proxy: name,
+            at: milliseconds(SystemTime::now()),
+            result,
+        }
     }
 
     /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by
     /// listener, and the gRPC errors and cut streams, which it counts as successes.
-    async fn rejected(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> Option<ProxySample> {
+    async fn count_request_log(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> Option<ProxySample> {
         let scope = RequestScope {
             fleets: concern.keys().cloned().collect(),
             routes: None,
         };
-        let mut routes = BTreeMap::<_, Counts>::new();
-        for (id, requests) in self
-            .requests(&scope)
-            .await?
-            .into_iter()
-            .filter(|(_, requests)| requests.rejected + requests.failed_below_400 > 0)
-        {
-            let is_meant = match concern.get(&id.ir_key) {
-                Some(ClusterSelection::Named(names)) => names.iter().any(|name| RuleId::prefix(name) == &*id.rule),
-                _ => true,
-            };
-            if let Some((route, _)) = RuleId::parse(&id.rule).filter(|_| is_meant) {
-                let total = requests.rejected;
-                let refused = requests.rejected;
-                let failed = requests.failed_below_400;
-                routes.entry(route).or_default().add(&Counts {
-                    total,
-                    refused,
-                    failed,
-                    ..Counts::default()
-                });
-            }
-        }
+        let requests = self.requests(&scope).await?;
+
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
-        let series = routes.into_iter().map(|(route, counts)| Series {
-            place: TrafficPoint {
-                object: ReportedObject {
-                    generation: None,
-                    ..context.subject(route.kind.kind(), &route.key)
-                },
-                port: None,
-            },
-            route: None,
-            counts,
-        });
+        let mut series = Vec::new();
+        for (route, counts) in counts_missing_from_stats(requests, concern) {
+            let object = ReportedObject {
+                generation: None,
+                ..context.subject(route.kind.kind(), &route.key)
+            };
+            series.push(Series {
+                place: TrafficPoint { object, port: None },
+                route: None,
+                counts,
+            });
+        }
         Some(ProxySample {
             proxy: "request log".to_owned(),
-            series: series.collect(),
+            series,
             ..ProxySample::default()
         })
     }
 }
 
+/// The sample of `source`, whose counters couldn't be read.
+fn unknown_sample(source: &str, why: String) -> ProxySample {
+    ProxySample {
+        proxy: source.to_owned(),
+        unknown: Some(why),
+        ..ProxySample::default()
+    }
+}
+
+/// The rejected `requests` and those that failed with a status below 400, for each Route in `concern`.
+fn counts_missing_from_stats(requests: RecentRequests, concern: &EvidenceScope) -> BTreeMap<RouteId, Counts> {
+    let mut routes = BTreeMap::<RouteId, Counts>::new();
+    for (id, requests) in requests {
+        if requests.rejected + requests.failed_below_400 == 0 {
+            continue;
+        }
+        let is_selected = match concern.get(&id.ir_key) {
+            Some(ClusterSelection::Named(names)) => names.iter().any(|name| RuleId::prefix(name) == &*id.rule),
+            _ => true,
+        };
+        if is_selected && let Some((route, _)) = RuleId::parse(&id.rule) {
+            routes.entry(route).or_default().add(&Counts {
+                total: requests.rejected,
+                refused: requests.rejected,
+                failed: requests.failed_below_400,
+                ..Counts::default()
+            });
+        }
+    }
+    routes
+}
+
 impl TrafficSampler {
+    /// The stat names of the clusters in `snapshot`. They are computed once for each version.
     fn names_of(&mut self, snapshot: &Snapshot) -> Arc<ClusterStatNames> {
-        let known = self
-            .names
-            .get(&snapshot.ir_key)
-            .filter(|(version, _)| *version == snapshot.version);
-        if let Some((_, names)) = known {
+        if let Some((version, names)) = self.names.get(&snapshot.ir_key)
+            && *version == snapshot.version
+        {
             return Arc::clone(names);
         }
         let names = Arc::new(ClusterStatNames::of(&snapshot.table));
@@ -201,34 +254,34 @@ impl TrafficSampler {
 async fn fetch_stats(
     proxy: &ReachableProxy<'_>,
     open: Option<AdminConnection>,
-    clusters: &ClusterSelection,
-    snapshot: &Snapshot,
-    names: &ClusterStatNames,
+    query: &StatsQuery<'_>,
 ) -> Result<(AdminConnection, EnvoyStats), String> {
-    let path = stats_path(clusters, names.chosen);
-    let first = match open {
-        // If the connection has closed meanwhile, reconnect below.
-        Some(mut admin) => admin
-            .json::<Statistics>(&path)
-            .await
-            .ok()
-            .map(|statistics| (admin, statistics)),
-        None => None,
-    };
-    let (mut admin, statistics) = match first {
-        Some(first) => first,
-        None => {
-            let mut admin = proxy.admin().await?;
-            let statistics = admin.json(&path).await?;
-            (admin, statistics)
-        }
-    };
+    let path = stats_path(query.clusters, query.names.chosen);
+    let (mut admin, statistics) = fetch_or_reconnect(proxy, open, &path).await?;
     let mut figures = statistics.figures();
-    let shared = names.shared(&snapshot.table, &figures);
+
+    let shared = query.names.shared(&query.snapshot.table, &figures);
     if !shared.is_empty() {
-        figures.regions = clusters::named(&mut admin, &shared).await?.regions(&shared);
+        figures.regions = clusters::fetch_named(&mut admin, &shared).await?.regions(&shared);
     }
     Ok((admin, figures))
+}
+
+/// The stats at `path`, with the connection that delivered them: `open`, or else a new one.
+async fn fetch_or_reconnect(
+    proxy: &ReachableProxy<'_>,
+    open: Option<AdminConnection>,
+    path: &str,
+) -> Result<(AdminConnection, Statistics), String> {
+    // The open connection may have closed since the last sample. Any other error recurs on the new connection.
+    if let Some(mut admin) = open
+        && let Ok(statistics) = admin.json(path).await
+    {
+        return Ok((admin, statistics));
+    }
+    let mut admin = proxy.admin().await?;
+    let statistics = admin.json(path).await?;
+    Ok((admin, statistics))
 }
 
 /// The `/stats` path for `clusters`. When it requests all clusters, it includes listeners.
@@ -286,30 +339,35 @@ struct Bin {
 impl Statistics {
     fn figures(self) -> EnvoyStats {
         let mut figures = EnvoyStats::default();
-        for Statistic {
-            name,
-            value,
-            histograms,
-        } in self.stats
-        {
-            if let Some((counts, what)) = counts_for_stat(&mut figures, &name) {
-                match what {
-                    "completed" | "total" | "datagrams" => counts.total = value,
-                    "4xx" => counts.refused = value,
-                    "5xx" | "fail" | "errors" => counts.failed = value,
-                    _ => {}
-                }
-            }
-            for Histogram { name, totals } in histograms.details {
-                if let Some((counts, _)) = counts_for_stat(&mut figures, &name) {
-                    for Bin { lower_bound, count } in totals {
-                        // Whole milliseconds, as Envoy measures them.
-                        *counts.times.entry(lower_bound as u64).or_default() += count;
-                    }
-                }
+        for statistic in self.stats {
+            add_counter(&mut figures, &statistic.name, statistic.value);
+            for histogram in statistic.histograms.details {
+                add_histogram(&mut figures, histogram);
             }
         }
         figures
+    }
+}
+
+fn add_counter(figures: &mut EnvoyStats, name: &str, value: u64) {
+    let Some((counts, last_word)) = counts_for_stat(figures, name) else {
+        return;
+    };
+    match last_word {
+        "completed" | "total" | "datagrams" => counts.total = value,
+        "4xx" => counts.refused = value,
+        "5xx" | "fail" | "errors" => counts.failed = value,
+        _ => {}
+    }
+}
+
+fn add_histogram(figures: &mut EnvoyStats, histogram: Histogram) {
+    let Some((counts, _)) = counts_for_stat(figures, &histogram.name) else {
+        return;
+    };
+    for Bin { lower_bound, count } in histogram.totals {
+        // Whole milliseconds, as Envoy measures them.
+        *counts.times.entry(lower_bound as u64).or_default() += count;
     }
 }
 

@@ -78,50 +78,79 @@ impl WriteTimeSource {
             served: &served,
         };
         let settled = milliseconds(SystemTime::now() - STATUS_LAG_LIMIT);
-        let stale = |(kind, key): &(ExplainKind, ObjectKey)| {
-            let generation = Some(resources.metadata(kind.kind(), key)?.generation);
-            let observed = seen.get(kind.kind(), key)?.observed_by(&config.controller_name);
-            if observed >= generation
-                || journal
-                    .history(*kind, key, &[])
-                    .1
-                    .first()
-                    .is_some_and(|last| last.seen > settled)
-            {
-                return None;
+        let mut stale = BTreeMap::new();
+        for (kind, key) in objects {
+            let Some(metadata) = resources.metadata(kind.kind(), key) else {
+                continue;
+            };
+            let Some(stored) = seen.get(kind.kind(), key) else {
+                continue;
+            };
+            let generation = Some(metadata.generation);
+            let observed = stored.observed_by(&config.controller_name);
+            if observed >= generation || has_changed_since(journal, *kind, key, settled) {
+                continue;
             }
             // We write no status for objects that aren't ours.
-            let ours = statuses.of(&StatusSubject::new(StatusSubjectKind::named(kind.kind())?, key.clone()))?;
-            let is_owed = read::<ObservedGenerations>(&ours).ok()?.by(&config.controller_name) == generation;
-            is_owed.then(|| ((kind.kind().to_owned(), key.clone()), observed))
-        };
-        objects.iter().filter_map(stale).collect()
+            if generation_in_our_status(&statuses, *kind, key) == generation {
+                stale.insert((kind.kind().to_owned(), key.clone()), observed);
+            }
+        }
+        stale
     }
 
     /// When what `loaded` holds under this key was written, in milliseconds since 1970, if that can be found out.
     pub async fn write_time(&self, loaded: &LoadedObjects, kind: ExplainKind, key: &ObjectKey) -> Option<u64> {
-        match self {
+        let found = match self {
             Self::Files => {
                 let origin = loaded.origins.get(&(kind.kind(), key.clone()))?;
-                let file = tokio::fs::metadata(&*origin.file).await.ok()?;
-                file.modified().ok().map(milliseconds)
+                file_write_time(&origin.file).await
             }
-            Self::Cluster { client, seen } => {
-                let version = seen.version(kind.kind())?;
-                let resource = api_resource(kind.group(), version, kind.kind(), kind.plural());
-                let api: Api<DynamicObject> = if kind.is_namespaced() {
-                    Api::namespaced_with(client.clone(), &key.namespace, &resource)
-                } else {
-                    Api::all_with(client.clone(), &resource)
-                };
-                let object = tokio::time::timeout(LOOKUP_TIMEOUT, api.get_metadata(&key.name))
-                    .await
-                    .ok()?
-                    .ok()?;
-                last_write_time(&object.metadata.managed_fields.unwrap_or_default())
-            }
-        }
+            Self::Cluster { client, seen } => object_write_time(client, seen.version(kind.kind())?, kind, key).await,
+        };
+        // Without the time, a response starts at the moment when the agent saw the change.
+        found.unwrap_or_else(|error| {
+            tracing::debug!(kind = kind.kind(), %key, "can't find out when the object was written: {error}");
+            None
+        })
     }
+}
+
+/// Whether the agent saw a change of the object after `time`, in milliseconds since 1970.
+fn has_changed_since(journal: &Journal, kind: ExplainKind, key: &ObjectKey, time: u64) -> bool {
+    let (_, newest_first) = journal.history(kind, key, &[]);
+    newest_first.first().is_some_and(|change| change.seen > time)
+}
+
+/// The `observedGeneration` in the status that the agent writes for an object, if it writes one.
+fn generation_in_our_status(statuses: &Statuses<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<i64> {
+    let subject = StatusSubject::new(StatusSubjectKind::named(kind.kind())?, key.clone());
+    let status = statuses.of(&subject)?;
+    // The agent has just built this status, so it has the expected form.
+    let generations = read::<ObservedGenerations>(&status).ok()?;
+    generations.by(&statuses.config.controller_name)
+}
+
+async fn file_write_time(path: &str) -> anyhow::Result<Option<u64>> {
+    let modified = tokio::fs::metadata(path).await?.modified()?;
+    Ok(Some(milliseconds(modified)))
+}
+
+/// The last write of an object according to the API server, which serves its kind in `version`.
+async fn object_write_time(
+    client: &Client,
+    version: &str,
+    kind: ExplainKind,
+    key: &ObjectKey,
+) -> anyhow::Result<Option<u64>> {
+    let resource = api_resource(kind.group(), version, kind.kind(), kind.plural());
+    let api: Api<DynamicObject> = if kind.is_namespaced() {
+        Api::namespaced_with(client.clone(), &key.namespace, &resource)
+    } else {
+        Api::all_with(client.clone(), &resource)
+    };
+    let object = tokio::time::timeout(LOOKUP_TIMEOUT, api.get_metadata(&key.name)).await??;
+    Ok(last_write_time(&object.metadata.managed_fields.unwrap_or_default()))
 }
 
 /// The time of the last write that wasn't to a subresource such as the status.

@@ -1,4 +1,5 @@
-//! A client for one Envoy's admin interface: plain HTTP, with a timeout per request.
+//! The client for Envoy's admin interface. `AdminConnection` carries several requests over any stream, and
+//! [`AdminClient`] opens one for each request to a local address, with a timeout.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -6,20 +7,36 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
+use gateway_shared::inspect::admin::responses::{is_empty_dump, stat_value};
 use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper::body::Incoming;
+use hyper::client::conn::http1::{self, SendRequest};
 use hyper::header::HOST;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Method, Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
+use kube::api::Portforwarder;
+use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use tokio::net::{TcpStream, UnixStream};
 use tokio_util::either::Either;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::program::private_files;
 use crate::program::sockets::ByteStream;
+use crate::program::tasks::spawn;
 
-/// The maximum size of a response body, in bytes. A configuration of 20,000 routes is about 60 MB of JSON.
-const MAX_RESPONSE_BYTES: usize = 256 * 1024 * 1024;
+/// The maximum size of a response to an [`AdminClient`]. A configuration of 20,000 routes is about 60 MB of JSON.
+const MAX_CLIENT_BYTES: usize = 256 * 1024 * 1024;
+
+/// The maximum size of a response that an [`AdminConnection`] holds in memory.
+const MAX_BUFFERED_BYTES: usize = 64 * 1024 * 1024;
+
+/// The maximum size of a response that it streams. Clusters with two endpoints take about 3 kB each.
+const MAX_STREAMED_BYTES: usize = 2 * MAX_BUFFERED_BYTES;
+
+/// Why a request couldn't be sent, or its response couldn't be read.
+type TransportError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Where one Envoy's admin interface listens: `127.0.0.1:19000`, or the path of a socket.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -149,9 +166,8 @@ impl AdminClient {
     pub async fn stat(&self, name: &str) -> Result<Option<u64>, AdminError> {
         let filter = name.replace('.', "%5C.");
         let (_, body) = self.get(&format!("/stats?filter=%5E{filter}%24")).await?;
-        Ok(String::from_utf8_lossy(&body)
-            .lines()
-            .find_map(|line| line.strip_prefix(name)?.strip_prefix(": ")?.trim().parse().ok()))
+        let text = String::from_utf8_lossy(&body);
+        Ok(text.lines().find_map(|line| stat_value(line, name)))
     }
 
     async fn request(&self, method: Method, path: &str) -> Result<(StatusCode, Bytes), AdminError> {
@@ -171,31 +187,163 @@ impl AdminClient {
         }
     }
 
-    async fn exchange(
-        &self,
-        method: Method,
-        path: &str,
-    ) -> Result<(StatusCode, Bytes), Box<dyn std::error::Error + Send + Sync>> {
-        let stream: Box<dyn ByteStream> = Box::new(self.address.connect().await?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+    /// Sends one request on a connection of its own.
+    async fn exchange(&self, method: Method, path: &str) -> Result<(StatusCode, Bytes), TransportError> {
+        let stream = self.address.connect().await?;
+        let mut connection = AdminConnection::handshake(Box::new(stream), None).await?;
+        let response = connection.send(method, path).await?;
+        let status = response.status();
+        let body = read_body(response.into_body(), MAX_CLIENT_BYTES).await?;
+        Ok((status, body))
+    }
+}
+
+/// A port-forward that ends when this is dropped.
+pub(crate) struct PortForward(Portforwarder);
+
+impl PortForward {
+    /// Ends `forwarder` when it is dropped.
+    pub(crate) const fn new(forwarder: Portforwarder) -> Self {
+        Self(forwarder)
+    }
+}
+
+impl Drop for PortForward {
+    fn drop(&mut self) {
+        self.0.abort();
+    }
+}
+
+/// An open connection to an admin interface. It has no timeout: the caller sets one for all its requests.
+pub(crate) struct AdminConnection {
+    sender: SendRequest<Empty<Bytes>>,
+    /// Drives the connection. Its errors reach the caller through `sender`.
+    _task: AbortOnDropHandle<hyper::Result<()>>,
+    /// Keeps the port-forward alive as long as the connection.
+    _forwarding: Option<PortForward>,
+}
+
+impl AdminConnection {
+    /// Opens an HTTP connection to the Envoy at the other end of `stream`.
+    ///
+    /// # Errors
+    /// Why the handshake failed.
+    pub(crate) async fn open(
+        stream: impl ByteStream + 'static,
+        forwarding: Option<PortForward>,
+    ) -> Result<Self, String> {
+        Self::handshake(Box::new(stream), forwarding)
+            .await
+            .map_err(connection_error)
+    }
+
+    /// The JSON document at `path`.
+    ///
+    /// # Errors
+    /// When the request fails, or the response can't be parsed.
+    pub(crate) async fn json<T: DeserializeOwned>(&mut self, path: &str) -> Result<T, String> {
+        let response = self.send(Method::GET, path).await.map_err(connection_error)?;
+        let body = if is_empty_dump(response.status().as_u16(), path) {
+            // The body has to be read before the connection can carry the next request.
+            buffer(response.into_body()).await?;
+            Bytes::from_static(b"{}")
+        } else {
+            buffer(successful_body(response, path).await?).await?
+        };
+        serde_json::from_slice(&body).map_err(|error| format!("invalid JSON from {path}: {error}"))
+    }
+
+    /// Streams the text at `path` to `read_line`, line by line.
+    ///
+    /// # Errors
+    /// When the request fails, or the response is cut off.
+    pub(crate) async fn lines(&mut self, path: &str, mut read_line: impl FnMut(&str)) -> Result<(), String> {
+        let body = self.request(Method::GET, path).await?;
+        let mut body = Limited::new(body, MAX_STREAMED_BYTES);
+        let mut unread = Vec::new();
+        while let Some(frame) = body.frame().await {
+            let frame = frame.map_err(|error| error.to_string())?;
+            let Some(data) = frame.data_ref() else { continue };
+            unread.extend_from_slice(data);
+
+            let Some(last_line_break) = unread.iter().rposition(|byte| *byte == b'\n') else {
+                continue;
+            };
+            let complete_lines = unread.drain(..=last_line_break);
+            let text = str::from_utf8(complete_lines.as_slice())
+                .map_err(|error| format!("invalid UTF-8 from {path}: {error}"))?;
+            for line in text.split_terminator('\n') {
+                read_line(line);
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends a POST to `path` and returns the response body.
+    ///
+    /// # Errors
+    /// When the request fails, or Envoy rejects it.
+    pub(crate) async fn post(&mut self, path: &str) -> Result<String, String> {
+        let body = self.request(Method::POST, path).await?;
+        let body = buffer(body).await?;
+        Ok(String::from_utf8_lossy(&body).into_owned())
+    }
+
+    async fn handshake(stream: Box<dyn ByteStream>, forwarding: Option<PortForward>) -> Result<Self, TransportError> {
+        let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+        Ok(Self {
+            sender,
+            _task: AbortOnDropHandle::new(spawn(connection)),
+            _forwarding: forwarding,
+        })
+    }
+
+    /// Sends a request, and returns the body of a response with status 200.
+    async fn request(&mut self, method: Method, path: &str) -> Result<Incoming, String> {
+        let response = self.send(method, path).await.map_err(connection_error)?;
+        successful_body(response, path).await
+    }
+
+    async fn send(&mut self, method: Method, path: &str) -> Result<Response<Incoming>, TransportError> {
+        self.sender.ready().await?;
         let request = Request::builder()
             .method(method)
             .uri(path)
             .header(HOST, "localhost")
-            .body(Empty::<Bytes>::new())?;
-        let exchange = async {
-            let response = sender.send_request(request).await?;
-            let status = response.status();
-            let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
-                .collect()
-                .await?
-                .to_bytes();
-            // Dropping the sender ends the connection.
-            drop(sender);
-            Ok((status, body))
-        };
-        let (_, answer) = tokio::join!(connection, exchange);
-        answer
+            .body(Empty::new())?;
+        Ok(self.sender.send_request(request).await?)
+    }
+}
+
+/// The body of the response for `path`, if its status is 200.
+async fn successful_body(response: Response<Incoming>, path: &str) -> Result<Incoming, String> {
+    let status = response.status();
+    if status == StatusCode::OK {
+        return Ok(response.into_body());
+    }
+    let body = buffer(response.into_body()).await?;
+    let text = String::from_utf8_lossy(&body);
+    let first_line = text.lines().next().unwrap_or_default();
+    Err(format!("status {status} for {path}: {first_line}"))
+}
+
+/// Reads a body of an [`AdminConnection`] into memory.
+async fn buffer(body: Incoming) -> Result<Bytes, String> {
+    read_body(body, MAX_BUFFERED_BYTES)
+        .await
+        .map_err(|error| error.to_string())
+}
+
+async fn read_body(body: Incoming, max_bytes: usize) -> Result<Bytes, TransportError> {
+    Ok(Limited::new(body, max_bytes).collect().await?.to_bytes())
+}
+
+/// The message for a request that got no response.
+fn connection_error(error: TransportError) -> String {
+    if error.is::<hyper::Error>() {
+        format!("the connection failed: {error}")
+    } else {
+        error.to_string()
     }
 }
 

@@ -37,24 +37,29 @@ pub(super) enum ChainVerifier {
 impl ChainVerifier {
     /// The verifier for the CAs in the PEM file `ca`, which may be empty.
     pub(super) fn new(ca: &[u8], insecure: bool) -> Result<Self, String> {
-        Ok(match ca {
-            _ if insecure => Self::Insecure,
-            [] => Self::Public,
-            ca => Self::Given(authorities(ca)?, certificates(ca)?),
-        })
+        if insecure {
+            Ok(Self::Insecure)
+        } else if ca.is_empty() {
+            Ok(Self::Public)
+        } else {
+            Ok(Self::Given(authorities(ca)?, certificates(ca)?))
+        }
     }
 
     /// Describes and verifies `chain`; `None` if it is empty or can't be parsed.
     pub(super) fn verify(&self, chain: &[CertificateDer<'_>], request: &Request) -> Option<ServedChain> {
         let (leaf, intermediates) = chain.split_first()?;
         let shown = certificate(leaf)?;
-        let (verdict, reason) = match self {
-            Self::Insecure => (Verdict::Unknown, "--insecure is set".to_owned()),
-            _ => self
-                .wrong_name(leaf, &shown.names, request)
-                .or_else(|| wrong_time(leaf, "it"))
-                .or_else(|| self.issuer(leaf, intermediates))?,
+        let (verdict, reason) = if matches!(self, Self::Insecure) {
+            (Verdict::Unknown, "--insecure is set".to_owned())
+        } else if let Some(wrong_name) = self.wrong_name(leaf, &shown.names, request) {
+            wrong_name
+        } else if let Some(wrong_time) = wrong_time(leaf, "it") {
+            wrong_time
+        } else {
+            self.verify_issuer(leaf, intermediates)?
         };
+
         let names = if shown.names.is_empty() {
             "no name".to_owned()
         } else {
@@ -68,55 +73,47 @@ impl ChainVerifier {
         })
     }
 
+    /// The verdict for a certificate that isn't valid for the name in `request`.
     fn wrong_name(&self, leaf: &CertificateDer<'_>, names: &[String], request: &Request) -> Option<(Verdict, String)> {
         let wanted = request.certified_name();
-        let parsed = ParsedCertificate::try_from(leaf)
-            .ok()
-            .zip(ServerName::try_from(wanted).ok());
         // `names` has the common name of a certificate without alternative names, which curl accepts.
-        if parsed.is_some_and(|(leaf, name)| verify_server_name(&leaf, &name).is_ok())
-            || names.iter().any(|name| name.eq_ignore_ascii_case(wanted))
-        {
+        if is_valid_for(leaf, wanted) || names.iter().any(|name| name.eq_ignore_ascii_case(wanted)) {
             return None;
         }
         // A load balancer that connects to an address rarely verifies it.
         let is_excused = wanted.parse::<IpAddr>().is_ok() && matches!(self, Self::Public);
-        Some((
-            if is_excused { Verdict::Unknown } else { Verdict::No },
-            format!("it isn't valid for {wanted}"),
-        ))
+        let verdict = if is_excused { Verdict::Unknown } else { Verdict::No };
+        Some((verdict, format!("it isn't valid for {wanted}")))
     }
 
-    fn issuer(&self, leaf: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> Option<(Verdict, String)> {
-        let (trusted, whose) = match self {
-            Self::Given(_, given) if given.iter().any(|it| it.as_ref() == leaf.as_ref()) => {
+    /// The verdict on whether the chain leads to a trusted CA.
+    fn verify_issuer(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+    ) -> Option<(Verdict, String)> {
+        let (trusted, trusted_ca) = match self {
+            Self::Given(_, given) if given.iter().any(|certificate| certificate.as_ref() == leaf.as_ref()) => {
                 return Some((Verdict::Yes, "it is in --cacert".to_owned()));
             }
             Self::Given(trusted, _) => (trusted, "a CA in --cacert"),
             Self::Public | Self::Insecure => (&*SYSTEM_CAS, "a public CA"),
         };
+
         let algorithms = ring::default_provider().signature_verification_algorithms.all;
         let verified = ParsedCertificate::try_from(leaf).and_then(|leaf| {
             verify_server_cert_signed_by_trust_anchor(&leaf, trusted, intermediates, UnixTime::now(), algorithms)
         });
         let Err(error) = verified else {
-            return Some((Verdict::Yes, format!("its chain leads to {whose}")));
+            return Some((Verdict::Yes, format!("its chain leads to {trusted_ca}")));
         };
-        if let Some(expired) = intermediates
-            .iter()
-            .find_map(|it| wrong_time(it, "an intermediate certificate"))
-        {
-            return Some(expired);
+
+        for intermediate in intermediates {
+            if let Some(expired) = wrong_time(intermediate, "an intermediate certificate") {
+                return Some(expired);
+            }
         }
-        let (_, last) = X509Certificate::from_der(intermediates.last().unwrap_or(leaf)).ok()?;
-        let issuer = last.issuer();
-        let reason = match error {
-            _ if issuer == last.subject() => format!("its chain ends at the self-signed {issuer}, which isn't {whose}"),
-            Error::InvalidCertificate(CertificateError::UnknownIssuer) => format!(
-                "its chain ends at the issuer {issuer}, which isn't {whose}, so an intermediate certificate may be missing"
-            ),
-            other => other.to_string(),
-        };
+        let reason = why_untrusted(&error, intermediates.last().unwrap_or(leaf), trusted_ca)?;
         Some(match self {
             Self::Given(..) => (Verdict::No, reason),
             Self::Public | Self::Insecure => (Verdict::Unknown, format!("{reason}; pass --cacert to verify it")),
@@ -124,10 +121,41 @@ impl ChainVerifier {
     }
 }
 
-/// The verdict for a certificate outside its validity period.
+/// Whether `leaf` has `name` among its alternative names. What can't be parsed matches nothing.
+fn is_valid_for(leaf: &CertificateDer<'_>, name: &str) -> bool {
+    let Ok(leaf) = ParsedCertificate::try_from(leaf) else {
+        return false;
+    };
+    let Ok(name) = ServerName::try_from(name) else {
+        return false;
+    };
+    verify_server_name(&leaf, &name).is_ok()
+}
+
+/// Explains the verification `error` of a chain that ends with `last`. `trusted_ca` describes where it had to lead.
+fn why_untrusted(error: &Error, last: &CertificateDer<'_>, trusted_ca: &str) -> Option<String> {
+    let (_, last) = X509Certificate::from_der(last).ok()?;
+    let issuer = last.issuer();
+    let reason = if issuer == last.subject() {
+        format!("its chain ends at the self-signed {issuer}, which isn't {trusted_ca}")
+    } else if matches!(error, Error::InvalidCertificate(CertificateError::UnknownIssuer)) {
+        format!(
+            "its chain ends at the issuer {issuer}, which isn't {trusted_ca}, so an intermediate certificate may be \
+             missing"
+        )
+    } else {
+        error.to_string()
+    };
+    Some(reason)
+}
+
+/// The verdict for a certificate outside its validity period. One that can't be parsed fails the issuer check instead.
 fn wrong_time(der: &CertificateDer<'_>, what: &str) -> Option<(Verdict, String)> {
     let (_, parsed) = X509Certificate::from_der(der).ok()?;
+    if parsed.validity().is_valid() {
+        return None;
+    }
     let shown = certificate(der)?;
-    let reason = || format!("{what} is only valid from {} to {}", shown.not_before, shown.not_after);
-    (!parsed.validity().is_valid()).then(|| (Verdict::No, reason()))
+    let reason = format!("{what} is only valid from {} to {}", shown.not_before, shown.not_after);
+    Some((Verdict::No, reason))
 }

@@ -58,7 +58,7 @@ impl<'r> ProbeClient<'r> {
 
     /// Sends a header of version 1 of the PROXY protocol, and returns the source address in it.
     pub(super) async fn send_proxy_header(&self, stream: &mut Box<dyn ByteStream>) -> Result<String, Reply> {
-        // The port identifies the request in the access log.
+        // The port identifies the request in the access log. Any from 32768 up will do, so the time picks one.
         let now = SystemTime::now()
             .duration_since(SystemTime::UNIX_EPOCH)
             .unwrap_or_default();
@@ -83,28 +83,21 @@ impl<'r> ProbeClient<'r> {
         target: &LiveTarget,
     ) -> Result<(Box<dyn ByteStream>, Option<ServedChain>), Reply> {
         let request = self.request;
-        let probe = &target.probe;
-        let is_call = *probe == LiveProbe::Request && request.is_grpc();
-        let protocols: &[&[u8]] = match probe {
-            LiveProbe::Request if target.uses_http2 => &[HTTP2],
-            LiveProbe::Request => &[HTTP1],
-            _ if request.protocol.is_http() => &[HTTP2, HTTP1],
-            _ => &[],
-        };
         let mut config = self.tls.clone();
-        config.alpn_protocols = protocols.iter().map(|protocol| protocol.to_vec()).collect();
+        config.alpn_protocols = alpn_protocols(request, target)
+            .iter()
+            .map(|protocol| protocol.to_vec())
+            .collect();
         // A resumed session would show the chain of another proxy.
         config.resumption = rustls::client::Resumption::disabled();
-        let name = match request.sni() {
-            // No server name is sent for an address.
-            "" => ServerName::from(IpAddr::from(Ipv4Addr::LOCALHOST)),
-            name => ServerName::try_from(name.to_owned())
-                .map_err(|_| Reply::Failed(format!("{name:?} is not a valid TLS server name")))?,
-        };
-        let tls = TlsConnector::from(Arc::new(config)).connect(name, stream).await;
+        let tls = TlsConnector::from(Arc::new(config))
+            .connect(server_name(request)?, stream)
+            .await;
         let tls = tls.map_err(|error| failure("TLS handshake failed", &error))?;
         let (_, session) = tls.get_ref();
-        if is_call && session.alpn_protocol() != Some(HTTP2) {
+
+        let is_grpc_call = target.probe == LiveProbe::Request && request.is_grpc();
+        if is_grpc_call && session.alpn_protocol() != Some(HTTP2) {
             return Err(Reply::Alert(
                 "the listener doesn't offer HTTP/2 (ALPN h2), which gRPC needs".to_owned(),
             ));
@@ -116,27 +109,52 @@ impl<'r> ProbeClient<'r> {
     }
 }
 
+/// The protocols to offer in the handshake, in order of preference.
+fn alpn_protocols(request: &Request, target: &LiveTarget) -> &'static [&'static [u8]] {
+    match &target.probe {
+        LiveProbe::Request if target.uses_http2 => &[HTTP2],
+        LiveProbe::Request => &[HTTP1],
+        _ if request.protocol.is_http() => &[HTTP2, HTTP1],
+        _ => &[],
+    }
+}
+
+/// The server name for the handshake. For a request without SNI it is an address, for which none is sent.
+fn server_name(request: &Request) -> Result<ServerName<'static>, Reply> {
+    match request.sni() {
+        "" => Ok(ServerName::from(IpAddr::from(Ipv4Addr::LOCALHOST))),
+        name => ServerName::try_from(name.to_owned())
+            .map_err(|_| Reply::Failed(format!("{name:?} is not a valid TLS server name"))),
+    }
+}
+
+/// The TLS error among the causes of `error`, if there is one.
+fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> {
+    if let Some(io_error) = error.downcast_ref::<io::Error>()
+        && let Some(inner) = io_error.get_ref()
+        && let Some(tls_error) = inner.downcast_ref::<rustls::Error>()
+    {
+        return Some(tls_error);
+    }
+    tls_error(error.source()?)
+}
+
+fn is_unexpected_eof(error: &(dyn Error + 'static)) -> bool {
+    error
+        .downcast_ref::<io::Error>()
+        .is_some_and(|error| error.kind() == io::ErrorKind::UnexpectedEof)
+}
+
 /// Converts `error` to a reply. `what` describes the step that failed.
 pub(super) fn failure(what: &str, error: &(dyn Error + 'static)) -> Reply {
-    let causes = std::iter::successors(Some(error), |&error| error.source());
-    let mut of_tls = causes.filter_map(|it| {
-        it.downcast_ref::<io::Error>()?
-            .get_ref()?
-            .downcast_ref::<rustls::Error>()
-    });
-    match of_tls.next() {
+    match tls_error(error) {
         Some(rustls::Error::InvalidMessage(_)) => Reply::NotTls,
         Some(rustls::Error::AlertReceived(alert)) => {
             Reply::Alert(format!("TLS handshake failed with the alert {alert:?}"))
         }
         Some(other) => Reply::Failed(format!("{what}: {other}")),
         // The message of this error links to the manual of the TLS library.
-        None if error
-            .downcast_ref::<io::Error>()
-            .is_some_and(|it| it.kind() == io::ErrorKind::UnexpectedEof) =>
-        {
-            Reply::Closed(format!("{what}: unexpected end of stream"))
-        }
+        None if is_unexpected_eof(error) => Reply::Closed(format!("{what}: unexpected end of stream")),
         None => Reply::Closed(format!("{what}: {}", root_cause(error))),
     }
 }

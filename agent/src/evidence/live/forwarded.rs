@@ -3,13 +3,14 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use gateway_shared::inspect::admin::responses::stat_value;
 use gateway_shared::trace::live::Reply;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};
 
 use super::client::failure;
-use crate::evidence::admin::by_name;
+use crate::evidence::name_filter::by_name;
 use crate::evidence::proxy::ReachableProxy;
 use crate::program::sockets::ByteStream;
 
@@ -34,7 +35,7 @@ pub(super) struct Counter<'p> {
 
 impl<'p> Counter<'p> {
     /// The counter of the connections that were established for clients, in the cluster with this statistics prefix.
-    pub(super) async fn of_connections(proxy: &'p ReachableProxy<'p>, cluster: &str) -> Option<Self> {
+    pub(super) async fn for_connections(proxy: &'p ReachableProxy<'p>, cluster: &str) -> Option<Self> {
         Self::new(proxy, format!("{cluster}.upstream_rq_total")).await
     }
 
@@ -49,17 +50,14 @@ impl<'p> Counter<'p> {
     /// Its value; 0 if Envoy hasn't created it yet.
     async fn read(proxy: &ReachableProxy<'_>, name: &str) -> Option<u64> {
         let mut value = 0;
-        let each = |line: &str| {
-            let found = line.rsplit_once(": ").filter(|(other, _)| *other == name);
-            value = found
-                .and_then(|(_, number)| number.trim().parse().ok())
-                .unwrap_or(value);
+        let read_line = |line: &str| {
+            if let Some(found) = stat_value(line, name) {
+                value = found;
+            }
         };
-        let query = by_name("/stats?usedonly&filter=", std::iter::once(name));
-        timeout(ADMIN_TIMEOUT, async { proxy.admin().await?.lines(&query, each).await })
-            .await
-            .ok()?
-            .ok()?;
+        let path = by_name("/stats?usedonly&filter=", std::iter::once(name));
+        let query = async { proxy.admin().await?.lines(&path, read_line).await };
+        timeout(ADMIN_TIMEOUT, query).await.ok()?.ok()?;
         Some(value)
     }
 
@@ -86,7 +84,7 @@ pub(super) async fn connection(
         }
         match &established {
             Some(counter) if counter.has_risen().await => {
-                drop(timeout(ALERT_TIMEOUT, stream.shutdown()).await);
+                close(&mut stream).await;
                 return Reply::Reached("the backend accepted the connection; no data was sent".to_owned());
             }
             Some(_) if Instant::now() + DATA_TIMEOUT < deadline => {}
@@ -105,8 +103,13 @@ pub(super) async fn after_handshake(mut stream: Box<dyn ByteStream>) -> Reply {
     {
         return alert;
     }
-    drop(timeout(ALERT_TIMEOUT, stream.shutdown()).await);
+    close(&mut stream).await;
     Reply::Reached("the backend completed the TLS handshake; no data was sent".to_owned())
+}
+
+/// Ends the connection of a probe. Its result is already known, so an error doesn't matter.
+async fn close(stream: &mut Box<dyn ByteStream>) {
+    let _ = timeout(ALERT_TIMEOUT, stream.shutdown()).await;
 }
 
 /// Sends one datagram to `port` of a proxy on this host.

@@ -36,11 +36,44 @@ pub(super) async fn exchange(
     mark: &str,
     deadline: Instant,
 ) -> Result<Option<Response>, Reply> {
-    let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
     let request = request(traced, uses_http2, mark)?;
-    let io = TokioIo::new(stream);
     let started = Instant::now();
-    let (answer, connection) = if uses_http2 {
+    let Some((head, _connection)) = send(stream, request, uses_http2, deadline).await? else {
+        return Ok(None);
+    };
+
+    let location = head.headers().get(LOCATION);
+    let mut response = Response {
+        status: head.status().as_u16().into(),
+        milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        location: location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()),
+        grpc_status: grpc_status(head.headers()),
+        ..Response::default()
+    };
+
+    if head.status() == StatusCode::SWITCHING_PROTOCOLS {
+        // The handshake has succeeded, however the connection ends.
+        let _ = timeout(BODY_TIMEOUT, close(head, traced.is_websocket())).await;
+    } else {
+        let drained = timeout(BODY_TIMEOUT, drain(head.into_body(), &mut response.grpc_status)).await;
+        response.unfinished = drained.is_err();
+    }
+    Ok(Some(response))
+}
+
+/// The task that drives a connection. Dropping it closes the connection.
+type ConnectionTask = AbortOnDropHandle<hyper::Result<()>>;
+
+/// Sends `request`, and waits until `deadline` for the head of the response.
+async fn send(
+    stream: Box<dyn ByteStream>,
+    request: Request<Full<Bytes>>,
+    uses_http2: bool,
+    deadline: Instant,
+) -> Result<Option<(hyper::Response<Incoming>, ConnectionTask)>, Reply> {
+    let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
+    let io = TokioIo::new(stream);
+    let (result, connection) = if uses_http2 {
         let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io)
             .await
             .map_err(connection_failure)?;
@@ -51,43 +84,25 @@ pub(super) async fn exchange(
         let connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
         (timeout_at(deadline, sender.send_request(request)).await, connection)
     };
-    let answer = match answer {
-        Err(_) => return Ok(None),
-        Ok(Ok(answer)) => answer,
+    match result {
+        Err(_elapsed) => Ok(None),
+        Ok(Ok(head)) => Ok(Some((head, connection))),
         // The request only learns that it was canceled. The connection has the reason.
-        Ok(Err(error)) => {
-            let reason = timeout(BODY_TIMEOUT, connection)
-                .await
-                .ok()
-                .and_then(Result::ok)
-                .and_then(Result::err);
-            return Err(connection_failure(reason.unwrap_or(error)));
-        }
-    };
-    let mut response = Response {
-        status: answer.status().as_u16().into(),
-        milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
-        location: answer
-            .headers()
-            .get(LOCATION)
-            .map(|it| String::from_utf8_lossy(it.as_bytes()).into_owned()),
-        grpc_status: grpc_status(answer.headers()),
-        ..Response::default()
-    };
-    if answer.status() == StatusCode::SWITCHING_PROTOCOLS {
-        // The handshake has succeeded, however the connection ends.
-        drop(timeout(BODY_TIMEOUT, close(answer, traced.is_websocket())).await);
-        return Ok(Some(response));
+        Ok(Err(request_error)) => match timeout(BODY_TIMEOUT, connection).await {
+            Ok(Ok(Err(connection_error))) => Err(connection_failure(connection_error)),
+            _ => Err(connection_failure(request_error)),
+        },
     }
-    // Drain the body, so that the proxy doesn't see a client disconnect.
-    let mut body = answer.into_body();
-    let rest = async {
-        while let Some(Ok(frame)) = body.frame().await {
-            response.grpc_status = frame.trailers_ref().and_then(grpc_status).or(response.grpc_status);
+}
+
+/// Reads `body` to its end, so that the proxy doesn't see a client disconnect. Stores the gRPC status of its trailers.
+async fn drain(mut body: Incoming, status: &mut Option<u32>) {
+    // An error ends the body too. The flags in the access log say why the stream was reset.
+    while let Some(Ok(frame)) = body.frame().await {
+        if let Some(in_trailers) = frame.trailers_ref().and_then(grpc_status) {
+            *status = Some(in_trailers);
         }
-    };
-    let unfinished = timeout(BODY_TIMEOUT, rest).await.is_err();
-    Ok(Some(Response { unfinished, ..response }))
+    }
 }
 
 fn request(traced: &Asked, uses_http2: bool, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {

@@ -5,6 +5,7 @@ mod client;
 mod forwarded;
 mod http;
 
+use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
@@ -49,7 +50,7 @@ impl EvidenceSources {
         let mut proxies = self.reachable(outcome, &target.ir_key).await?;
         proxies.truncate(if all { MAX_PROXIES } else { 1 });
         let probes = proxies.into_iter().map(|(name, proxy)| async move {
-            let _room = self.permits.acquire().await;
+            let _permit = self.permits.acquire().await;
             probe_proxy(name, proxy, target, client).await
         });
         Ok(futures::future::join_all(probes).await)
@@ -73,23 +74,19 @@ async fn probe_proxy(
     client: &ProbeClient<'_>,
 ) -> ProbeResult {
     let mut progress = Progress::default();
-    let before = proxy.log_length().await;
-    let answer = probe(&proxy, target, client, &mut progress)
-        .await
-        .unwrap_or_else(|failure| failure);
+    let log_start = proxy.log_length().await;
+    let (Ok(answer) | Err(answer)) = probe(&proxy, target, client, &mut progress).await;
     let Progress {
         marks,
         chain,
         has_sent_request,
     } = progress;
-    let has_request = has_sent_request && !matches!(answer, Reply::Alert(_));
-    let log = match &target.log {
-        _ if !has_request => None,
-        Ok(log) if log.path == "/dev/stdout" || log.path == "/dev/stderr" => {
-            Some(proxy.line(log, before, &marks).await)
-        }
-        Ok(log) => Some(Err(format!("the proxy writes its access log to the file {}", log.path))),
-        Err(why) => Some(Err(why.clone())),
+
+    // After a TLS alert, Envoy has seen no request, and logs none.
+    let log = if has_sent_request && !matches!(answer, Reply::Alert(_)) {
+        Some(access_log_entry(&proxy, target, log_start, &marks).await)
+    } else {
+        None
     };
     ProbeResult {
         proxy: name,
@@ -99,49 +96,67 @@ async fn probe_proxy(
     }
 }
 
-/// Connects and sends the probe.
+/// The entry for the request with one of `marks`, if the agent can read the access log of `target`.
+async fn access_log_entry(
+    proxy: &ReachableProxy<'_>,
+    target: &LiveTarget,
+    log_start: u64,
+    marks: &[String],
+) -> Result<AccessLogEntry, String> {
+    let log = target.log.as_ref().map_err(String::clone)?;
+    if log.path != "/dev/stdout" && log.path != "/dev/stderr" {
+        return Err(format!("the proxy writes its access log to the file {}", log.path));
+    }
+    match tokio::time::timeout(LOG_TIMEOUT, proxy.wait_for_entry(log, log_start, marks)).await {
+        Ok(Ok(entry)) => Ok(entry),
+        Ok(Err(why)) => Err(format!("can't read the access log: {why}")),
+        Err(_) => Err("the access log has no entry for the request: a filter may exclude it".to_owned()),
+    }
+}
+
+/// Connects and sends the probe. `Err` is the reply of a probe that ended early.
 async fn probe(
     proxy: &ReachableProxy<'_>,
     target: &LiveTarget,
     client: &ProbeClient<'_>,
-    Progress {
-        marks,
-        chain,
-        has_sent_request,
-    }: &mut Progress,
+    progress: &mut Progress,
 ) -> Result<Reply, Reply> {
     let deadline = Instant::now() + client.timeout;
-    let late = |what: &str| Reply::Failed(format!("{what} within {} s", client.timeout.as_secs()));
+    let timed_out = |what: &str| Reply::Failed(format!("{what} within {} s", client.timeout.as_secs()));
     let connections = match &target.probe {
         LiveProbe::Datagram(cluster) => return forwarded::datagram(proxy, target.port, cluster).await,
-        LiveProbe::Connection(cluster) => forwarded::Counter::of_connections(proxy, cluster).await,
+        LiveProbe::Connection(cluster) => forwarded::Counter::for_connections(proxy, cluster).await,
         LiveProbe::Request | LiveProbe::Handshake => None,
     };
-    let open = timeout_at(deadline, proxy.open(target.port))
-        .await
-        .map_err(|_| late("no connection to the proxy"))?;
+
+    let Ok(opened) = timeout_at(deadline, proxy.open(target.port)).await else {
+        return Err(timed_out("no connection to the proxy"));
+    };
     let ProxyConnection {
         mut stream,
         address,
         forwarding: _forwarding,
-    } = open.map_err(Reply::Failed)?;
-    marks.extend(address);
+    } = opened.map_err(Reply::Failed)?;
+    progress.marks.extend(address);
+
     if client.request.proxy_header {
-        marks.push(client.send_proxy_header(&mut stream).await?);
+        progress.marks.push(client.send_proxy_header(&mut stream).await?);
     }
     if client.request.secure {
-        let handshake = timeout_at(deadline, client.handshake(stream, target)).await;
-        (stream, *chain) = handshake.map_err(|_| late("the TLS handshake didn't complete"))??;
+        let Ok(handshake) = timeout_at(deadline, client.handshake(stream, target)).await else {
+            return Err(timed_out("the TLS handshake didn't complete"));
+        };
+        (stream, progress.chain) = handshake?;
     }
+
     match &target.probe {
         LiveProbe::Request => {
-            let mark = unique_user_agent();
-            marks.push(mark.clone());
-            *has_sent_request = true;
-            let response = http::exchange(stream, client.request, target.uses_http2, &mark, deadline)
-                .await?
-                .ok_or_else(|| late("no response"))?;
-            let certificate = chain.as_ref().map(|chain| chain.certificate.clone());
+            let user_agent = unique_user_agent();
+            progress.marks.push(user_agent.clone());
+            progress.has_sent_request = true;
+            let response = http::exchange(stream, client.request, target.uses_http2, &user_agent, deadline).await?;
+            let response = response.ok_or_else(|| timed_out("no response"))?;
+            let certificate = progress.chain.as_ref().map(|chain| chain.certificate.clone());
             Ok(Reply::Response(Response {
                 certificate,
                 ..response
@@ -157,6 +172,7 @@ async fn probe(
 /// A unique user agent, which identifies the request in the access log.
 fn unique_user_agent() -> String {
     static SENT: AtomicU64 = AtomicU64::new(0);
+    // Even with a clock before 1970, the counter keeps it unique.
     let now = SystemTime::now()
         .duration_since(SystemTime::UNIX_EPOCH)
         .unwrap_or_default()
@@ -165,7 +181,8 @@ fn unique_user_agent() -> String {
 }
 
 impl ReachableProxy<'_> {
-    /// The current length of the log file; 0 for a pod.
+    /// The current length of the log file. It is 0 for a pod, and for an unreadable file: the search for the entry
+    /// reports that error.
     async fn log_length(&self) -> u64 {
         match self {
             Self::Local { log, .. } => tokio::fs::metadata(log).await.map_or(0, |file| file.len()),
@@ -173,24 +190,22 @@ impl ReachableProxy<'_> {
         }
     }
 
-    /// The line of the access log for the request with one of `marks`.
-    async fn line(&self, log: &AccessLog, before: u64, marks: &[String]) -> Result<AccessLogEntry, String> {
-        let search = async {
-            loop {
-                // Envoy buffers lines for up to ten seconds. Reopening the logs flushes them.
-                self.flush_logs().await?;
-                for _ in 0..POLLS_PER_FLUSH {
-                    tokio::time::sleep(LOG_POLL).await;
-                    if let Some(entry) = log.find(&self.lines(before).await?, marks) {
-                        return Ok::<AccessLogEntry, String>(entry);
-                    }
+    /// Polls the log after `log_start` until it has the entry for the request with one of `marks`.
+    async fn wait_for_entry(
+        &self,
+        log: &AccessLog,
+        log_start: u64,
+        marks: &[String],
+    ) -> Result<AccessLogEntry, String> {
+        loop {
+            // Envoy buffers lines for up to ten seconds. Reopening the logs flushes them.
+            self.flush_logs().await?;
+            for _ in 0..POLLS_PER_FLUSH {
+                tokio::time::sleep(LOG_POLL).await;
+                if let Some(entry) = log.find(&self.log_since(log_start).await?, marks) {
+                    return Ok(entry);
                 }
             }
-        };
-        match tokio::time::timeout(LOG_TIMEOUT, search).await {
-            Ok(Ok(entry)) => Ok(entry),
-            Ok(Err(why)) => Err(format!("can't read the access log: {why}")),
-            Err(_) => Err("the access log has no entry for the request: a filter may exclude it".to_owned()),
         }
     }
 
@@ -198,27 +213,28 @@ impl ReachableProxy<'_> {
         self.admin().await?.post("/reopen_logs").await.map(drop)
     }
 
-    /// What was logged since `before`.
-    async fn lines(&self, before: u64) -> Result<String, String> {
+    /// What was logged after the offset `log_start`. For a pod, these are its most recent lines.
+    async fn log_since(&self, log_start: u64) -> Result<String, String> {
         match self {
-            Self::Local { log, .. } => {
-                let read = async {
-                    let mut file = tokio::fs::File::open(log).await?;
-                    // A file that has shrunk was rotated, so read from the start.
-                    let from = if file.metadata().await?.len() < before {
-                        0
-                    } else {
-                        before
-                    };
-                    file.seek(std::io::SeekFrom::Start(from)).await?;
-                    let mut bytes = Vec::new();
-                    file.take(LOG_BYTES).read_to_end(&mut bytes).await?;
-                    Ok(String::from_utf8_lossy(&bytes).into_owned())
-                };
-                read.await
-                    .map_err(|error: std::io::Error| format!("{}: {error}", log.display()))
-            }
+            Self::Local { log, .. } => read_file_from(log, log_start)
+                .await
+                .map_err(|error| format!("{}: {error}", log.display())),
             Self::Pod { pods, pod } => pods.last_lines(pod).await,
         }
     }
+}
+
+/// The text of a log file after `offset`.
+async fn read_file_from(path: &Path, offset: u64) -> std::io::Result<String> {
+    let mut file = tokio::fs::File::open(path).await?;
+    // A file that has shrunk was rotated, so read from the start.
+    let start = if file.metadata().await?.len() < offset {
+        0
+    } else {
+        offset
+    };
+    file.seek(std::io::SeekFrom::Start(start)).await?;
+    let mut bytes = Vec::new();
+    file.take(LOG_BYTES).read_to_end(&mut bytes).await?;
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
 }

@@ -22,10 +22,11 @@ use kube::{Api, Client};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Semaphore, watch};
 
-pub(super) use self::ready::{ReadyPods, not_connected};
-use super::admin::{AdminConnection, MAX_NAMES_PER_QUERY, PortForward};
+pub(super) use self::ready::{ReadyPods, is_ready, not_connected};
 use super::endpoints::EndpointHistory;
 use super::envoy::{self, AdminQuery, MAX_CONCURRENT_QUERIES};
+use super::name_filter::MAX_NAMES_PER_QUERY;
+use crate::infra::admin_client::{AdminConnection, PortForward};
 use crate::program::clock::Clock;
 
 /// The port of Envoy's admin interface in its pod, as the bootstrap says.
@@ -51,11 +52,22 @@ const ENVOY: &str = "envoy";
 const LAST_SECONDS: i64 = 60;
 const LAST_LINES: i64 = 5_000;
 
-/// Cached responses by pod, with their time, the proxy's last ACK before them, and the clusters they cover.
-type ResponseCache = HashMap<PodName, (Instant, u64, ClusterSelection, MaybeKnown<AdminFacts>)>;
+/// The last response of a proxy.
+struct CachedResponse {
+    at: Instant,
+    /// The proxy's last ACK before the response, in milliseconds since 1970.
+    last_ack: u64,
+    /// The clusters that the response covers.
+    clusters: ClusterSelection,
+    facts: MaybeKnown<AdminFacts>,
+}
 
-/// The pods that had no warming listener, each with the time of that query and the last ACK of listeners before it.
-type WarmPods = HashMap<PodName, (Instant, u64)>;
+/// A query that found no warming listener.
+struct WarmCheck {
+    at: Instant,
+    /// The proxy's last ACK of listeners before the query, in milliseconds since 1970.
+    last_listener_ack: u64,
+}
 
 /// Access to the proxy pods in a cluster.
 #[derive(Clone)]
@@ -64,8 +76,8 @@ pub struct ProxyPods {
     live: watch::Receiver<Option<Arc<LiveFleets>>>,
     /// The namespace of all proxies; `None` where each is in that of its Gateway.
     namespace: Option<String>,
-    cached: Arc<Mutex<ResponseCache>>,
-    warm: Arc<Mutex<WarmPods>>,
+    cached: Arc<Mutex<HashMap<PodName, CachedResponse>>>,
+    warm: Arc<Mutex<HashMap<PodName, WarmCheck>>>,
     /// The proxies' previous endpoint counters.
     endpoint_history: Arc<Mutex<EndpointHistory>>,
     permits: Arc<Semaphore>,
@@ -99,38 +111,39 @@ impl ProxyPods {
 
     /// The state of a fleet's workload and Service.
     pub fn infra(&self, key: &str) -> MaybeKnown<InfraFacts> {
-        match &*self.live.borrow() {
-            None => MaybeKnown::unknown("the agent has not listed the proxies' Kubernetes objects yet"),
-            Some(live) => live.get(key).map_or_else(
-                || MaybeKnown::unknown("the proxies' Kubernetes objects have not been created yet"),
-                infra,
-            ),
+        let live = self.live.borrow();
+        let Some(fleets) = &*live else {
+            return MaybeKnown::unknown("the agent has not listed the proxies' Kubernetes objects yet");
+        };
+        match fleets.get(key) {
+            Some(fleet) => infra(fleet),
+            None => MaybeKnown::unknown("the proxies' Kubernetes objects have not been created yet"),
         }
     }
 
     /// Like `infra`, and adds a remedy if the fleet is scaled to 0.
     pub fn infra_with_remedy(&self, outcome: &PipelineOutput, key: &str) -> MaybeKnown<InfraFacts> {
         let mut infra = self.infra(key);
-        if let MaybeKnown::Is(InfraFacts {
-            wanted: 0,
-            trouble: trouble @ None,
-            remedy,
-            ..
-        }) = &mut infra
+        if let MaybeKnown::Is(facts) = &mut infra
+            && facts.wanted == 0
+            && facts.trouble.is_none()
         {
-            let name = outcome.translation.infra().find(|(of, _)| ***of == *key);
-            let proxy = name.and_then(|(_, infra)| infra.proxy.as_ref());
-            *trouble = Some("its Deployment is scaled to 0".to_owned());
-            *remedy = proxy.map(|proxy| {
-                let (name, namespace) = match &self.namespace {
-                    Some(namespace) => (fleet_object(&proxy.name), namespace),
-                    None => (proxy.name.clone(), &proxy.namespace),
-                };
-                let scale = ShellCommand::new("kubectl scale").object("Deployment", &name);
-                scale.namespace(namespace).words("--replicas=1").to_string()
-            });
+            facts.trouble = Some("its Deployment is scaled to 0".to_owned());
+            facts.remedy = self.scale_up_command(outcome, key);
         }
         infra
+    }
+
+    /// The command that scales a fleet's Deployment to one replica.
+    fn scale_up_command(&self, outcome: &PipelineOutput, key: &str) -> Option<String> {
+        let (_, infra) = outcome.translation.infra().find(|(fleet, _)| ***fleet == *key)?;
+        let proxy = infra.proxy.as_ref()?;
+        let (name, namespace) = match &self.namespace {
+            Some(namespace) => (fleet_object(&proxy.name), namespace),
+            None => (proxy.name.clone(), &proxy.namespace),
+        };
+        let scale = ShellCommand::new("kubectl scale").object("Deployment", &name);
+        Some(scale.namespace(namespace).words("--replicas=1").to_string())
     }
 
     /// The ready pods of the fleets `keys`, which are those that their Services send clients to.
@@ -139,11 +152,8 @@ impl ProxyPods {
         outcome: &PipelineOutput,
         keys: impl Iterator<Item = &'k Arc<str>>,
     ) -> ReadyPods {
-        ready::list(
-            &self.client,
-            keys.filter_map(|key| self.namespace_of(outcome, key)).collect(),
-        )
-        .await
+        let namespaces = keys.filter_map(|key| self.namespace_of(outcome, key)).collect();
+        ready::list(&self.client, namespaces).await
     }
 
     /// Queries the first of `proxies`, and any other that has a warming listener. Returns the results by node id.
@@ -152,72 +162,87 @@ impl ProxyPods {
         outcome: &PipelineOutput,
         key: &str,
         proxies: &[ProxyFacts],
-        question: &AdminQuery,
+        query: &AdminQuery,
     ) -> BTreeMap<String, MaybeKnown<AdminFacts>> {
-        let AdminQuery { clusters, routes: _ } = question;
-        if *clusters == ClusterSelection::Unasked {
-            return BTreeMap::new();
-        }
+        let sample_size = match &query.clusters {
+            ClusterSelection::Unasked => return BTreeMap::new(),
+            ClusterSelection::Named(names) if names.len() <= MAX_NAMES_PER_QUERY => MAX_PROXIES_PER_FLEET,
+            ClusterSelection::Named(_) | ClusterSelection::All => MAX_PROXIES_FOR_ALL_CLUSTERS,
+        };
         let Some(namespace) = self.namespace_of(outcome, key) else {
             return BTreeMap::new();
         };
+
         let mut tasks = tokio::task::JoinSet::new();
-        let mut answers = BTreeMap::new();
-        let few = matches!(clusters, ClusterSelection::Named(names) if names.len() <= MAX_NAMES_PER_QUERY);
-        let sampled = if few {
-            MAX_PROXIES_PER_FLEET
-        } else {
-            MAX_PROXIES_FOR_ALL_CLUSTERS
-        };
         for (index, proxy) in proxies.iter().enumerate() {
             let pods = self.clone();
-            let pod = (namespace.clone(), proxy.node.clone());
-            let question = question.clone();
-            let changed = proxy.last_acknowledged();
-            let listeners_changed = listeners_acknowledged(proxy);
+            let node = proxy.node.clone();
+            let pod = (namespace.clone(), node.clone());
+            let query = query.clone();
+            let last_ack = proxy.last_acknowledged();
+            let last_listener_ack = listeners_acknowledged(proxy);
             tasks.spawn(async move {
-                let is_alike = if index < sampled {
-                    Ok(false)
-                } else {
-                    pods.is_warm(&pod, listeners_changed).await
-                };
-                match is_alike {
-                    Ok(true) => None,
-                    Ok(false) => Some((pod.1.clone(), pods.query_pod(pod, question, changed).await)),
-                    Err(why) => Some((pod.1, MaybeKnown::Unknown(why))),
+                // A proxy outside the sample is like those in it, unless one of its listeners is warming.
+                if index >= sample_size {
+                    match pods.is_warm(&pod, last_listener_ack).await {
+                        Ok(true) => return None,
+                        Ok(false) => {}
+                        Err(why) => return Some((node, MaybeKnown::Unknown(why))),
+                    }
                 }
+                Some((node, pods.query_pod(pod, query, last_ack).await))
             });
         }
-        while let Some(answer) = tasks.join_next().await {
-            answers.extend(answer.into_iter().flatten());
+
+        let mut responses = BTreeMap::new();
+        while let Some(joined) = tasks.join_next().await {
+            match joined {
+                Ok(Some((node, facts))) => {
+                    responses.insert(node, facts);
+                }
+                Ok(None) => {}
+                Err(error) => tracing::error!(%error, fleet = key, "internal error while querying a proxy"),
+            }
         }
-        answers
+        responses
     }
 
     /// Whether no listener of a proxy is warming. Envoy ACKs a listener before it uses it, so the ledger doesn't say.
-    async fn is_warm(&self, pod: &PodName, changed: u64) -> Result<bool, String> {
-        let warm = || self.warm.lock().unwrap_or_else(PoisonError::into_inner);
-        if warm().get(pod).is_some_and(|(_, before)| *before == changed) {
+    async fn is_warm(&self, pod: &PodName, last_listener_ack: u64) -> Result<bool, String> {
+        if self.was_warm(pod, last_listener_ack) {
             return Ok(true);
         }
+
         let query = async {
-            let _room = self.permits.acquire().await;
+            let _permit = self.permits.acquire().await;
             let (stream, forwarding) = self.open(pod, ADMIN_PORT).await?;
-            AdminConnection::open(stream, Some(forwarding))
-                .await?
-                .json::<ConfigDump>(LISTENERS)
-                .await
+            let mut admin = AdminConnection::open(stream, Some(forwarding)).await?;
+            admin.json::<ConfigDump>(LISTENERS).await
         };
         let listeners = with_timeout(query).await?;
-        let is_warm = config_dump::admin_facts(listeners, ConfigDump::default(), &ClusterStatuses::default())
-            .warming_listeners
-            .is_empty();
+        let facts = config_dump::admin_facts(listeners, ConfigDump::default(), &ClusterStatuses::default());
+        let is_warm = facts.warming_listeners.is_empty();
+
         if is_warm {
-            let mut warm = warm();
-            warm.retain(|_, (at, _)| at.elapsed() < WARM_CACHE_TTL);
-            warm.insert(pod.clone(), (Instant::now(), changed));
+            let mut checks = self.warm.lock().unwrap_or_else(PoisonError::into_inner);
+            checks.retain(|_, check| check.at.elapsed() < WARM_CACHE_TTL);
+            checks.insert(
+                pod.clone(),
+                WarmCheck {
+                    at: Instant::now(),
+                    last_listener_ack,
+                },
+            );
         }
         Ok(is_warm)
+    }
+
+    /// Whether a query since the proxy's last ACK of listeners has found none of them warming.
+    fn was_warm(&self, pod: &PodName, last_listener_ack: u64) -> bool {
+        let checks = self.warm.lock().unwrap_or_else(PoisonError::into_inner);
+        checks
+            .get(pod)
+            .is_some_and(|check| check.last_listener_ack == last_listener_ack)
     }
 
     /// The namespace of a fleet's proxies.
@@ -225,37 +250,48 @@ impl ProxyPods {
         if let Some(namespace) = &self.namespace {
             return Some(namespace.clone());
         }
-        let (_, infra) = outcome.translation.infra().find(|(of, _)| ***of == *key)?;
+        let (_, infra) = outcome.translation.infra().find(|(fleet, _)| ***fleet == *key)?;
         Some(infra.proxy.as_ref()?.namespace.clone())
     }
 
-    async fn query_pod(&self, pod: PodName, question: AdminQuery, changed: u64) -> MaybeKnown<AdminFacts> {
-        if let Some(facts) = self.cached(&pod, &question.clusters, changed) {
+    /// The response of one proxy, from the cache if that is current.
+    async fn query_pod(&self, pod: PodName, query: AdminQuery, last_ack: u64) -> MaybeKnown<AdminFacts> {
+        if let Some(facts) = self.cached(&pod, &query.clusters, last_ack) {
             return facts;
         }
-        let Ok(_room) = self.permits.acquire().await else {
+        let Ok(_permit) = self.permits.acquire().await else {
             return MaybeKnown::unknown("the agent is stopping");
         };
-        let facts = with_timeout(self.forwarded(&pod, &question))
-            .await
-            .map_or_else(MaybeKnown::Unknown, MaybeKnown::Is);
-        let mut remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered.retain(|_, (at, ..)| at.elapsed() < CACHE_TTL);
-        remembered.insert(pod, (Instant::now(), changed, question.clusters, facts.clone()));
+        let facts = match with_timeout(self.query_by_port_forward(&pod, &query)).await {
+            Ok(facts) => MaybeKnown::Is(facts),
+            Err(why) => MaybeKnown::Unknown(why),
+        };
+
+        let response = CachedResponse {
+            at: Instant::now(),
+            last_ack,
+            clusters: query.clusters,
+            facts: facts.clone(),
+        };
+        let mut cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        cache.retain(|_, response| response.at.elapsed() < CACHE_TTL);
+        cache.insert(pod, response);
         facts
     }
 
     /// The cached response of a proxy, unless it has ACKed an update since.
-    fn cached(&self, pod: &PodName, clusters: &ClusterSelection, changed: u64) -> Option<MaybeKnown<AdminFacts>> {
-        let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        let (at, before, about, facts) = remembered.get(pod)?;
-        let is_of_now = *before == changed || matches!(facts, MaybeKnown::Unknown(_));
-        (is_of_now && at.elapsed() < CACHE_TTL && about.cover(clusters)).then(|| facts.clone())
+    fn cached(&self, pod: &PodName, clusters: &ClusterSelection, last_ack: u64) -> Option<MaybeKnown<AdminFacts>> {
+        let cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let response = cache.get(pod)?;
+        let is_current = response.last_ack == last_ack || matches!(response.facts, MaybeKnown::Unknown(_));
+        let is_usable = is_current && response.at.elapsed() < CACHE_TTL && response.clusters.cover(clusters);
+        is_usable.then(|| response.facts.clone())
     }
 
-    async fn forwarded(&self, pod: &PodName, question: &AdminQuery) -> Result<AdminFacts, String> {
+    async fn query_by_port_forward(&self, pod: &PodName, query: &AdminQuery) -> Result<AdminFacts, String> {
+        let (_, node) = pod;
         let (stream, _forwarding) = self.open(pod, ADMIN_PORT).await?;
-        envoy::query_admin(stream, &pod.1, question, &self.endpoint_history, &Clock::System).await
+        envoy::query_admin(stream, node, query, &self.endpoint_history, &Clock::System).await
     }
 
     /// A connection to a pod's port, which the pod sees as coming from loopback.
@@ -313,33 +349,39 @@ fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
         problem,
         rollout,
     } = fleet;
-    let address = |address: &LiveAddress| match address {
-        LiveAddress::Ip(text) | LiveAddress::Hostname(text) => text.clone(),
-    };
-    let addresses = service
-        .iter()
-        .flat_map(|LiveService { addresses, fixed: _ }| addresses.iter().map(address))
-        .collect();
-    let count = |number: i32| usize::try_from(number).unwrap_or_default();
+    let mut addresses = Vec::new();
+    if let Some(LiveService {
+        addresses: live_addresses,
+        fixed: _,
+    }) = service
+    {
+        for LiveAddress::Ip(address) | LiveAddress::Hostname(address) in live_addresses {
+            addresses.push(address.clone());
+        }
+    }
+
     let LiveWorkload {
         desired,
         existing: _,
         available,
     } = workload.unwrap_or_default();
-    let missing = match (workload, service) {
-        (None, _) => Some("its Deployment or DaemonSet does not exist yet".to_owned()),
-        (_, None) => Some("its Service does not exist yet".to_owned()),
-        _ => None,
+    let trouble = if problem.is_some() {
+        problem.clone()
+    } else if workload.is_none() {
+        Some("its Deployment or DaemonSet does not exist yet".to_owned())
+    } else if service.is_none() {
+        Some("its Service does not exist yet".to_owned())
+    } else {
+        rollout.as_ref().map(|failure| failure.cause.clone())
     };
+
+    // The API server stores no negative counts.
     MaybeKnown::Is(InfraFacts {
-        wanted: count(desired),
-        ready: count(available),
+        wanted: usize::try_from(desired).unwrap_or_default(),
+        ready: usize::try_from(available).unwrap_or_default(),
         behind_service: true,
         addresses,
-        trouble: problem
-            .clone()
-            .or(missing)
-            .or_else(|| Some(rollout.as_ref()?.cause.clone())),
+        trouble,
         remedy: None,
         rollout: rollout.clone(),
     })

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_shared::reports::facts::evidence::{InfraFacts, MaybeKnown, ProxyFacts};
-use k8s_openapi::api::discovery::v1::EndpointSlice;
+use k8s_openapi::api::discovery::v1::{Endpoint, EndpointSlice};
 use kube::api::ListParams;
 use kube::{Api, Client};
 
@@ -19,34 +19,66 @@ pub(in crate::evidence) type ReadyPods = BTreeMap<String, BTreeSet<String>>;
 /// The ready proxy pods in `namespaces`. They are listed for each query: a watch may lag behind a pod that has just
 /// become ready.
 pub(super) async fn list(client: &Client, namespaces: BTreeSet<String>) -> ReadyPods {
+    let mut lists = Vec::new();
+    for namespace in &namespaces {
+        lists.push(fleet_slices(client, namespace));
+    }
+
+    let mut slices = Vec::new();
+    for listed in join_all(lists).await {
+        match listed {
+            Ok(found) => slices.extend(found),
+            // For a fleet that is absent from the result, `not_connected` compares counts instead of names.
+            Err(why) => tracing::debug!("can't list the EndpointSlices of proxies: {why}"),
+        }
+    }
+    by_fleet(slices.into_iter())
+}
+
+/// The EndpointSlices of the fleets in `namespace`.
+async fn fleet_slices(client: &Client, namespace: &str) -> Result<Vec<EndpointSlice>, String> {
     // EndpointSlices carry the labels of their Service.
-    let wanted = &ListParams::default().labels(&format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1));
-    let lists = namespaces.iter().map(|namespace| async move {
-        let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), namespace);
-        tokio::time::timeout(LIST_TIMEOUT, slices.list(wanted)).await.ok()?.ok()
-    });
-    by_fleet(join_all(lists).await.into_iter().flatten().flatten())
+    let params = ListParams::default().labels(&format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1));
+    let slices: Api<EndpointSlice> = Api::namespaced(client.clone(), namespace);
+    match tokio::time::timeout(LIST_TIMEOUT, slices.list(&params)).await {
+        Ok(Ok(list)) => Ok(list.items),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(format!(
+            "the API server did not respond within {} s",
+            LIST_TIMEOUT.as_secs()
+        )),
+    }
 }
 
 fn by_fleet(slices: impl Iterator<Item = EndpointSlice>) -> ReadyPods {
     let mut ready = ReadyPods::new();
     for slice in slices {
-        let labels = slice.metadata.labels.unwrap_or_default();
-        let gateway = labels
-            .get(OWNING_GATEWAY_NAMESPACE)
-            .zip(labels.get(OWNING_GATEWAY_NAME));
-        let gateway = gateway.map(|(namespace, name)| format!("{namespace}/{name}"));
-        let Some(key) = gateway.or_else(|| labels.get(OWNING_GATEWAY_CLASS).cloned()) else {
+        let Some(key) = slice.metadata.labels.as_ref().and_then(fleet_key) else {
             continue;
         };
-        let endpoints = slice.endpoints.into_iter();
-        let endpoints = endpoints.filter(|it| it.conditions.as_ref().and_then(|it| it.ready) != Some(false));
-        ready
-            .entry(key)
-            .or_default()
-            .extend(endpoints.filter_map(|endpoint| endpoint.target_ref?.name));
+        let pods = ready.entry(key).or_default();
+        for endpoint in slice.endpoints {
+            if is_ready(&endpoint)
+                && let Some(pod) = endpoint.target_ref.and_then(|target| target.name)
+            {
+                pods.insert(pod);
+            }
+        }
     }
     ready
+}
+
+/// The IR key of the fleet that owns an object with these labels.
+fn fleet_key(labels: &BTreeMap<String, String>) -> Option<String> {
+    match (labels.get(OWNING_GATEWAY_NAMESPACE), labels.get(OWNING_GATEWAY_NAME)) {
+        (Some(namespace), Some(name)) => Some(format!("{namespace}/{name}")),
+        _ => labels.get(OWNING_GATEWAY_CLASS).cloned(),
+    }
+}
+
+/// Whether an endpoint gets traffic. One without the condition does.
+pub(in crate::evidence) fn is_ready(endpoint: &Endpoint) -> bool {
+    endpoint.conditions.as_ref().and_then(|conditions| conditions.ready) != Some(false)
 }
 
 /// The `ready` pods of a fleet that aren't among the `connected`. If their names are unknown, it compares counts.

@@ -1,5 +1,6 @@
 //! Finds the pods of a fleet, and reads their admin interfaces through a port-forward. It only sends GET requests.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
@@ -7,6 +8,7 @@ use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_shared::infra::rollout::pod_failure;
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
+use gateway_shared::inspect::admin::responses::{is_empty_dump, stat_value};
 use gateway_shared::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
@@ -58,29 +60,21 @@ pub(super) async fn query_fleet(
         .ok_or("no Gateway uses these proxies")?
         .gateway
         .key();
-    let stored = loaded
-        .stored
-        .objects
-        .iter()
-        .find(|(kind, it)| *kind == ObjectKind::Gateway && key_of(it) == gateway);
-    let entries = |list: &str| {
-        stored
-            .and_then(|(_, it)| it.get("status")?.get(list)?.as_array())
-            .into_iter()
-            .flatten()
-    };
-    let text = |entry: &Value, field: &str| entry.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
-    let trouble = entries("conditions").find(|it| text(it, "type") == "Programmed" && text(it, "status") == "False");
-    let trouble = trouble.map(|condition| text(condition, "message"));
+    let trouble = not_programmed_message(loaded, &gateway);
 
-    let mut pods = pods(cluster, loaded, fleet, &gateway)
-        .await
-        .map_err(|why| match &trouble {
-            Some(trouble) => format!("{why}; the status of Gateway {gateway} is Programmed=False: {trouble}"),
-            None => why,
-        })?;
+    let mut pods = match (find_pods(cluster, loaded, fleet, &gateway).await, &trouble) {
+        (Ok(pods), _) => pods,
+        (Err(why), None) => return Err(why),
+        (Err(why), Some(trouble)) => {
+            return Err(format!(
+                "{why}; the status of Gateway {gateway} is Programmed=False: {trouble}"
+            ));
+        }
+    };
     pods.sort_by_key(|pod| !is_ready(pod));
     let ready = pods.iter().filter(|pod| is_ready(pod)).count();
+
+    // A clock before 1970 counts as 1970.
     let now = std::time::UNIX_EPOCH
         .elapsed()
         .unwrap_or_default()
@@ -90,46 +84,72 @@ pub(super) async fn query_fleet(
         .iter()
         .filter_map(|pod| pod_failure(pod, &[], now))
         .min_by_key(|failure| failure.reason);
+
+    // Ready pods come first. A pod that is starting has no configuration yet, and gets no traffic.
+    let queried_pods = ready.clamp(1, MAX_QUERIED_PROXIES);
     let mut proxies = Vec::new();
     for (index, pod) in pods.iter().enumerate() {
         let key = ObjectKey::new(
             pod.metadata.namespace.as_deref().unwrap_or_default(),
             pod.metadata.name.as_deref().unwrap_or_default(),
         );
-        // A pod that is starting has no configuration yet, and gets no traffic.
-        let (admin, detached) = if index < ready.clamp(1, MAX_QUERIED_PROXIES) {
-            match query_by_port_forward(cluster, &key, table, has_agent).await {
-                Ok((admin, detached)) => (Some(MaybeKnown::Is(admin)), detached),
-                Err(why) => (Some(MaybeKnown::Unknown(why)), None),
-            }
-        } else {
-            (None, None)
-        };
-        proxies.push(ProxyFacts {
+        let mut proxy = ProxyFacts {
             node: key.name.to_string(),
             connected: true,
-            admin,
-            detached,
             ..ProxyFacts::default()
-        });
+        };
+        if index < queried_pods {
+            match query_by_port_forward(cluster, &key, table, has_agent).await {
+                Ok((admin, detached)) => {
+                    proxy.admin = Some(MaybeKnown::Is(admin));
+                    proxy.detached = detached;
+                }
+                Err(why) => proxy.admin = Some(MaybeKnown::Unknown(why)),
+            }
+        }
+        proxies.push(proxy);
     }
-    let addresses = entries("addresses").map(|address| text(address, "value")).collect();
-    Ok((
-        proxies,
-        InfraFacts {
-            wanted: pods.len(),
-            ready,
-            behind_service: true,
-            addresses,
-            trouble,
-            remedy: None,
-            rollout,
-        },
-    ))
+
+    let addresses = stored_status_list(loaded, &gateway, "addresses");
+    let infra = InfraFacts {
+        wanted: pods.len(),
+        ready,
+        behind_service: true,
+        addresses: addresses
+            .iter()
+            .map(|address| string_field(address, "value").to_owned())
+            .collect(),
+        trouble,
+        remedy: None,
+        rollout,
+    };
+    Ok((proxies, infra))
+}
+
+/// The entries of `list` in the status that the cluster stores for `gateway`.
+fn stored_status_list<'c>(loaded: &'c TranslatedCluster, gateway: &ObjectKey, list: &str) -> &'c [Value] {
+    let mut objects = loaded.stored.objects.iter();
+    let stored = objects.find(|(kind, object)| *kind == ObjectKind::Gateway && key_of(object) == *gateway);
+    let entries = stored.and_then(|(_, object)| object.get("status")?.get(list)?.as_array());
+    entries.map(Vec::as_slice).unwrap_or_default()
+}
+
+/// The message of the Gateway's stored condition `Programmed`, if that is false.
+fn not_programmed_message(loaded: &TranslatedCluster, gateway: &ObjectKey) -> Option<String> {
+    let conditions = stored_status_list(loaded, gateway, "conditions");
+    let condition = conditions.iter().find(|condition| {
+        string_field(condition, "type") == "Programmed" && string_field(condition, "status") == "False"
+    })?;
+    Some(string_field(condition, "message").to_owned())
+}
+
+/// A string in a JSON object; empty if it is absent.
+fn string_field<'v>(object: &'v Value, field: &str) -> &'v str {
+    object.get(field).and_then(Value::as_str).unwrap_or_default()
 }
 
 /// The pods of `fleet`. Unread objects decide where they run and how they are labelled, so each possibility is tried.
-async fn pods(
+async fn find_pods(
     cluster: &Cluster,
     loaded: &TranslatedCluster,
     fleet: &Fleet,
@@ -143,52 +163,81 @@ async fn pods(
     if config.infra_remotely_managed {
         return Err("a remote infrastructure provider manages the proxies".to_owned());
     }
-    let unread_mode = loaded.stored.unread.configuration.clone();
-    let stand_ins = context
-        .cluster_read()
-        .into_iter()
-        .flat_map(|reading| &reading.stand_ins);
-    let mut of_classes = stand_ins.filter(|(kind, _)| *kind != ObjectKind::Gateway);
-    let unread_merging = of_classes.find_map(|(kind, key)| context.why_unread(*kind, key));
-
-    let mut namespaces = [&*config.controller_namespace, &*gateway.namespace];
+    // The configuration decides the namespace of the pods. If it is unread, the other namespace is tried too.
+    let unread_configuration = loaded.stored.unread.configuration.clone();
+    let mut namespaces = vec![&*config.controller_namespace, &*gateway.namespace];
     if config.gateway_namespace_mode {
         namespaces.reverse();
     }
-    let mut owners = [
-        format!(
-            "{OWNING_GATEWAY_NAMESPACE}={},{OWNING_GATEWAY_NAME}={}",
-            gateway.namespace,
-            label_value(&gateway.name)
-        ),
-        format!("{OWNING_GATEWAY_CLASS}={}", label_value(&fleet.class)),
-    ];
-    if fleet.ir_key == fleet.class {
-        owners.reverse();
+    if unread_configuration.is_none() {
+        namespaces.truncate(1);
     }
-    let mut failed = None;
-    for namespace in namespaces.iter().take(1 + usize::from(unread_mode.is_some())) {
-        for owner in owners.iter().take(1 + usize::from(unread_merging.is_some())) {
-            let labels = format!("{}={},{owner}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
-            let what = format!("list pods in namespace {namespace}");
-            match cluster
-                .request(&what, list_typed::<Pod>(&cluster.client, namespace, &labels))
-                .await
-            {
-                Ok(mut pods) => {
-                    pods.retain(|pod| pod.metadata.deletion_timestamp.is_none() && !has_ended(pod));
-                    if !pods.is_empty() {
-                        return Ok(pods);
-                    }
-                }
-                Err(failure) => failed = failed.or_else(|| Some(failure.short_reason())),
+
+    // The class decides whether Gateways are merged, and so the labels. If it is unread, both kinds are tried.
+    let unread_class = why_class_is_unread(loaded);
+    let mut selectors = pod_selectors(fleet, gateway);
+    if unread_class.is_none() {
+        selectors.truncate(1);
+    }
+
+    let mut first_failure = None;
+    for namespace in namespaces {
+        for selector in &selectors {
+            match running_pods(cluster, namespace, selector).await {
+                Ok(pods) if pods.is_empty() => {}
+                Ok(pods) => return Ok(pods),
+                Err(why) => first_failure = first_failure.or(Some(why)),
             }
         }
     }
-    let elsewhere = unread_mode
-        .or(unread_merging)
-        .map(|why| format!("no proxy pod was found, and {why}"));
-    failed.or(elsewhere).map_or(Ok(Vec::new()), Err)
+
+    if let Some(why) = first_failure {
+        return Err(why);
+    }
+    match unread_configuration.or(unread_class) {
+        Some(why) => Err(format!("no proxy pod was found, and {why}")),
+        None => Ok(Vec::new()),
+    }
+}
+
+/// Why a GatewayClass or an EnvoyProxy has a stand-in, if one has.
+fn why_class_is_unread(loaded: &TranslatedCluster) -> Option<String> {
+    let context = loaded.context(None);
+    for (kind, key) in &context.cluster_read()?.stand_ins {
+        if *kind != ObjectKind::Gateway
+            && let Some(why) = context.why_unread(*kind, key)
+        {
+            return Some(why);
+        }
+    }
+    None
+}
+
+/// The label selectors for the pods of a single Gateway and of merged Gateways. The one that fits `fleet` is first.
+fn pod_selectors(fleet: &Fleet, gateway: &ObjectKey) -> Vec<String> {
+    let component = format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
+    let by_gateway = format!(
+        "{component},{OWNING_GATEWAY_NAMESPACE}={},{OWNING_GATEWAY_NAME}={}",
+        gateway.namespace,
+        label_value(&gateway.name)
+    );
+    let by_class = format!("{component},{OWNING_GATEWAY_CLASS}={}", label_value(&fleet.class));
+    if fleet.ir_key == fleet.class {
+        vec![by_class, by_gateway]
+    } else {
+        vec![by_gateway, by_class]
+    }
+}
+
+/// The pods that match `selector`, without those that have ended or are being deleted.
+async fn running_pods(cluster: &Cluster, namespace: &str, selector: &str) -> Result<Vec<Pod>, String> {
+    let action = format!("list pods in namespace {namespace}");
+    let listed = cluster
+        .request(&action, list_typed::<Pod>(&cluster.client, namespace, selector))
+        .await;
+    let mut pods = listed.map_err(|failure| failure.short_reason())?;
+    pods.retain(|pod| pod.metadata.deletion_timestamp.is_none() && !has_ended(pod));
+    Ok(pods)
 }
 
 fn has_ended(pod: &Pod) -> bool {
@@ -207,15 +256,8 @@ async fn query_by_port_forward(
 ) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
     let query = async {
         let pods: Api<Pod> = Api::namespaced(cluster.client.clone(), &pod.namespace);
-        let mut forwarder =
-            pods.portforward(&pod.name, &[ADMIN_PORT])
-                .await
-                .map_err(|error| match error_chain(&error) {
-                    why if why.contains("403 Forbidden") => {
-                        format!("you may not use pods/portforward in namespace {}", pod.namespace)
-                    }
-                    why => format!("can't port-forward to pod {pod}: {why}"),
-                })?;
+        let forwarded = pods.portforward(&pod.name, &[ADMIN_PORT]).await;
+        let mut forwarder = forwarded.map_err(|error| port_forward_error(pod, &error))?;
         let stream = forwarder.take_stream(ADMIN_PORT).ok_or("the port wasn't forwarded")?;
         let facts = query_admin(Box::new(stream), table, has_agent).await;
         forwarder.abort();
@@ -225,6 +267,16 @@ async fn query_by_port_forward(
     tokio::time::timeout(limit, query)
         .await
         .unwrap_or_else(|_| Err(format!("Envoy did not respond within {limit:?}")))
+}
+
+/// The message for a port-forward to `pod` that couldn't be opened.
+fn port_forward_error(pod: &ObjectKey, error: &kube::Error) -> String {
+    let why = error_chain(error);
+    if why.contains("403 Forbidden") {
+        format!("you may not use pods/portforward in namespace {}", pod.namespace)
+    } else {
+        format!("can't port-forward to pod {pod}: {why}")
+    }
 }
 
 /// Queries the Envoy at the other end of `stream`.
@@ -238,45 +290,52 @@ async fn query_admin(
         .map_err(|error| error_chain(&error))?;
     // It ends when the sender is dropped.
     tokio::spawn(connection);
-    let dump =
-        |text: String| serde_json::from_str::<ConfigDump>(&text).map_err(|error| format!("invalid JSON: {error}"));
-    let listeners = dump(get(&mut sender, LISTENERS).await?)?;
-    let warming = dump(get(&mut sender, WARMING_CLUSTERS).await?)?;
-    let routes = dump(get(&mut sender, ALL_ROUTES).await?)?.routes();
+    let listeners = get_dump(&mut sender, LISTENERS).await?;
+    let warming = get_dump(&mut sender, WARMING_CLUSTERS).await?;
+    let routes = get_dump(&mut sender, ALL_ROUTES).await?.routes();
     let rules = routes.map(|route| RuleId::prefix(&route).to_owned()).collect();
     let mut statuses = ClusterStatuses::default();
-    get(&mut sender, "/clusters")
-        .await?
-        .lines()
-        .for_each(|line| statuses.read(line));
-    let ailing = statuses.failing_endpoints(|_, _, counts| counts.failure());
-    let found = AdminFacts {
+    for line in get(&mut sender, "/clusters").await?.lines() {
+        statuses.read(line);
+    }
+    let listener_addresses = get(&mut sender, "/listeners").await?;
+
+    let facts = AdminFacts {
         rules,
-        ailing,
+        ailing: statuses.failing_endpoints(|_, _, counts| counts.failure()),
         ..admin_facts(listeners, warming, &statuses)
     };
-    let found = with_our_resource_names(found, &get(&mut sender, "/listeners").await?, table);
-    // The stream to an agent that hangs stays open.
-    let why = if has_agent {
+    let facts = with_our_resource_names(facts, &listener_addresses, table);
+
+    // The stream to an agent that hangs stays open, so the proxy's gauge says nothing about that case.
+    let why_detached = if has_agent {
         "the agent is stopped or doesn't respond"
-    } else if get(&mut sender, &format!("/stats?filter={CONNECTED_GAUGE}"))
-        .await?
-        .contains(&format!("{CONNECTED_GAUGE}: 0"))
-    {
+    } else if is_disconnected(&mut sender).await? {
         "the proxy isn't connected to a control plane"
     } else {
-        return Ok((found, None));
+        return Ok((facts, None));
     };
-    let addresses =
-        |(cluster, hosts): (String, Vec<(_, String, _)>)| (cluster, hosts.into_iter().map(|it| it.1).collect());
-    let endpoints = statuses.endpoints().into_iter().map(addresses).collect();
-    Ok((
-        found,
-        Some(DetachedProxy {
-            why: why.to_owned(),
-            endpoints,
-        }),
-    ))
+    let mut endpoints = BTreeMap::new();
+    for (cluster, hosts) in statuses.endpoints() {
+        let addresses = hosts.into_iter().map(|(_, address, _)| address).collect();
+        endpoints.insert(cluster, addresses);
+    }
+    let detached = DetachedProxy {
+        why: why_detached.to_owned(),
+        endpoints,
+    };
+    Ok((facts, Some(detached)))
+}
+
+/// Whether Envoy reports that it has no xDS stream.
+async fn is_disconnected(sender: &mut SendRequest<Empty<Bytes>>) -> Result<bool, String> {
+    let stats = get(sender, &format!("/stats?filter={CONNECTED_GAUGE}")).await?;
+    Ok(stats.lines().any(|line| stat_value(line, CONNECTED_GAUGE) == Some(0)))
+}
+
+async fn get_dump(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<ConfigDump, String> {
+    let json = get(sender, path).await?;
+    serde_json::from_str(&json).map_err(|error| format!("invalid JSON: {error}"))
 }
 
 async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<String, String> {
@@ -289,22 +348,20 @@ async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<Strin
         .send_request(request)
         .await
         .map_err(|error| error_chain(&error))?;
-    // Envoy doesn't know a kind of resource until it has created the first, such as routes while it starts.
-    if response.status() == StatusCode::NOT_FOUND && path.starts_with("/config_dump?resource=") {
-        return response
-            .into_body()
-            .collect()
-            .await
-            .map(|_| "{}".to_owned())
-            .map_err(|error| error_chain(&error));
+    let status = response.status();
+    let is_empty = is_empty_dump(status.as_u16(), path);
+    if status != StatusCode::OK && !is_empty {
+        return Err(format!("status {status} for {path}"));
     }
-    if response.status() != StatusCode::OK {
-        return Err(format!("status {} for {path}", response.status()));
-    }
+
+    // Every body has to be read before the connection can carry the next request.
     let body = Limited::new(response.into_body(), MAX_RESPONSE_BYTES)
         .collect()
         .await
         .map_err(|error| error.to_string())?;
+    if is_empty {
+        return Ok("{}".to_owned());
+    }
     Ok(String::from_utf8_lossy(&body.to_bytes()).into_owned())
 }
 
