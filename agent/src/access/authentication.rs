@@ -32,8 +32,11 @@ const AUTHENTICATED: &str = "system:authenticated";
 /// The group of anonymous users.
 const UNAUTHENTICATED: &str = "system:unauthenticated";
 
-/// The API server's impersonation headers: the user, and one per group.
-const IMPERSONATE: (&str, &str) = ("impersonate-user", "impersonate-group");
+/// The API server's header for the user to impersonate.
+const IMPERSONATE_USER: &str = "impersonate-user";
+
+/// Its header for each of that user's groups.
+const IMPERSONATE_GROUP: &str = "impersonate-group";
 
 /// Authenticates callers.
 #[derive(Clone)]
@@ -118,11 +121,9 @@ impl Authenticator {
     }
 
     fn cached(&self, token: &str) -> Option<Caller> {
-        let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered
-            .get(token)
-            .filter(|(at, _)| at.elapsed() < CACHE_TTL)
-            .map(|(_, caller)| caller.clone())
+        let cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let (at, caller) = cache.get(token)?;
+        (at.elapsed() < CACHE_TTL).then(|| caller.clone())
     }
 }
 
@@ -143,15 +144,16 @@ fn caller_from_review(status: Option<TokenReviewStatus>) -> Result<Caller, Strin
         groups,
         extra,
     } = user.unwrap_or_default();
-    match username.filter(|name| authenticated == Some(true) && !name.is_empty()) {
-        Some(user) => Ok(Caller {
-            user,
-            uid: uid.unwrap_or_default(),
-            groups: groups.unwrap_or_default(),
-            extra: extra.unwrap_or_default().into_iter().collect(),
-        }),
-        None => Err("the API server rejected your token".to_owned()),
+    let username = username.unwrap_or_default();
+    if authenticated != Some(true) || username.is_empty() {
+        return Err("the API server rejected your token".to_owned());
     }
+    Ok(Caller {
+        user: username,
+        uid: uid.unwrap_or_default(),
+        groups: groups.unwrap_or_default(),
+        extra: extra.unwrap_or_default().into_iter().collect(),
+    })
 }
 
 /// The user of a client certificate, as the API server reads it: the common name is the user, organizations are groups.
@@ -159,6 +161,7 @@ fn by_certificate(certificate: &CertificateDer<'_>) -> Result<Caller, String> {
     let (_, parsed) = X509Certificate::from_der(certificate)
         .map_err(|error| format!("can't parse your client certificate: {error}"))?;
     let subject = parsed.subject();
+    // An attribute that isn't text counts as absent, so it names no user and grants no group.
     let user = subject
         .iter_common_name()
         .next()
@@ -179,66 +182,87 @@ fn by_certificate(certificate: &CertificateDer<'_>) -> Result<Caller, String> {
 /// The token of a request.
 fn token(metadata: &MetadataMap) -> Option<&str> {
     let (scheme, token) = metadata.get("authorization")?.to_str().ok()?.split_once(' ')?;
-    (scheme.eq_ignore_ascii_case("bearer") && !token.trim().is_empty()).then(|| token.trim())
+    let token = token.trim();
+    if !scheme.eq_ignore_ascii_case("bearer") || token.is_empty() {
+        return None;
+    }
+    Some(token)
 }
 
 /// The user that a caller impersonates, and the permissions that requires. Follows the API server's rules for `kubectl
 /// --as`.
 fn impersonation(metadata: &MetadataMap) -> Result<Option<(Caller, Vec<RbacPermission>)>, Status> {
-    let unreadable = || Status::invalid_argument("the user or group to impersonate is not valid text");
-    let read = |header: &str| {
-        let values = metadata.get_all(header).iter();
-        values
-            .map(|value| value.to_str().map(str::to_owned).map_err(|_| unreadable()))
-            .collect::<Result<Vec<_>, _>>()
+    let mut groups = header_values(metadata, IMPERSONATE_GROUP)?;
+    let Some(user) = header_values(metadata, IMPERSONATE_USER)?.into_iter().next() else {
+        if groups.is_empty() {
+            return Ok(None);
+        }
+        return Err(Status::invalid_argument(
+            "impersonating a group requires a user to impersonate",
+        ));
     };
-    let groups = read(IMPERSONATE.1)?;
-    let Some(user) = read(IMPERSONATE.0)?.into_iter().next() else {
-        return if groups.is_empty() {
-            Ok(None)
-        } else {
-            Err(Status::invalid_argument(
-                "impersonating a group requires a user to impersonate",
-            ))
+
+    let mut needed = Vec::new();
+    match service_account(&user) {
+        Some((namespace, name)) => needed.push(impersonate_permission("serviceaccounts", namespace, name)),
+        None => needed.push(impersonate_permission("users", "", &user)),
+    }
+    for group in &groups {
+        needed.push(impersonate_permission("groups", "", group));
+    }
+
+    add_implied_groups(&user, &mut groups);
+    let caller = Caller {
+        user,
+        groups,
+        ..Caller::default()
+    };
+    Ok(Some((caller, needed)))
+}
+
+/// All values of an impersonation header.
+fn header_values(metadata: &MetadataMap, header: &str) -> Result<Vec<String>, Status> {
+    let mut values = Vec::new();
+    for value in metadata.get_all(header).iter() {
+        let Ok(value) = value.to_str() else {
+            return Err(Status::invalid_argument(
+                "the user or group to impersonate is not valid text",
+            ));
         };
-    };
-    let permission = |resource: &'static str, namespace: &str, name: &str| RbacPermission {
+        values.push(value.to_owned());
+    }
+    Ok(values)
+}
+
+/// The namespace and the name of `user`, if that is a service account.
+fn service_account(user: &str) -> Option<(&str, &str)> {
+    user.strip_prefix(SERVICE_ACCOUNT_PREFIX)?.split_once(':')
+}
+
+fn impersonate_permission(resource: &'static str, namespace: &str, name: &str) -> RbacPermission {
+    RbacPermission {
         verb: "impersonate",
         group: "".into(),
         resource: resource.into(),
         namespace: namespace.to_owned(),
         name: name.to_owned(),
-    };
-    let account = user
-        .strip_prefix(SERVICE_ACCOUNT_PREFIX)
-        .and_then(|account| account.split_once(':'));
-    let mut needed = vec![match account {
-        Some((namespace, name)) => permission("serviceaccounts", namespace, name),
-        None => permission("users", "", &user),
-    }];
-    needed.extend(groups.iter().map(|group| permission("groups", "", group)));
-    let mut all = groups;
-    if let (Some((namespace, _)), true) = (account, all.is_empty()) {
-        all.extend([
-            "system:serviceaccounts".to_owned(),
-            format!("system:serviceaccounts:{namespace}"),
-        ]);
     }
-    if user != "system:anonymous"
-        && !all
-            .iter()
-            .any(|group| group == AUTHENTICATED || group == UNAUTHENTICATED)
+}
+
+/// Adds the groups that the API server gives an impersonated `user` without being asked.
+fn add_implied_groups(user: &str, groups: &mut Vec<String>) {
+    if groups.is_empty()
+        && let Some((namespace, _)) = service_account(user)
     {
-        all.push(AUTHENTICATED.to_owned());
+        groups.push("system:serviceaccounts".to_owned());
+        groups.push(format!("system:serviceaccounts:{namespace}"));
     }
-    Ok(Some((
-        Caller {
-            user,
-            groups: all,
-            ..Caller::default()
-        },
-        needed,
-    )))
+    let has_authentication_group = groups
+        .iter()
+        .any(|group| group == AUTHENTICATED || group == UNAUTHENTICATED);
+    if user != "system:anonymous" && !has_authentication_group {
+        groups.push(AUTHENTICATED.to_owned());
+    }
 }
 
 #[cfg(test)]

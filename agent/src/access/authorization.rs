@@ -53,20 +53,26 @@ impl RbacPermission {
     /// `verb` on one object of any kind or, if `name` is empty, on all objects in the namespace.
     pub fn on_object(verb: &'static str, kind: ObjectKind, namespace: &str, name: &str) -> Self {
         let key = ObjectKey::new(namespace, name);
-        let (group, resource, name) = match split_extension_key(&key).filter(|_| kind == ObjectKind::Extension) {
-            Some((group, kind, name)) => {
-                let kind = GroupVersionKind {
-                    kind: kind.to_owned(),
-                    ..GroupVersionKind::default()
-                };
-                (group.to_owned().into(), kind.plural().into(), name)
-            }
-            None => (kind.names().group.into(), kind.names().plural.into(), name),
-        };
+        // The name of an extension server's object starts with its real kind and group.
+        if kind == ObjectKind::Extension
+            && let Some((group, kind, name)) = split_extension_key(&key)
+        {
+            let kind = GroupVersionKind {
+                kind: kind.to_owned(),
+                ..GroupVersionKind::default()
+            };
+            return Self {
+                verb,
+                group: group.to_owned().into(),
+                resource: kind.plural().into(),
+                namespace: namespace.to_owned(),
+                name: name.to_owned(),
+            };
+        }
         Self {
             verb,
-            group,
-            resource,
+            group: kind.names().group.into(),
+            resource: kind.names().plural.into(),
             namespace: namespace.to_owned(),
             name: name.to_owned(),
         }
@@ -75,12 +81,10 @@ impl RbacPermission {
     /// To read all objects of the same resource, in one namespace or (where it is empty) in all.
     #[must_use]
     pub fn list_in(&self, namespace: &str) -> Self {
-        let group = self.group.clone();
-        let resource = self.resource.clone();
         Self {
             verb: "list",
-            group,
-            resource,
+            group: self.group.clone(),
+            resource: self.resource.clone(),
             namespace: namespace.to_owned(),
             name: String::new(),
         }
@@ -101,12 +105,10 @@ impl RbacPermission {
 
     /// To read all objects of a resource (API group and plural), in one namespace or (where it is empty) in all.
     pub fn list_of((group, resource): (&'static str, &'static str), namespace: &str) -> Self {
-        let group = group.into();
-        let resource = resource.into();
         Self {
             verb: "list",
-            group,
-            resource,
+            group: group.into(),
+            resource: resource.into(),
             namespace: namespace.to_owned(),
             name: String::new(),
         }
@@ -176,17 +178,7 @@ impl Authorizer {
     /// Authorizes with the API server of `client`.
     pub fn by_api_server(client: Client) -> Self {
         Self::new(Arc::new(move |caller, permission| {
-            let client = client.clone();
-            Box::pin(async move {
-                let reviews: Api<SubjectAccessReview> = Api::all(client);
-                let params = PostParams::default();
-                let review = access_review(caller, permission);
-                match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
-                    Ok(Ok(answer)) => Ok(answer.status.is_some_and(|status| status.allowed)),
-                    Ok(Err(error)) => Err(error.to_string()),
-                    Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
-                }
-            })
+            Box::pin(review_access(client.clone(), caller, permission))
         }))
     }
 
@@ -215,11 +207,21 @@ impl Authorizer {
     }
 
     fn cached(&self, key: &(Caller, RbacPermission)) -> Option<bool> {
-        let remembered = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
-        remembered
-            .get(key)
-            .filter(|(at, _)| at.elapsed() < CACHE_TTL)
-            .map(|(_, answer)| *answer)
+        let cache = self.cached.lock().unwrap_or_else(PoisonError::into_inner);
+        let (at, is_allowed) = cache.get(key)?;
+        (at.elapsed() < CACHE_TTL).then_some(*is_allowed)
+    }
+}
+
+/// Asks the API server whether `caller` has `permission`.
+async fn review_access(client: Client, caller: Caller, permission: RbacPermission) -> Result<bool, String> {
+    let reviews: Api<SubjectAccessReview> = Api::all(client);
+    let params = PostParams::default();
+    let review = access_review(caller, permission);
+    match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
+        Ok(Ok(reviewed)) => Ok(reviewed.status.is_some_and(|status| status.allowed)),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
     }
 }
 
@@ -238,21 +240,21 @@ fn access_review(caller: Caller, permission: RbacPermission) -> SubjectAccessRev
         namespace,
         name,
     } = permission;
-    let some = |text: String| (!text.is_empty()).then_some(text);
+    let non_empty = |text: String| (!text.is_empty()).then_some(text);
     let extra: BTreeMap<String, Vec<String>> = extra.into_iter().collect();
     SubjectAccessReview {
         metadata: ObjectMeta::default(),
         spec: SubjectAccessReviewSpec {
             user: Some(user),
-            uid: some(uid),
+            uid: non_empty(uid),
             groups: Some(groups),
             extra: (!extra.is_empty()).then_some(extra),
             resource_attributes: Some(ResourceAttributes {
                 verb: Some(verb.to_owned()),
                 group: Some(group.into_owned()),
                 resource: Some(resource.into_owned()),
-                namespace: some(namespace),
-                name: some(name),
+                namespace: non_empty(namespace),
+                name: non_empty(name),
                 ..ResourceAttributes::default()
             }),
             non_resource_attributes: None,

@@ -11,8 +11,9 @@ use tokio_util::sync::CancellationToken;
 use crate::program::waiting::send_if_changed;
 use crate::tls::server_config::{ClientCertPolicy, certificates};
 
-/// The namespace and name of the ConfigMap with the CA.
-const CONFIG_MAP: (&str, &str) = ("kube-system", "extension-apiserver-authentication");
+/// The ConfigMap with the CA, and its namespace.
+const CONFIG_MAP: &str = "extension-apiserver-authentication";
+const NAMESPACE: &str = "kube-system";
 
 /// The CA's key in the ConfigMap.
 const KEY: &str = "client-ca-file";
@@ -29,54 +30,45 @@ pub fn follow(
     impl Future<Output = ()> + Send + 'static,
 ) {
     let (sender, policy) = watch::channel(ClientCertPolicy::NotRequested);
-    let follow = async move {
-        let maps: Api<ConfigMap> = Api::namespaced(client, CONFIG_MAP.0);
-        let mut is_logged = false;
-        loop {
-            match maps
-                .get(CONFIG_MAP.1)
-                .await
-                .map_err(error_message)
-                .and_then(client_cert_policy)
-            {
-                Ok(policy) => {
-                    send_if_changed(&sender, policy);
-                    is_logged = false;
-                }
-                Err(why) if !is_logged => {
-                    is_logged = true;
-                    tracing::info!(
-                        "can't authenticate `kubectl gateway` users by client certificate: can't use the ConfigMap \
-                         {}/{}: {why}",
-                        CONFIG_MAP.0,
-                        CONFIG_MAP.1
-                    );
-                }
-                Err(_) => {}
-            }
-            tokio::select! {
-                () = stop.cancelled() => return,
-                () = tokio::time::sleep(POLL_INTERVAL) => {}
-            }
-        }
-    };
-    (policy, follow)
+    (policy, poll(client, sender, stop))
 }
 
-fn error_message(error: kube::Error) -> String {
-    match error {
-        kube::Error::Api(status) => status.message.clone(),
-        other => other.to_string(),
+/// Publishes the policy whenever it changes. While the CA can't be read, the last policy stays.
+async fn poll(client: Client, sender: watch::Sender<ClientCertPolicy>, stop: CancellationToken) {
+    let maps: Api<ConfigMap> = Api::namespaced(client, NAMESPACE);
+    let mut is_failure_logged = false;
+    loop {
+        match read_policy(&maps).await {
+            Ok(policy) => {
+                send_if_changed(&sender, policy);
+                is_failure_logged = false;
+            }
+            Err(_) if is_failure_logged => {}
+            Err(why) => {
+                is_failure_logged = true;
+                tracing::info!(
+                    "can't authenticate `kubectl gateway` users by client certificate: can't use the ConfigMap \
+                     {NAMESPACE}/{CONFIG_MAP}: {why}"
+                );
+            }
+        }
+        tokio::select! {
+            () = stop.cancelled() => return,
+            () = tokio::time::sleep(POLL_INTERVAL) => {}
+        }
     }
 }
 
-fn client_cert_policy(map: ConfigMap) -> Result<ClientCertPolicy, String> {
-    let text = map
-        .data
-        .unwrap_or_default()
-        .remove(KEY)
-        .ok_or_else(|| format!("key {KEY} is missing"))?;
-    Ok(ClientCertPolicy::Optional(Arc::new(
-        certificates(text.as_bytes()).map_err(|why| format!("{KEY}: {why}"))?,
-    )))
+/// The policy that accepts client certificates from the CA in the ConfigMap.
+async fn read_policy(maps: &Api<ConfigMap>) -> Result<ClientCertPolicy, String> {
+    let map = match maps.get(CONFIG_MAP).await {
+        Ok(map) => map,
+        Err(kube::Error::Api(status)) => return Err(status.message.clone()),
+        Err(error) => return Err(error.to_string()),
+    };
+    let Some(pem) = map.data.unwrap_or_default().remove(KEY) else {
+        return Err(format!("key {KEY} is missing"));
+    };
+    let authorities = certificates(pem.as_bytes()).map_err(|why| format!("{KEY}: {why}"))?;
+    Ok(ClientCertPolicy::Optional(Arc::new(authorities)))
 }

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::proxies::{ProxyList, ProxyState, worst_type};
+use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState, worst_type};
 use gateway_shared::reports::question::ExplainKind;
 use tonic::Status;
 
@@ -19,14 +19,8 @@ pub async fn readable(fleets: Vec<(Arc<str>, Vec<ObjectKey>)>, requester: &Reque
     let mut readable = Vec::new();
     for (ir_key, gateways) in fleets {
         for gateway in gateways {
-            if requester
-                .may(&RbacPermission::get(
-                    ExplainKind::Gateway,
-                    &gateway.namespace,
-                    &gateway.name,
-                ))
-                .await?
-            {
+            let get = RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name);
+            if requester.may(&get).await? {
                 readable.push(ir_key);
                 break;
             }
@@ -45,37 +39,47 @@ pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> 
         return Ok(list);
     }
     for proxy in &mut list.items {
-        let mut gateways = Vec::new();
-        for gateway in std::mem::take(&mut proxy.gateways) {
-            let (namespace, name) = gateway.split_once('/').unwrap_or_default();
-            if requester
-                .may(&RbacPermission::get(ExplainKind::Gateway, namespace, name))
-                .await?
-            {
-                gateways.push(gateway);
-            }
-        }
-        proxy.gateways = gateways;
-        for served in &mut proxy.types {
-            let Some(blame) = &served.blame else { continue };
-            if !requester.may_get(blame).await? {
-                let hidden = match served.state {
-                    ProxyState::Rejecting => "rejected; details require permission to get the object that caused it",
-                    _ => "waiting; details require permission to get the object that caused it",
-                };
-                (served.why, served.blame) = (hidden.to_owned(), None);
-            }
-        }
-        // The proxy's summary quotes its worst type, which may have been redacted.
-        if let Some((_, why)) = worst_type(&proxy.types) {
-            proxy.why = why;
-        }
+        remove_unreadable_gateways(proxy, requester).await?;
+        redact_causes(proxy, requester).await?;
     }
     if !named && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
         list.hidden
             .push("proxies of Gateways that you are not allowed to get".to_owned());
     }
     Ok(list)
+}
+
+async fn remove_unreadable_gateways(proxy: &mut ProxyRow, requester: &Requester) -> Result<(), Status> {
+    for gateway in std::mem::take(&mut proxy.gateways) {
+        let (namespace, name) = gateway.split_once('/').unwrap_or_default();
+        let get = RbacPermission::get(ExplainKind::Gateway, namespace, name);
+        if requester.may(&get).await? {
+            proxy.gateways.push(gateway);
+        }
+    }
+    Ok(())
+}
+
+/// Hides why a proxy rejects or waits for resources, if `requester` may not get the object that causes it.
+async fn redact_causes(proxy: &mut ProxyRow, requester: &Requester) -> Result<(), Status> {
+    for served in &mut proxy.types {
+        let Some(blame) = &served.blame else { continue };
+        if requester.may_get(blame).await? {
+            continue;
+        }
+        let why = match served.state {
+            ProxyState::Rejecting => "rejected; details require permission to get the object that caused it",
+            _ => "waiting; details require permission to get the object that caused it",
+        };
+        served.why = why.to_owned();
+        served.blame = None;
+    }
+
+    // The proxy's summary quotes its worst type, which may have been redacted.
+    if let Some((_, why)) = worst_type(&proxy.types) {
+        proxy.why = why;
+    }
+    Ok(())
 }
 
 #[cfg(test)]

@@ -28,12 +28,8 @@ pub async fn may_see_object(
         return Ok(false);
     };
     let is_named = named.is_some_and(|named| named.kind == object.kind && named.key() == object.key());
-    requester
-        .may_see(
-            &RbacPermission::on_object("get", kind, &object.namespace, &object.name),
-            is_named,
-        )
-        .await
+    let get = RbacPermission::on_object("get", kind, &object.namespace, &object.name);
+    requester.may_see(&get, is_named).await
 }
 
 /// Removes from `sample` the traffic of objects that `requester` may not see. `named` is the object they requested by
@@ -50,7 +46,7 @@ pub async fn redact_traffic(
         return Ok(sample);
     }
     for proxy in &mut sample.proxies {
-        let mut seen = Vec::with_capacity(proxy.series.len());
+        let mut visible = Vec::with_capacity(proxy.series.len());
         for series in std::mem::take(&mut proxy.series) {
             let Series {
                 place,
@@ -58,12 +54,15 @@ pub async fn redact_traffic(
                 counts: _,
             } = &series;
             // Seeing the Route is enough, since it names its backends.
-            if may_see_object(requester, route.as_ref().unwrap_or(&place.object), named).await? {
-                seen.push(series);
+            let object = route.as_ref().unwrap_or(&place.object);
+            if may_see_object(requester, object, named).await? {
+                visible.push(series);
             }
         }
-        proxy.series = seen;
+        proxy.series = visible;
     }
+
+    // The traffic of one Route is complete. That of a Gateway, or of everything, may lack Routes.
     if named.is_none_or(|named| named.kind == ExplainKind::Gateway.kind()) {
         sample.hidden.extend(omission_note(requester).await?);
     }
@@ -78,34 +77,34 @@ pub async fn redact_traffic(
 pub async fn redact_resources(mut list: ResourceList, requester: &Requester) -> Result<ResourceList, Status> {
     let sees_fields = requester.may(&RbacPermission::list_all_secrets()).await?;
     if !sees_fields {
-        list.items.iter_mut().for_each(|item| item.differences.clear());
+        for item in &mut list.items {
+            item.differences.clear();
+        }
     }
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(list);
     }
-    let mut seen = Vec::with_capacity(list.items.len());
     for mut item in std::mem::take(&mut list.items) {
-        if let Some(object) = &item.object
-            && !may_see_object(requester, object, None).await?
-        {
+        if !may_see_origin(requester, item.object.as_ref()).await? {
             continue;
         }
-        let mut parts = Vec::with_capacity(item.parts.len());
         for part in std::mem::take(&mut item.parts) {
-            let is_seen = match &part.object {
-                Some(object) => may_see_object(requester, object, None).await?,
-                None => true,
-            };
-            if is_seen {
-                parts.push(part);
+            if may_see_origin(requester, part.object.as_ref()).await? {
+                item.parts.push(part);
             }
         }
-        item.parts = parts;
-        seen.push(item);
+        list.items.push(item);
     }
-    list.items = seen;
     list.hidden.extend(omission_note(requester).await?);
     Ok(list)
+}
+
+/// Whether `requester` may see the object that a resource was generated for. A resource without one is visible.
+async fn may_see_origin(requester: &Requester, origin: Option<&ReportedObject>) -> Result<bool, Status> {
+    match origin {
+        Some(object) => may_see_object(requester, object, None).await,
+        None => Ok(true),
+    }
 }
 
 /// Describes what an unfiltered response omits for `requester`. It depends only on their permissions, so it doesn't
@@ -131,13 +130,10 @@ mod tests {
     use super::*;
 
     fn subject(kind: &str, namespace: &str, name: &str) -> ReportedObject {
-        let kind = kind.to_owned();
-        let namespace = namespace.to_owned();
-        let name = name.to_owned();
         ReportedObject {
-            kind,
-            namespace,
-            name,
+            kind: kind.to_owned(),
+            namespace: namespace.to_owned(),
+            name: name.to_owned(),
             generation: None,
             origin: None,
         }
@@ -178,7 +174,7 @@ mod tests {
             .proxies
             .iter()
             .flat_map(|proxy| &proxy.series)
-            .map(|it| it.place.to_string());
+            .map(|series| series.place.to_string());
         shown.chain(sample.hidden.iter().map(|_| "hidden".to_owned())).collect()
     }
 

@@ -43,12 +43,8 @@ async fn may_read(
     requester: &Requester,
 ) -> Result<bool, Status> {
     let namespace = if kind.is_namespaced() { namespace } else { "" };
-    requester
-        .may_see(
-            &RbacPermission::get(kind, namespace, name),
-            is_named(filter, kind, name),
-        )
-        .await
+    let get = RbacPermission::get(kind, namespace, name);
+    requester.may_see(&get, is_named(filter, kind, name)).await
 }
 
 /// A kind that a list may contain. All extension server kinds share one `Kind` and differ by name prefix.
@@ -57,24 +53,69 @@ struct ListedKind {
     prefix: String,
 }
 
+/// The objects of one kind that a request asks for.
+enum Requested<'f> {
+    Nothing,
+    Named(Vec<&'f str>),
+    All,
+}
+
+/// Objects that a result may lack. The note about them is `objects` followed by `reason`.
+struct Omission {
+    objects: String,
+    reason: String,
+}
+
 impl ListedKind {
     /// The built-in kinds, then `extensions`.
-    fn all(extensions: &[GroupVersionKind]) -> impl Iterator<Item = Self> {
-        let ours = ExplainKind::every().map(|kind| Self {
-            kind,
-            prefix: String::new(),
-        });
-        let prefix = |known: &GroupVersionKind| format!("{}.{}/", known.kind, known.group);
-        ours.chain(extensions.iter().map(move |known| Self {
-            kind: EXTENSION,
-            prefix: prefix(known),
-        }))
+    fn built_in_and(extensions: &[GroupVersionKind]) -> Vec<Self> {
+        let mut kinds = Vec::new();
+        for kind in ExplainKind::every() {
+            kinds.push(Self {
+                kind,
+                prefix: String::new(),
+            });
+        }
+        for extension in extensions {
+            kinds.push(Self {
+                kind: EXTENSION,
+                prefix: format!("{}.{}/", extension.kind, extension.group),
+            });
+        }
+        kinds
     }
 
     /// Whether a row of kind `kind` may be of this kind.
     fn matches_kind(&self, kind: &str) -> bool {
-        let own = self.prefix.split_once('.').map_or(self.kind.kind(), |(kind, _)| kind);
-        own == kind
+        match self.prefix.split_once('.') {
+            Some((extension_kind, _group)) => extension_kind == kind,
+            None => self.kind.kind() == kind,
+        }
+    }
+
+    /// Which objects of this kind `filter` asks for.
+    fn requested_by<'f>(&self, filter: &'f Filter) -> Requested<'f> {
+        if filter.objects.is_empty() && self.kind.is_listed() {
+            return Requested::All;
+        }
+        let mut names = Vec::new();
+        for (kind, name) in &filter.objects {
+            if *kind != self.kind {
+                continue;
+            }
+            let Some(name) = name else { return Requested::All };
+            match name.strip_prefix(self.prefix.as_str()) {
+                Some("") => return Requested::All,
+                Some(name) => names.push(name),
+                // An object of another extension server kind.
+                None => {}
+            }
+        }
+        if names.is_empty() {
+            Requested::Nothing
+        } else {
+            Requested::Named(names)
+        }
     }
 
     /// The permission to get the object `name`.
@@ -97,25 +138,38 @@ pub async fn remove_unreadable(
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(());
     }
-    let kinds: Vec<ListedKind> = ListedKind::all(extensions).collect();
+    let kinds = ListedKind::built_in_and(extensions);
     let mut kept = Vec::with_capacity(list.items.len());
     for row in std::mem::take(&mut list.items) {
-        let ReportedObject {
-            kind, namespace, name, ..
-        } = &row.object;
-        // Two extension servers may have kinds of the same name. Then permission for both is required.
-        let mut may = None;
-        for of in kinds.iter().filter(|of| of.matches_kind(kind)) {
-            let name = format!("{}{name}", of.prefix);
-            may = Some(may != Some(false) && may_read(of.kind, namespace, &name, filter, requester).await?);
-        }
-        if may == Some(true) {
+        if may_read_row(&row.object, &kinds, filter, requester).await? {
             kept.push(row);
         }
     }
     list.items = kept;
     list.hidden.extend(omission_notes(filter, extensions, requester).await?);
     Ok(())
+}
+
+/// Whether `requester` may read the row of `object`. Two extension servers may have kinds of the same name: then
+/// permission for both is required. An object of an unknown kind is hidden.
+async fn may_read_row(
+    object: &ReportedObject,
+    kinds: &[ListedKind],
+    filter: &Filter,
+    requester: &Requester,
+) -> Result<bool, Status> {
+    let mut is_known_kind = false;
+    for listed in kinds {
+        if !listed.matches_kind(&object.kind) {
+            continue;
+        }
+        is_known_kind = true;
+        let name = format!("{}{}", listed.prefix, object.name);
+        if !may_read(listed.kind, &object.namespace, &name, filter, requester).await? {
+            return Ok(false);
+        }
+    }
+    Ok(is_known_kind)
 }
 
 /// Describes what the result for `filter` may omit because `requester` may not read it: one sentence per reason.
@@ -131,24 +185,25 @@ pub async fn omission_notes(
         return Ok(Vec::new());
     }
     // Kinds that are omitted for the same reason share a sentence.
-    let mut missing: Vec<(Vec<String>, String)> = Vec::new();
-    for listed in ListedKind::all(extensions) {
-        let Some((what, why)) = omission_for_kind(filter, &listed, requester).await? else {
+    let mut omissions: Vec<Omission> = Vec::new();
+    for listed in ListedKind::built_in_and(extensions) {
+        let Some(omission) = omission_for_kind(filter, &listed, requester).await? else {
             continue;
         };
-        match missing.iter_mut().find(|(_, reason)| *reason == why) {
-            Some((all, _)) => all.push(what),
-            None => missing.push((vec![what], why)),
+        match omissions.iter_mut().find(|earlier| earlier.reason == omission.reason) {
+            Some(earlier) => earlier.objects.push_str(&format!(", {}", omission.objects)),
+            None => omissions.push(omission),
         }
     }
-    Ok(missing.into_iter().map(|(what, why)| what.join(", ") + &why).collect())
+    Ok(omissions
+        .into_iter()
+        .map(|omission| omission.objects + &omission.reason)
+        .collect())
 }
 
 fn is_named(filter: &Filter, kind: ExplainKind, name: &str) -> bool {
-    filter
-        .objects
-        .iter()
-        .any(|(of, named)| *of == kind && named.as_deref() == Some(name))
+    let mut objects = filter.objects.iter();
+    objects.any(|(named_kind, named)| *named_kind == kind && named.as_deref() == Some(name))
 }
 
 /// Which objects of one kind may be omitted, if any, and why.
@@ -156,51 +211,56 @@ async fn omission_for_kind(
     filter: &Filter,
     listed: &ListedKind,
     requester: &Requester,
-) -> Result<Option<(String, String)>, Status> {
-    let ListedKind { kind, prefix } = listed;
-    let of_kind = filter.objects.iter().filter(|(of, _)| of == kind);
-    let asked = of_kind.filter_map(|(_, name)| match name.as_deref() {
-        Some(name) => name
-            .strip_prefix(prefix.as_str())
-            .map(|name| Some(name).filter(|name| !name.is_empty())),
-        None => Some(None),
-    });
-    let names: Option<Vec<&str>> = asked.clone().collect();
-    if asked.clone().next().is_none() && (!filter.objects.is_empty() || !kind.is_listed()) {
+) -> Result<Option<Omission>, Status> {
+    let requested = listed.requested_by(filter);
+    if matches!(requested, Requested::Nothing) {
         return Ok(None);
     }
-    let all = listed.get_permission("", "").list_in("");
-    if requester.may(&all).await? {
+
+    // Permission to list the objects covers all of them.
+    let is_namespaced = listed.kind.is_namespaced();
+    let namespace = if is_namespaced {
+        filter.namespace.as_deref()
+    } else {
+        None
+    };
+    let list_everywhere = listed.get_permission("", "").list_in("");
+    if requester.may(&list_everywhere).await? {
         return Ok(None);
     }
-    let plural = all.resource.to_string();
-    let namespace = filter.namespace.as_deref().filter(|_| kind.is_namespaced());
     if let Some(namespace) = namespace
-        && requester.may(&all.list_in(namespace)).await?
+        && requester.may(&list_everywhere.list_in(namespace)).await?
     {
         return Ok(None);
     }
-    let named = names.filter(|names| !names.is_empty() && (namespace.is_some() || !kind.is_namespaced()));
-    if let Some(names) = named {
+
+    // Permission to get them is enough if the request identifies each one.
+    let plural = list_everywhere.resource.to_string();
+    if let Requested::Named(names) = requested
+        && (namespace.is_some() || !is_namespaced)
+    {
         for name in names {
-            if !requester
-                .may(&listed.get_permission(namespace.unwrap_or_default(), name))
-                .await?
-            {
-                return Ok(Some((
-                    format!("{plural} {name}"),
-                    ": you are not allowed to get it".to_owned(),
-                )));
+            let get = listed.get_permission(namespace.unwrap_or_default(), name);
+            if !requester.may(&get).await? {
+                let reason = ": you are not allowed to get it".to_owned();
+                return Ok(Some(Omission {
+                    objects: format!("{plural} {name}"),
+                    reason,
+                }));
             }
         }
         return Ok(None);
     }
-    let why = match namespace {
+
+    let reason = match namespace {
         Some(namespace) => format!(" in namespace {namespace}: you are not allowed to list them"),
-        None if kind.is_namespaced() => " in namespaces where you are not allowed to list them".to_owned(),
+        None if is_namespaced => " in namespaces where you are not allowed to list them".to_owned(),
         None => ": you are not allowed to list them".to_owned(),
     };
-    Ok(Some((plural, why)))
+    Ok(Some(Omission {
+        objects: plural,
+        reason,
+    }))
 }
 
 #[cfg(test)]

@@ -132,9 +132,13 @@ impl Requester {
     /// # Errors
     /// `UNAVAILABLE` when the access review fails.
     pub async fn may_see(&self, get: &RbacPermission, is_named: bool) -> Result<bool, Status> {
-        Ok(self.may(&get.list_in("")).await?
-            || (!get.namespace.is_empty() && self.may(&get.list_in(&get.namespace)).await?)
-            || (is_named && self.may(get).await?))
+        if self.may(&get.list_in("")).await? {
+            return Ok(true);
+        }
+        if !get.namespace.is_empty() && self.may(&get.list_in(&get.namespace)).await? {
+            return Ok(true);
+        }
+        Ok(is_named && self.may(get).await?)
     }
 
     /// Requires `permission`.

@@ -2,8 +2,8 @@
 //! same. Effects on other objects are only shown if the caller may read those.
 
 use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::preview::access::AccessEffect;
-use gateway_shared::preview::report::Preview;
+use gateway_shared::preview::access::{AccessChange, AccessEffect};
+use gateway_shared::preview::report::{Preview, RequestChange};
 use gateway_shared::trace::request::Request;
 use tonic::Status;
 
@@ -21,16 +21,10 @@ pub async fn may_apply(objects: &[AnyObject], requester: &Requester) -> Result<(
     }
     for object in objects {
         let key = object.key();
-        let any = RbacPermission::on_object("update", object.row(), &key.namespace, "");
-        if !requester.may(&any).await? {
-            requester
-                .require(&RbacPermission::on_object(
-                    "update",
-                    object.row(),
-                    &key.namespace,
-                    &key.name,
-                ))
-                .await?;
+        let update_any = RbacPermission::on_object("update", object.row(), &key.namespace, "");
+        if !requester.may(&update_any).await? {
+            let update_this = RbacPermission::on_object("update", object.row(), &key.namespace, &key.name);
+            requester.require(&update_this).await?;
         }
     }
     Ok(())
@@ -44,72 +38,16 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(preview);
     }
-    let before = preview.findings.len() + preview.statuses.len();
-    let mut findings = Vec::new();
-    for judged in std::mem::take(&mut preview.findings) {
-        if requester.may_get(&judged.finding.object).await? {
-            findings.push(judged);
-        }
-    }
-    let mut statuses = Vec::new();
-    for change in std::mem::take(&mut preview.statuses) {
-        if requester.may_get(&change.object).await? {
-            statuses.push(change);
-        }
-    }
-    (preview.findings, preview.statuses) = (findings, statuses);
-    if preview.findings.len() + preview.statuses.len() < before {
-        preview
-            .hidden
-            .push("changes to objects that you are not allowed to get".to_owned());
-    }
+    remove_unreadable_objects(&mut preview, requester).await?;
     for change in &mut preview.requests {
-        if let Some(route) = &change.made_from
-            && !requester.may_get(route).await?
-        {
-            // The request would reveal that Route's matches. Whether its result gets worse is still reported.
-            change.made_from = None;
-            change.request = Request::parse("GET", "http://of-somebody-else/", &[], None).map_err(Status::internal)?;
-            for ending in [&mut change.before, &mut change.after] {
-                ending.answer = if ending.good {
-                    "a successful response"
-                } else {
-                    "an error response"
-                }
-                .to_owned();
-                ending.differs.clear();
-            }
-        }
-        let sees_gateway = requester.may_get(&change.gateway).await?;
-        if !sees_gateway {
-            change.gateway.namespace.clear();
-            "a Gateway that you are not allowed to get".clone_into(&mut change.gateway.name);
-        }
-        for ending in [&mut change.before, &mut change.after] {
-            let Some(route) = &ending.route else { continue };
-            if !requester.may_get(route).await? {
-                (ending.route, ending.rule) = (None, None);
-                "the response of a Route that you are not allowed to get".clone_into(&mut ending.answer);
-                ending.differs.clear();
-            }
+        redact_request_change(change, requester).await?;
+    }
+    if let Some(changes) = &mut preview.access {
+        for change in changes {
+            redact_access_change(change, requester).await?;
         }
     }
-    for change in preview.access.iter_mut().flatten() {
-        if let Some(route) = &change.route
-            && !requester.may_get(route).await?
-        {
-            // The effect is still reported, so that a fix which has it can be refused.
-            (change.route, change.requests) = (None, "requests".to_owned());
-            change
-                .protections
-                .retain(|_| change.effect == AccessEffect::Unprotected);
-        }
-        for object in std::mem::take(&mut change.through) {
-            if requester.may_get(&object).await? {
-                change.through.push(object);
-            }
-        }
-    }
+
     // The names and content of xDS resources come from all users' objects.
     if !preview.resources.is_empty() && !requester.may(&RbacPermission::list_all_secrets()).await? {
         preview.resources.clear();
@@ -118,6 +56,84 @@ pub async fn redact(mut preview: Preview, requester: &Requester) -> Result<Previ
             .push("xDS resources: they require permission to list secrets in all namespaces".to_owned());
     }
     Ok(preview)
+}
+
+/// Removes the findings and status changes of objects that `requester` may not get, and adds a note if there were any.
+async fn remove_unreadable_objects(preview: &mut Preview, requester: &Requester) -> Result<(), Status> {
+    let count_before = preview.findings.len() + preview.statuses.len();
+    for judged in std::mem::take(&mut preview.findings) {
+        if requester.may_get(&judged.finding.object).await? {
+            preview.findings.push(judged);
+        }
+    }
+    for change in std::mem::take(&mut preview.statuses) {
+        if requester.may_get(&change.object).await? {
+            preview.statuses.push(change);
+        }
+    }
+    if preview.findings.len() + preview.statuses.len() < count_before {
+        preview
+            .hidden
+            .push("changes to objects that you are not allowed to get".to_owned());
+    }
+    Ok(())
+}
+
+/// Hides the Routes and the Gateway of a request whose result changes, unless `requester` may get them.
+async fn redact_request_change(change: &mut RequestChange, requester: &Requester) -> Result<(), Status> {
+    if let Some(route) = &change.made_from
+        && !requester.may_get(route).await?
+    {
+        // The request would reveal that Route's matches. Whether its result gets worse is still reported.
+        change.made_from = None;
+        change.request = Request::parse("GET", "http://of-somebody-else/", &[], None).map_err(Status::internal)?;
+        for outcome in [&mut change.before, &mut change.after] {
+            let answer = if outcome.good {
+                "a successful response"
+            } else {
+                "an error response"
+            };
+            outcome.answer = answer.to_owned();
+            outcome.differs.clear();
+        }
+    }
+
+    if !requester.may_get(&change.gateway).await? {
+        change.gateway.namespace.clear();
+        change.gateway.name = "a Gateway that you are not allowed to get".to_owned();
+    }
+
+    for outcome in [&mut change.before, &mut change.after] {
+        if let Some(route) = &outcome.route
+            && !requester.may_get(route).await?
+        {
+            outcome.route = None;
+            outcome.rule = None;
+            outcome.answer = "the response of a Route that you are not allowed to get".to_owned();
+            outcome.differs.clear();
+        }
+    }
+    Ok(())
+}
+
+/// Hides the objects in a change of protection that `requester` may not get.
+async fn redact_access_change(change: &mut AccessChange, requester: &Requester) -> Result<(), Status> {
+    if let Some(route) = &change.route
+        && !requester.may_get(route).await?
+    {
+        // The effect is still reported, so that a fix which has it can be refused.
+        change.route = None;
+        change.requests = "requests".to_owned();
+        if change.effect != AccessEffect::Unprotected {
+            change.protections.clear();
+        }
+    }
+    for object in std::mem::take(&mut change.through) {
+        if requester.may_get(&object).await? {
+            change.through.push(object);
+        }
+    }
+    Ok(())
 }
 
 #[cfg(test)]

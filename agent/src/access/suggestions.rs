@@ -20,44 +20,62 @@ pub async fn nameable(requester: &Requester, questions: &[ExplainQuery]) -> Resu
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(VisibleObjects::Everything);
     }
-    // Objects of extension server kinds are never suggested, because permission for one such kind doesn't cover the
-    // others. The response names the Routes that refer to the object instead.
-    let kinds = questions.iter().map(|question| match question.kind {
-        EXTENSION => ExplainKind::Route(RouteKind::Grpc),
-        kind => kind,
-    });
-    // The response for a referenced object names the objects that refer to it.
-    let is_used = questions
-        .iter()
-        .any(|question| matches!(question.kind, ExplainKind::Used(_)));
-    let users = ExplainKind::every().filter(|kind| is_used && *kind != EXTENSION);
-    // Every response names the policies that apply, and the response for a policy names the Routes it applies to.
-    let is_policy = questions
-        .iter()
-        .any(|question| matches!(question.kind, ExplainKind::Raw(_)));
-    let policies = ExplainKind::all().filter(|kind| {
-        matches!(kind, ExplainKind::Raw(_)) && *kind != EXTENSION || is_policy && kind.route().is_some()
-    });
-    let asked = kinds
-        .chain(users)
-        .chain(policies)
-        .map(|kind| (kind.group(), kind.plural()));
-    let suggested = ObjectKind::with(Capability::Suggested).map(|kind| (kind.names().group, kind.names().plural));
-    let resources: BTreeSet<_> = suggested.chain(asked).collect();
-    let namespaces: BTreeSet<&str> = questions.iter().map(|question| &*question.key.namespace).collect();
+    let mut namespaces: BTreeSet<&str> = questions.iter().map(|question| &*question.key.namespace).collect();
+    namespaces.remove("");
+
     let mut allowed = BTreeSet::new();
-    for resource in resources {
-        if requester.may(&RbacPermission::list_of(resource, "")).await? {
-            allowed.insert((resource.1, None));
+    for (group, plural) in resources_in_responses(questions) {
+        if requester.may(&RbacPermission::list_of((group, plural), "")).await? {
+            allowed.insert((plural, None));
             continue;
         }
-        for namespace in namespaces.iter().filter(|namespace| !namespace.is_empty()) {
-            if requester.may(&RbacPermission::list_of(resource, namespace)).await? {
-                allowed.insert((resource.1, Some((*namespace).to_owned())));
+        for &namespace in &namespaces {
+            if requester
+                .may(&RbacPermission::list_of((group, plural), namespace))
+                .await?
+            {
+                allowed.insert((plural, Some(namespace.to_owned())));
             }
         }
     }
     Ok(VisibleObjects::Only(allowed))
+}
+
+/// The resources, as API group and plural, whose objects the responses to `questions` may mention.
+fn resources_in_responses(questions: &[ExplainQuery]) -> BTreeSet<(&'static str, &'static str)> {
+    let mut kinds = Vec::new();
+
+    // Objects of extension server kinds are never suggested, because permission for one such kind doesn't cover the
+    // others. The response names the Routes that refer to the object instead.
+    for question in questions {
+        match question.kind {
+            EXTENSION => kinds.push(ExplainKind::Route(RouteKind::Grpc)),
+            kind => kinds.push(kind),
+        }
+    }
+
+    // The response for a referenced object names the objects that refer to it.
+    if questions
+        .iter()
+        .any(|question| matches!(question.kind, ExplainKind::Used(_)))
+    {
+        kinds.extend(ExplainKind::every().filter(|kind| *kind != EXTENSION));
+    }
+
+    // Every response names the policies that apply, and the response for a policy names the Routes it applies to.
+    kinds.extend(ExplainKind::all().filter(|kind| matches!(kind, ExplainKind::Raw(_)) && *kind != EXTENSION));
+    if questions
+        .iter()
+        .any(|question| matches!(question.kind, ExplainKind::Raw(_)))
+    {
+        kinds.extend(ExplainKind::all().filter(|kind| kind.route().is_some()));
+    }
+
+    let mut resources: BTreeSet<_> = kinds.into_iter().map(|kind| (kind.group(), kind.plural())).collect();
+    for kind in ObjectKind::with(Capability::Suggested) {
+        resources.insert((kind.names().group, kind.names().plural));
+    }
+    resources
 }
 
 #[cfg(test)]

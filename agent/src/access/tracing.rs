@@ -7,7 +7,7 @@ use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::reports::report::{ReportedObject, Severity};
 use gateway_shared::trace::AmbiguousGateway;
 use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Protocol;
+use gateway_shared::trace::request::{Protocol, Request};
 use tonic::Status;
 
 use super::Requester;
@@ -25,19 +25,48 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(trace);
     }
-    let mut known: BTreeMap<ReportedObject, bool> = BTreeMap::new();
+    redact_considered_routes(&mut trace, requester).await?;
+    redact_filter_policies(&mut trace, requester).await?;
+
+    let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
+    if let Some(gateway) = &trace.gateway
+        && !requester.may_get(gateway).await?
+    {
+        hide_listener_findings(&mut trace);
+        if !sees_winner {
+            hide_gateway(&mut trace);
+        }
+    }
+    if !sees_winner && trace.winner().is_some() {
+        hide_effects_of_winner(&mut trace);
+    }
+
+    redact_access_log_entries(&mut trace, requester).await?;
+    Ok(trace)
+}
+
+/// Hides the names and the matches of the Routes that `requester` may not get.
+async fn redact_considered_routes(trace: &mut Trace, requester: &Requester) -> Result<(), Status> {
+    // A Route is listed once for each match, and is reviewed only once.
+    let mut reviewed: BTreeMap<ReportedObject, bool> = BTreeMap::new();
     for route in &mut trace.considered {
         let Some(object) = &route.object else { continue };
-        let may = match known.get(object) {
-            Some(may) => *may,
+        let may_get = match reviewed.get(object) {
+            Some(may_get) => *may_get,
             None => requester.may_get(object).await?,
         };
-        known.insert(object.clone(), may);
-        if !may {
-            (route.object, route.rule) = (None, None);
+        reviewed.insert(object.clone(), may_get);
+        if !may_get {
+            route.object = None;
+            route.rule = None;
             route.matches = "a match that you are not allowed to read".to_owned();
         }
     }
+    Ok(())
+}
+
+/// Keeps the policy and the details of a filter only if `requester` may get that policy.
+async fn redact_filter_policies(trace: &mut Trace, requester: &Requester) -> Result<(), Status> {
     for filter in &mut trace.filters {
         if let Some(policy) = &filter.policy
             && !requester.may_get(policy).await?
@@ -48,62 +77,73 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
             filter.details.clear();
         }
     }
-    if let Some(gateway) = &trace.gateway
-        && !requester.may_get(gateway).await?
+    Ok(())
+}
+
+/// Removes the findings of the listener. If one is an error, the cause and the fixes may quote it, so they go too.
+fn hide_listener_findings(trace: &mut Trace) {
+    if trace
+        .listener_findings
+        .iter()
+        .any(|finding| finding.severity == Severity::Error)
     {
-        if trace
-            .listener_findings
-            .iter()
-            .any(|finding| finding.severity == Severity::Error)
-        {
-            trace.cause = trace
-                .cause
-                .map(|_| "details require permission to get the Gateway".to_owned());
-            trace.fix.clear();
-        }
-        trace.listener_findings.clear();
-    }
-    let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
-    let sees_gateway = match &trace.gateway {
-        Some(gateway) => sees_winner || requester.may_get(gateway).await?,
-        None => true,
-    };
-    if !sees_gateway {
-        (trace.gateway, trace.client) = (None, None);
-        (trace.fleet, trace.listener, trace.addresses) = (String::new(), String::new(), Vec::new());
-        trace.unknown = trace
-            .unknown
-            .map(|_| "details require permission to get the Route or the Gateway".to_owned());
-        // Fix actions would reveal the name of the proxy Deployment.
-        trace.fix.retain(|fix| fix.action.is_none());
-    }
-    if !sees_winner && trace.winner().is_some() {
-        trace.filters.clear();
-        trace.changes.clear();
-        trace.findings.clear();
-        trace.backends.clear();
-        trace.sent = None;
+        replace_if_set(&mut trace.cause, "details require permission to get the Gateway");
         trace.fix.clear();
-        trace.cause = trace
-            .cause
-            .map(|_| "details require permission to get the Route".to_owned());
-        if trace.answer.status.is_none() {
-            trace.answer.text = "the backend's response".to_owned();
-        }
     }
+    trace.listener_findings.clear();
+}
+
+/// Removes all that identifies the Gateway and its proxies.
+fn hide_gateway(trace: &mut Trace) {
+    trace.gateway = None;
+    trace.client = None;
+    trace.fleet.clear();
+    trace.listener.clear();
+    trace.addresses.clear();
+    replace_if_set(
+        &mut trace.unknown,
+        "details require permission to get the Route or the Gateway",
+    );
+    // Fix actions would reveal the name of the proxy Deployment.
+    trace.fix.retain(|fix| fix.action.is_none());
+}
+
+/// Removes what the matching Route does with the request.
+fn hide_effects_of_winner(trace: &mut Trace) {
+    trace.filters.clear();
+    trace.changes.clear();
+    trace.findings.clear();
+    trace.backends.clear();
+    trace.sent = None;
+    trace.fix.clear();
+    replace_if_set(&mut trace.cause, "details require permission to get the Route");
+    if trace.answer.status.is_none() {
+        trace.answer.text = "the backend's response".to_owned();
+    }
+}
+
+fn replace_if_set(text: &mut Option<String>, replacement: &str) {
+    if text.is_some() {
+        *text = Some(replacement.to_owned());
+    }
+}
+
+/// Removes the access log entries of a live trace that are about a Route that `requester` may not get.
+async fn redact_access_log_entries(trace: &mut Trace, requester: &Requester) -> Result<(), Status> {
     for observed in &mut trace.live {
         let Some(log) = &observed.log else { continue };
-        let sees = match &log.object {
+        let is_visible = match &log.object {
             Some(object) => requester.may_get(object).await?,
             None => log.cluster.is_none(),
         };
-        if !sees {
+        if !is_visible {
+            let why = "the request matched another Route, which you are not allowed to read";
             observed.log = None;
-            observed.unlogged = Some("the request matched another Route, which you are not allowed to read".to_owned());
-            observed.differences = observed.unlogged.iter().cloned().collect();
+            observed.unlogged = Some(why.to_owned());
+            observed.differences = vec![why.to_owned()];
         }
     }
-    Ok(trace)
+    Ok(())
 }
 
 /// Requires that `requester` may have the agent send this request.
@@ -119,42 +159,52 @@ pub async fn may_send(trace: &Trace, requester: &Requester) -> Result<(), Status
     if matches!(requester, Requester::Anonymous { .. }) {
         return Ok(());
     }
-    let reads = match trace.request.protocol {
-        _ if trace.request.proxy_header => false,
-        Protocol::Http => {
-            matches!(trace.request.method.as_str(), "GET" | "HEAD" | "OPTIONS") && !trace.request.is_grpc()
-        }
-        Protocol::Tcp => true,
-        Protocol::Udp => false,
-    };
-    let is_trusted_header = |(name, _): &(String, String)| {
-        TRUSTED_HEADER_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
-            || matches!(name.as_str(), "forwarded" | "x-real-ip")
-    };
-    let needed = if reads && !trace.request.headers.iter().any(is_trusted_header) {
+    let permission_on = if is_read_only(&trace.request) {
         RbacPermission::get
     } else {
         RbacPermission::update
     };
+
     // A Route that might match is treated as a match.
-    let routes = trace
-        .considered
-        .iter()
-        .filter(|route| route.taken || route.unsure)
-        .map(|route| route.object.as_ref());
-    let gateway = trace.winner().is_none().then_some(trace.gateway.as_ref());
-    for object in routes.chain(gateway) {
-        let known = object.and_then(|object| Some((object, ExplainKind::parse(&object.kind)?)));
-        let Some((object, kind)) = known else {
-            return Err(Status::permission_denied(
-                "the request was not sent: no Route or Gateway was found to check your permissions against",
-            ));
-        };
+    let mut objects: Vec<Option<&ReportedObject>> = Vec::new();
+    for route in &trace.considered {
+        if route.taken || route.unsure {
+            objects.push(route.object.as_ref());
+        }
+    }
+    if trace.winner().is_none() {
+        objects.push(trace.gateway.as_ref());
+    }
+
+    let nothing_to_check = || {
+        Status::permission_denied(
+            "the request was not sent: no Route or Gateway was found to check your permissions against",
+        )
+    };
+    for object in objects {
+        let object = object.ok_or_else(nothing_to_check)?;
+        let kind = ExplainKind::parse(&object.kind).ok_or_else(nothing_to_check)?;
         requester
-            .require(&needed(kind, &object.namespace, &object.name))
+            .require(&permission_on(kind, &object.namespace, &object.name))
             .await?;
     }
     Ok(())
+}
+
+/// Whether `request` changes nothing at the backend, and claims nothing that only a proxy may claim.
+fn is_read_only(request: &Request) -> bool {
+    if request.proxy_header || request.headers.iter().any(|(name, _)| is_trusted_header(name)) {
+        return false;
+    }
+    match request.protocol {
+        Protocol::Http => matches!(request.method.as_str(), "GET" | "HEAD" | "OPTIONS") && !request.is_grpc(),
+        Protocol::Tcp => true,
+        Protocol::Udp => false,
+    }
+}
+
+fn is_trusted_header(name: &str) -> bool {
+    TRUSTED_HEADER_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) || matches!(name, "forwarded" | "x-real-ip")
 }
 
 /// The error for a request that could go to several Gateways. It names those that `requester` may get.
@@ -167,14 +217,8 @@ pub async fn ambiguous_gateway_error(
 ) -> Result<Status, Status> {
     let mut names = Vec::new();
     for gateway in gateways {
-        if requester
-            .may(&RbacPermission::get(
-                ExplainKind::Gateway,
-                &gateway.namespace,
-                &gateway.name,
-            ))
-            .await?
-        {
+        let get = RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name);
+        if requester.may(&get).await? {
             names.push(gateway.to_string());
         }
     }
@@ -292,7 +336,7 @@ mod tests {
             )
             .unwrap();
             assert_eq!(
-                ["of the rule", "of the listener", "of the policy"].map(|it| json.contains(it)),
+                ["of the rule", "of the listener", "of the policy"].map(|text| json.contains(text)),
                 wanted,
                 "{json}"
             );

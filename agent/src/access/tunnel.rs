@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::body::Incoming;
-use hyper::header::{CONNECTION, UPGRADE};
+use hyper::header::{CONNECTION, HeaderName, HeaderValue, UPGRADE};
 use hyper::service::service_fn;
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper::{HeaderMap, Request, Response, StatusCode};
@@ -52,54 +52,51 @@ pub async fn open(stream: TcpStream, address: SocketAddr, current: ServerConfigW
 
 /// Answers HTTP until the connection is upgraded.
 async fn upgraded(stream: TcpStream) -> Result<Upgraded, String> {
-    let (sender, asked) = oneshot::channel::<OnUpgrade>();
+    let (sender, requested) = oneshot::channel::<OnUpgrade>();
+    // Only the first request for a tunnel gets the sender.
     let sender = Mutex::new(Some(sender));
     let service = service_fn(move |mut request: Request<Incoming>| {
-        let upgrade = wants_tunnel(request.headers()).then(|| hyper::upgrade::on(&mut request));
-        let taken = upgrade.and_then(|upgrade| {
-            let sender = sender.lock().unwrap_or_else(PoisonError::into_inner).take()?;
-            sender.send(upgrade).ok()
-        });
-        std::future::ready(Ok::<_, Infallible>(upgrade_response(taken.is_some())))
+        let mut is_upgrading = false;
+        if wants_tunnel(request.headers())
+            && let Some(sender) = sender.lock().unwrap_or_else(PoisonError::into_inner).take()
+        {
+            is_upgrading = sender.send(hyper::upgrade::on(&mut request)).is_ok();
+        }
+        std::future::ready(Ok::<_, Infallible>(upgrade_response(is_upgrading)))
     });
     let connection = hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service);
     // The task ends on upgrade, when the connection closes, or when this future is dropped.
     let _serving = AbortOnDropHandle::new(spawn(connection.with_upgrades()));
-    let upgrade = asked
+    let upgrade = requested
         .await
         .map_err(|_| "the client sent an HTTP request without a tunnel upgrade".to_owned())?;
     upgrade.await.map_err(|error| error.to_string())
 }
 
 fn wants_tunnel(headers: &HeaderMap) -> bool {
-    let has = |name, word: &str| {
-        let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
-        values
-            .flat_map(|value| value.split(','))
-            .any(|value| value.trim().eq_ignore_ascii_case(word))
-    };
-    has(UPGRADE, PROTOCOL) && has(CONNECTION, "upgrade")
+    has_token(headers, UPGRADE, PROTOCOL) && has_token(headers, CONNECTION, "upgrade")
 }
 
-fn upgrade_response(tunnel: bool) -> Response<Full<Bytes>> {
-    let text = if tunnel {
-        ""
-    } else {
-        "This port serves the API for `kubectl gateway`\n"
-    };
-    let mut answer = Response::new(Full::new(Bytes::from_static(text.as_bytes())));
-    if tunnel {
-        *answer.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
-        answer
-            .headers_mut()
-            .insert(CONNECTION, hyper::header::HeaderValue::from_static("Upgrade"));
-        answer
-            .headers_mut()
-            .insert(UPGRADE, hyper::header::HeaderValue::from_static(PROTOCOL));
-    } else {
-        *answer.status_mut() = StatusCode::NOT_FOUND;
+/// Whether the comma-separated values of the header `name` include `token`. A value that isn't text includes none.
+fn has_token(headers: &HeaderMap, name: HeaderName, token: &str) -> bool {
+    let values = headers.get_all(name).iter().filter_map(|value| value.to_str().ok());
+    values
+        .flat_map(|value| value.split(','))
+        .any(|value| value.trim().eq_ignore_ascii_case(token))
+}
+
+fn upgrade_response(is_upgrading: bool) -> Response<Full<Bytes>> {
+    if !is_upgrading {
+        let mut response = Response::new(Full::from("This port serves the API for `kubectl gateway`\n"));
+        *response.status_mut() = StatusCode::NOT_FOUND;
+        return response;
     }
-    answer
+    let mut response = Response::new(Full::new(Bytes::new()));
+    *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
+    let headers = response.headers_mut();
+    headers.insert(CONNECTION, HeaderValue::from_static("Upgrade"));
+    headers.insert(UPGRADE, HeaderValue::from_static(PROTOCOL));
+    response
 }
 
 #[cfg(test)]

@@ -34,7 +34,7 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<GraphQuery>) -
     };
     let answer = client.service.graph(client.request(question)).await?.into_inner();
     let graph: Graph = read(&answer.graph)?;
-    let counted = graph.nodes.iter().any(|node| node.stands_for.is_some());
+    let has_summary_nodes = graph.nodes.iter().any(|node| node.stands_for.is_some());
     let content = html! {
         h1 { "Dependency graph" }
         form.filter role="search" {
@@ -42,7 +42,7 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<GraphQuery>) -
             button { "Show" }
         }
         (hidden_note(&graph.hidden))
-        @if counted { p.faint { "Showing up to " (NODES_PER_TIER) " objects of each kind, most severe first. The rest are counted. Open an object to see its own graph." } }
+        @if has_summary_nodes { p.faint { "Showing up to " (NODES_PER_TIER) " objects of each kind, most severe first. The rest are counted. Open an object to see its own graph." } }
         @if graph.nodes.is_empty() { p.nothing { "No objects yet." } } @else { (figure(&graph)) }
     };
     Ok(layout("Graph", Tab::Picture, &content))
@@ -68,21 +68,30 @@ pub(super) fn figure(graph: &Graph) -> Markup {
 /// The graph as nested lists. A node with several parents appears under the first.
 fn outline(graph: &Graph) -> Markup {
     let nodes = graph.by_id();
-    let mut below: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
+    let mut children: BTreeMap<&str, Vec<&Node>> = BTreeMap::new();
     for edge in &graph.edges {
-        below.entry(&edge.from).or_default().extend(nodes.get(edge.to.as_str()));
+        children
+            .entry(&edge.from)
+            .or_default()
+            .extend(nodes.get(edge.to.as_str()));
     }
-    let hanging: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
-    let roots = graph
+    let with_parent: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
+    let roots: Vec<&Node> = graph
         .nodes
         .iter()
-        .filter(|node| !hanging.contains(node.id.as_str()))
-        .collect::<Vec<_>>();
-    list(&roots, &below, &mut BTreeSet::new())
+        .filter(|node| !with_parent.contains(node.id.as_str()))
+        .collect();
+    list(&roots, &children, &mut BTreeSet::new())
 }
 
-fn list<'g>(nodes: &[&'g Node], below: &BTreeMap<&str, Vec<&'g Node>>, seen: &mut BTreeSet<&'g str>) -> Markup {
-    let fresh: Vec<&Node> = nodes.iter().copied().filter(|node| seen.insert(&node.id)).collect();
+/// The `nodes` that aren't `seen` yet, each with the list of its children.
+fn list<'g>(nodes: &[&'g Node], children: &BTreeMap<&str, Vec<&'g Node>>, seen: &mut BTreeSet<&'g str>) -> Markup {
+    let mut fresh = Vec::new();
+    for &node in nodes {
+        if seen.insert(&node.id) {
+            fresh.push(node);
+        }
+    }
     html! {
         @if !fresh.is_empty() {
             ul { @for node in fresh { li {
@@ -91,7 +100,7 @@ fn list<'g>(nodes: &[&'g Node], below: &BTreeMap<&str, Vec<&'g Node>>, seen: &mu
                 " " span.kind { @if node.tier == Tier::Listener { "listener " } (node.detail) }
                 @if !node.why.is_empty() { " " span.faint { (node.why) } }
                 @if let Some(found) = &node.code { " " (code(found)) }
-                (list(below.get(node.id.as_str()).map(Vec::as_slice).unwrap_or_default(), below, seen))
+                @if let Some(below) = children.get(node.id.as_str()) { (list(below, children, seen)) }
             } } }
         }
     }

@@ -44,8 +44,8 @@ pub(super) fn layout(title: &str, tab: Tab, content: &Markup) -> Html<String> {
                 a.skip href="#content" { "Skip to content" }
                 header {
                     nav aria-label="Pages" {
-                        @for (of, to, name) in TABS {
-                            a href=(to) aria-current=[(of == tab).then_some("page")] { (name) }
+                        @for (listed, url, name) in TABS {
+                            a href=(url) aria-current=[(listed == tab).then_some("page")] { (name) }
                         }
                     }
                     span #news role="status" {}
@@ -64,9 +64,11 @@ pub(super) fn link(page: &str, parameters: &[(&str, &str)]) -> String {
     for (name, value) in parameters.iter().filter(|(_, value)| !value.is_empty()) {
         query.append_pair(name, value);
     }
-    match query.finish() {
-        query if query.is_empty() => page.to_owned(),
-        query => format!("{page}?{query}"),
+    let query = query.finish();
+    if query.is_empty() {
+        page.to_owned()
+    } else {
+        format!("{page}?{query}")
     }
 }
 

@@ -37,30 +37,42 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectQuery>) 
     } = wanted;
     let target = Target {
         kind,
-        namespace: namespace.clone(),
+        namespace,
         name: Some(name),
     };
-    let question = ExplainRequest {
-        targets: vec![target.clone()],
+    let report = fetch_report(&client, target.clone(), all).await?;
+    let graph = fetch_graph(&client, target).await?;
+    Ok(layout(&report.object.key(), Tab::Objects, &content(&report, &graph)))
+}
+
+async fn fetch_report(client: &PageClient, target: Target, all: bool) -> Result<Report, ErrorPage> {
+    let request = ExplainRequest {
+        targets: vec![target],
         all,
         check_freshness: false,
     };
-    let answer = client.service.explain(client.request(question)).await?.into_inner();
-    let report = answer
+    let response = client.service.explain(client.request(request)).await?.into_inner();
+    let report = response
         .reports
         .first()
         .ok_or_else(|| Status::internal("the API response has no report"))?;
-    let report: Report = read(report)?;
-    let namespace = (!namespace.is_empty()).then_some(namespace);
-    let question = GraphRequest {
+    read(report)
+}
+
+async fn fetch_graph(client: &PageClient, target: Target) -> Result<Graph, ErrorPage> {
+    let namespace = if target.namespace.is_empty() {
+        None
+    } else {
+        Some(target.namespace.clone())
+    };
+    let request = GraphRequest {
         targets: vec![target],
         namespace,
         limit: NODES_PER_TIER,
         selector: String::new(),
     };
-    let answer = client.service.graph(client.request(question)).await?.into_inner();
-    let graph: Graph = read(&answer.graph)?;
-    Ok(layout(&report.object.key(), Tab::Objects, &content(&report, &graph)))
+    let response = client.service.graph(client.request(request)).await?.into_inner();
+    read(&response.graph)
 }
 
 fn content(report: &Report, graph: &Graph) -> Markup {
@@ -74,22 +86,22 @@ fn content(report: &Report, graph: &Graph) -> Markup {
         became,
         source: _,
     } = report;
-    let known = [
-        object.generation.map(|generation| format!("generation {generation}")),
-        object.origin.clone(),
-    ];
     html! {
         h1 { (object.key()) " " span.kind { (object.kind) } }
-        p.lead { (verdict_badge(*verdict)) @for known in known.into_iter().flatten() { " · " span.faint { (known) } } }
-        ol.layers { @for one in layers { (layer(one, report)) } }
+        p.lead {
+            (verdict_badge(*verdict))
+            @if let Some(generation) = object.generation { " · " span.faint { "generation " (generation) } }
+            @if let Some(origin) = &object.origin { " · " span.faint { (origin) } }
+        }
+        ol.layers { @for layer in layers { (layer_item(layer, report)) } }
         @if !policies.is_empty() {
-            section { h2 { "Effective policies" } @for one in policies { (policy(one)) } }
+            section { h2 { "Effective policies" } @for policy in policies { (policy_details(policy)) } }
         }
         @if !graph.nodes.is_empty() {
             section { h2 { "Dependency graph" } (figure(graph)) }
         }
         @if !became.is_empty() {
-            details { summary { "Envoy resource names" } @for one in became { (names(one)) } }
+            details { summary { "Envoy resource names" } @for names in became { (resource_names(names)) } }
         }
     }
 }
@@ -103,7 +115,7 @@ fn verdict_badge(verdict: Verdict) -> Markup {
 }
 
 /// A layer with its evidence and findings.
-fn layer(layer: &Layer, report: &Report) -> Markup {
+fn layer_item(layer: &Layer, report: &Report) -> Markup {
     let Layer {
         name,
         verdict,
@@ -128,16 +140,19 @@ fn layer(layer: &Layer, report: &Report) -> Markup {
             } @else {
                 p { (summary) }
             }
-            @for one in stages { (super::stages::draw(one)) }
+            @for distribution in stages { (super::stages::draw(distribution)) }
             (facts(evidence))
-            @for one in findings.iter().filter(|finding| finding.severity != Severity::Info) { (finding(one, &report.object)) }
+            @for finding in findings {
+                @if finding.severity != Severity::Info { (finding_details(finding, &report.object)) }
+            }
         }
     }
 }
 
-fn finding(finding: &Finding, of: &ReportedObject) -> Markup {
+/// A finding on the page of `page_object`, with its place and its fixes.
+fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
     let Finding {
-        code: known,
+        code: finding_code,
         severity: _,
         object,
         path,
@@ -146,10 +161,10 @@ fn finding(finding: &Finding, of: &ReportedObject) -> Markup {
         fix,
         docs: _,
     } = finding;
-    let is_elsewhere = (&object.kind, object.key()) != (&of.kind, of.key());
+    let is_elsewhere = object.kind != page_object.kind || object.key() != page_object.key();
     html! {
         div.finding {
-            p.cause { (cause) " " (code(known)) }
+            p.cause { (cause) " " (code(finding_code)) }
             (facts(evidence))
             @if path.is_some() || is_elsewhere {
                 dl { div { dt { "where" } dd {
@@ -175,7 +190,7 @@ fn facts(facts: &[Fact]) -> Markup {
     }
 }
 
-fn policy(effective: &EffectivePolicy) -> Markup {
+fn policy_details(effective: &EffectivePolicy) -> Markup {
     let EffectivePolicy {
         policy,
         covers,
@@ -204,7 +219,7 @@ pub(super) fn with_code(text: &str) -> Markup {
 }
 
 /// An object's Envoy resource names in one fleet.
-fn names(became: &GeneratedNames) -> Markup {
+fn resource_names(became: &GeneratedNames) -> Markup {
     let GeneratedNames {
         fleet,
         listeners,

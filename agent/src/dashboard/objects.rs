@@ -72,17 +72,17 @@ fn line(row: &StatusRow) -> Markup {
     let StatusRow {
         object,
         parent,
-        state: of,
+        state: object_state,
         layer,
         why,
-        code: found,
+        code: finding_code,
     } = row;
     html! {
         tr role="row" {
-            td role="cell" { (state(*of, *layer)) }
+            td role="cell" { (state(*object_state, *layer)) }
             th scope="row" role="rowheader" { (name_and_kind(object)) }
             td.faint role="cell" { (parent) }
-            td role="cell" { (why) @if let Some(found) = found { " " (code(found)) } }
+            td role="cell" { (why) @if let Some(finding_code) = finding_code { " " (code(finding_code)) } }
         }
     }
 }
@@ -97,23 +97,36 @@ fn name_and_kind(object: &ReportedObject) -> Markup {
 
 /// The number of objects in each state, each a link that filters by that state.
 fn state_counts(rows: &[StatusRow], wanted: &ObjectFilter) -> Markup {
+    // An object has one row for each parent, and counts with the worst of them.
     let mut worst: BTreeMap<&ReportedObject, ObjectState> = BTreeMap::new();
     for row in rows {
         let state = worst.entry(&row.object).or_insert(row.state);
         *state = (*state).min(row.state);
     }
     let mut counts: BTreeMap<ObjectState, usize> = BTreeMap::new();
-    worst
-        .into_values()
-        .for_each(|state| *counts.entry(state).or_default() += 1);
+    for state in worst.into_values() {
+        *counts.entry(state).or_default() += 1;
+    }
+
     html! {
         ul.state_counts aria-label="Objects by state" {
-            @for (of, count) in counts {
-                @let (to, is_shown) = if wanted.state == of.name() { ("", true) } else { (of.name(), false) };
-                @let to = link("./", &[("text", &wanted.text), ("kind", &wanted.kind), ("state", to)]);
-                li { a href=(to) aria-current=[is_shown.then_some("true")] {
-                    span class={ "state " (of.name()) } { span aria-hidden="true" { (of.sign()) } " " b { (count) } " " (of.name()) }
-                } }
+            @for (state, count) in counts { li { (state_link(state, count, wanted)) } }
+        }
+    }
+}
+
+/// The link that filters by `state`, or removes that filter if it is set.
+fn state_link(state: ObjectState, count: usize, wanted: &ObjectFilter) -> Markup {
+    let is_selected = wanted.state == state.name();
+    let next_state = if is_selected { "" } else { state.name() };
+    let url = link(
+        "./",
+        &[("text", &wanted.text), ("kind", &wanted.kind), ("state", next_state)],
+    );
+    html! {
+        a href=(url) aria-current=[is_selected.then_some("true")] {
+            span class={ "state " (state.name()) } {
+                span aria-hidden="true" { (state.sign()) } " " b { (count) } " " (state.name())
             }
         }
     }
@@ -129,19 +142,19 @@ impl ObjectFilter {
             why,
             code,
         } = row;
-        let text = self.text.trim().to_lowercase();
-        let fields = [
-            &object.key(),
-            &object.kind,
-            parent,
-            why,
-            code.as_deref().unwrap_or_default(),
-        ]
-        .map(|it| it.to_lowercase());
-        (self.kind.is_empty() || self.kind == object.kind)
-            && (self.state.is_empty() || self.state == state.name())
-            && text
-                .split_whitespace()
-                .all(|word| fields.iter().any(|fields| fields.contains(word)))
+        if !self.kind.is_empty() && self.kind != object.kind {
+            return false;
+        }
+        if !self.state.is_empty() && self.state != state.name() {
+            return false;
+        }
+
+        // Each word of the search text has to occur in one of these fields.
+        let code = code.as_deref().unwrap_or_default();
+        let searched = format!("{} {} {parent} {why} {code}", object.key(), object.kind).to_lowercase();
+        self.text
+            .to_lowercase()
+            .split_whitespace()
+            .all(|word| searched.contains(word))
     }
 }

@@ -21,7 +21,7 @@ pub(super) async fn page(client: PageClient) -> Result<Html<String>, ErrorPage> 
         h1 { "Proxies" }
         (hidden_note(&list.hidden))
         @if list.items.is_empty() { p.nothing { "No proxies, because there are no Gateways." } }
-        @for fleet in list.items.chunk_by(|one, next| one.gateways == next.gateways) { (fleet_table(fleet)) }
+        @for fleet in list.items.chunk_by(|proxy, next| proxy.gateways == next.gateways) { (fleet_table(fleet)) }
     };
     Ok(layout("Proxies", Tab::Proxies, &content))
 }
@@ -33,16 +33,18 @@ fn fleet_table(proxies: &[ProxyRow]) -> Markup {
         .map(|proxy| proxy.gateways.join(", "))
         .unwrap_or_default();
     let mut types: Vec<&str> = Vec::new();
-    for served in proxies.iter().flat_map(|proxy| &proxy.types) {
-        if !types.contains(&served.name.as_str()) {
-            types.push(&served.name);
+    let mut problems: Vec<(&ProxyRow, &ServedType)> = Vec::new();
+    for proxy in proxies {
+        for served in &proxy.types {
+            if !types.contains(&served.name.as_str()) {
+                types.push(&served.name);
+            }
+            if !served.why.is_empty() {
+                problems.push((proxy, served));
+            }
         }
     }
-    let problems: Vec<(&ProxyRow, &ServedType)> = proxies
-        .iter()
-        .flat_map(|proxy| proxy.types.iter().map(move |served| (proxy, served)))
-        .filter(|(_, served)| !served.why.is_empty())
-        .collect();
+
     html! {
         section {
             h2 { (gateways) }

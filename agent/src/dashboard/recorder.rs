@@ -47,29 +47,23 @@ impl TrafficRecorder {
 
 /// Records one step per interval, until the page hasn't been viewed for a while.
 async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: ExplainService) {
-    let mut counting = TrafficSampler::default();
+    let mut sampler = TrafficSampler::default();
     let mut last: Option<Sample> = None;
     let mut ticks = tokio::time::interval(STEP);
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let Ok(translated) = service.translated().await else {
+        let Some(sample) = sample_all_traffic(&service, &mut sampler).await else {
             continue;
         };
-        let concern: EvidenceScope = with_explain_context(&translated, |context| {
-            concern::of_objects(context, concern::objects(context, &traffic_filter()))
-        });
-        let sample = service
-            .evidence
-            .count(&translated.outcome, &concern, &mut counting)
-            .await;
         let step = last.as_ref().map(|last| Arc::new(Traffic::between(last, &sample)));
         last = Some(sample);
+
         let Some(recording) = recording.upgrade() else { return };
         let mut recording = recording.lock().unwrap_or_else(PoisonError::into_inner);
         if recording
             .last_viewed
-            .is_none_or(|looked| looked.elapsed() > IDLE_TIMEOUT)
+            .is_none_or(|viewed| viewed.elapsed() > IDLE_TIMEOUT)
         {
             return;
         }
@@ -78,4 +72,13 @@ async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: Exp
             recording.steps.pop_front();
         }
     }
+}
+
+/// The counters of all Gateways and Routes; `None` before the first translation, which the page reports itself.
+async fn sample_all_traffic(service: &ExplainService, sampler: &mut TrafficSampler) -> Option<Sample> {
+    let translated = service.translated().await.ok()?;
+    let concern: EvidenceScope = with_explain_context(&translated, |context| {
+        concern::of_objects(context, concern::objects(context, &traffic_filter()))
+    });
+    Some(service.evidence.count(&translated.outcome, &concern, sampler).await)
 }

@@ -107,11 +107,6 @@ fn form(typed: &TraceForm, wrong: Option<&str>) -> Markup {
 }
 
 fn trace_result(trace: &Trace) -> Markup {
-    let at = trace.gateway.as_ref().map(object_link);
-    let shown = trace
-        .considered
-        .iter()
-        .filter(|it| trace.winner().is_none() || it.taken || it.fits || it.unsure);
     let (class, sign) = match trace.rating() {
         Rating::Success => ("serving", "✓"),
         Rating::Warning => ("warning", "‼"),
@@ -119,31 +114,67 @@ fn trace_result(trace: &Trace) -> Markup {
         Rating::Unknown => ("unknown", "?"),
         Rating::Failure => ("broken", "✗"),
     };
+    // The heading already shows a cause that equals the answer.
+    let cause = trace.cause.as_ref().filter(|cause| **cause != trace.answer.text);
     html! {
         section.found aria-labelledby="answer" {
             h2 #answer {
                 (badge(class, sign, &trace.conditional_answer()))
             }
             @if let Some(why) = &trace.unknown { p.cause { "Not confirmed, because " (why) } }
-            @if let Some(cause) = trace.cause.as_ref().filter(|cause| **cause != trace.answer.text) { p.cause { (cause) } }
+            @if let Some(cause) = cause { p.cause { (cause) } }
             dl.fix { @for (index, way) in trace.fix.iter().enumerate() {
                 div { dt { @if index == 0 { "fix" } @else { "or" } } dd { (with_code(&way.text)) } }
             } }
-            dl {
-                div { dt { "arrives at" } dd {
-                    @if let Some(at) = at { (at) } @else if trace.host.is_some() { "a Gateway you are not allowed to read" } @else { "no Gateway" }
-                    @if !trace.listener.is_empty() { ", listener " (trace.listener) }
+            (trace_steps(trace))
+        }
+    }
+}
+
+/// What happens to the request, from the listener to the backends.
+fn trace_steps(trace: &Trace) -> Markup {
+    // If a Route takes the request, those that certainly don't match are left out.
+    let has_winner = trace.winner().is_some();
+    let routes = trace
+        .considered
+        .iter()
+        .filter(|route| !has_winner || route.taken || route.fits || route.unsure);
+    html! {
+        dl {
+            div { dt { "arrives at" } dd { (entry_point(trace)) } }
+            @for requirement in &trace.requires { div { dt { "requires" } dd { (with_code(&requirement.text)) } } }
+            @if let Some(host) = &trace.host { div { dt { "host" } dd { (host) } } }
+            @for route in routes.take(10) { div { dt { "route" } dd { (considered_route(route)) } } }
+            @if let Some(client) = &trace.client { div { dt { "client" } dd { (client) } } }
+            @for filter in &trace.filters {
+                div { dt { "filter" } dd {
+                    @if filter.unsure { "? " }
+                    (filter.does)
+                    @for detail in &filter.details { "; " (with_code(detail)) }
                 } }
-                @for requirement in &trace.requires { div { dt { "requires" } dd { (with_code(&requirement.text)) } } }
-                @if let Some(host) = &trace.host { div { dt { "host" } dd { (host) } } }
-                @for route in shown.take(10) { div { dt { "route" } dd { (considered_route(route)) } } }
-                @if let Some(client) = &trace.client { div { dt { "client" } dd { (client) } } }
-                @for filter in &trace.filters { div { dt { "filter" } dd { @if filter.unsure { "? " } (filter.does) @for detail in &filter.details { "; " (with_code(detail)) } } } }
-                @for change in &trace.changes { div { dt { "change" } dd { (change) } } }
-                @for one in &trace.backends { div { dt { "backend" } dd { (backend(one, trace.backends.len())) } } }
-                @for finding in trace.other_findings() { div { dt { "finding" } dd { (finding.cause) " " (code(&finding.code)) } } }
+            }
+            @for change in &trace.changes { div { dt { "change" } dd { (change) } } }
+            @for backend in &trace.backends {
+                div { dt { "backend" } dd { (traced_backend(backend, trace.backends.len())) } }
+            }
+            @for finding in trace.other_findings() {
+                div { dt { "finding" } dd { (finding.cause) " " (code(&finding.code)) } }
             }
         }
+    }
+}
+
+/// The Gateway and the listener at which the request arrives.
+fn entry_point(trace: &Trace) -> Markup {
+    html! {
+        @if let Some(gateway) = &trace.gateway {
+            (object_link(gateway))
+        } @else if trace.host.is_some() {
+            "a Gateway you are not allowed to read"
+        } @else {
+            "no Gateway"
+        }
+        @if !trace.listener.is_empty() { ", listener " (trace.listener) }
     }
 }
 
@@ -166,7 +197,7 @@ fn considered_route(route: &RouteCandidate) -> Markup {
     }
 }
 
-fn backend(backend: &TracedBackend, of: usize) -> Markup {
+fn traced_backend(backend: &TracedBackend, backend_count: usize) -> Markup {
     let TracedBackend {
         name,
         cluster: _,
@@ -176,10 +207,11 @@ fn backend(backend: &TracedBackend, of: usize) -> Markup {
         panic_mode: _,
         notes,
     } = backend;
+    let shown_endpoints: Vec<&str> = endpoints.iter().take(5).map(String::as_str).collect();
     html! {
-        @if of > 1 { (percent) " % to " }
+        @if backend_count > 1 { (percent) " % to " }
         (name)
-        @if !endpoints.is_empty() { " " span.faint { "→ " (endpoints.iter().take(5).cloned().collect::<Vec<_>>().join(", ")) } }
+        @if !endpoints.is_empty() { " " span.faint { "→ " (shown_endpoints.join(", ")) } }
         @if let Some(trouble) = trouble { " " (badge("broken", "✗", trouble)) }
         @for note in notes { " " (badge("warning", "‼", note)) }
     }

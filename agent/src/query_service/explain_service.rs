@@ -24,15 +24,16 @@ use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::filter::{Filter, LabelTerm};
 use gateway_shared::reports::graph::{Graph, ReadableObjects, Selection, graph};
 use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::API_VERSION;
+use gateway_shared::reports::report::{API_VERSION, ReportedObject};
 use gateway_shared::reports::{explain, proxies, resolve, status};
 use gateway_shared::trace::journey::Journey;
 use gateway_shared::trace::live::{LiveProbe, ProbeResult};
 use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request as Asked;
+use gateway_shared::trace::request::Request as TracedRequest;
 use gateway_shared::trace::{AmbiguousGateway, gateways_to_tell_by_address, live, predict, trace};
 use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::ResourceType;
+use gateway_shared::xds::table::{Resource, ResourceType};
+use tokio::task::JoinError;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
@@ -41,12 +42,13 @@ use crate::access::{Access, Requester, fleets, listing, suggestions, tracing};
 use crate::evidence::EvidenceSources;
 use crate::evidence::live::ProbeClient;
 use crate::evidence::write_time::WriteTimeSource;
-use crate::provider::{LoadedObjects, ObjectIdentity};
+use crate::provider::LoadedObjects;
 use crate::query_service::freshness::FreshnessCheck;
 use crate::query_service::preview::Previewer;
 use crate::query_service::trace_request::{TraceQuery, probe_timeout};
 use crate::translation::journal::Journal;
 use crate::translation::{LatestTranslation, PublishedTranslation};
+use crate::xds::cache::SnapshotCache;
 
 /// The maximum request size in bytes. Some requests contain manifests.
 const REQUEST_LIMIT: usize = 32 << 20;
@@ -107,10 +109,14 @@ impl ExplainService {
     pub(crate) async fn translated(&self) -> Result<Arc<PublishedTranslation>, Status> {
         let mut latest = self.latest.clone();
         let first = tokio::time::timeout(FIRST_TRANSLATION_TIMEOUT, latest.wait_for(Option::is_some)).await;
-        let translated = first.ok().and_then(Result::ok).and_then(|latest| latest.clone());
-        translated.ok_or_else(|| {
-            Status::unavailable("the agent has not finished its first translation; try again in a moment")
-        })
+        if let Ok(Ok(current)) = first
+            && let Some(translated) = current.as_ref()
+        {
+            return Ok(Arc::clone(translated));
+        }
+        Err(Status::unavailable(
+            "the agent has not finished its first translation; try again in a moment",
+        ))
     }
 
     /// Builds a response on a blocking thread, since that may be slow with many objects. Live evidence is only gathered
@@ -138,16 +144,16 @@ impl ExplainService {
         // Runs concurrently with the queries to the proxies.
         let loaded = Arc::clone(&translated.loaded);
         let sources = tokio::task::spawn_blocking(move || sources(&loaded));
-        let resolved = |context: &ExplainContext<'_>| {
+        let resolved: Vec<_> = with_explain_context(&translated, |context| {
             objects
                 .iter()
                 .map(|(kind, key)| (*kind, resolve(context, *kind, key)))
-                .collect::<Vec<_>>()
-        };
-        let scope = concern::requests(&concern, &with_explain_context(&translated, resolved));
+                .collect()
+        });
+        let scope = concern::requests(&concern, &resolved);
         let mut live = self.evidence.gather(&translated.outcome, &concern, &scope).await;
         live.stale = self.write_times.stale(&translated.outcome, &self.journal, objects);
-        let internal_error = |broken| Status::internal(format!("internal error while handling the request: {broken}"));
+
         let sources = sources.await.map_err(internal_error)?;
         let inputs = ResponseInputs {
             translated,
@@ -164,55 +170,44 @@ impl ExplainService {
     async fn trace_request(
         &self,
         requester: &Requester,
-        wanted: &mut TraceQuery,
+        query: &mut TraceQuery,
         results: Vec<ProbeResult>,
     ) -> Result<Trace, Status> {
         let translated = self.translated().await?;
-        let TraceQuery { request, gateway } = &*wanted;
-        let without_addresses = with_explain_context(&translated, |context| {
-            let unclear = gateway
-                .is_none()
-                .then(|| gateways_to_tell_by_address(context, request))
-                .flatten();
-            unclear.map_or_else(|| predict(context, request, gateway.as_ref()), Err)
-        });
-        let prediction = match without_addresses {
+        let prediction = match with_explain_context(&translated, |context| predict_without_addresses(context, query)) {
             Ok(prediction) => prediction,
-            Err(unclear) => {
-                self.resolve_by_address(requester, &translated, request, unclear)
+            Err(ambiguous) => {
+                self.resolve_by_address(requester, &translated, &query.request, ambiguous)
                     .await?
             }
         };
-        wanted.gateway = prediction
-            .gateway
-            .as_ref()
-            .map(|it| ObjectKey::new(&it.namespace, &it.name))
-            .or(wanted.gateway.take());
-        // Only query the fleets that serve the Route, and only for its clusters.
-        let taken = prediction.winner().and_then(|route| route.object.as_ref());
-        let taken = taken.and_then(|it| Some((ExplainKind::parse(&it.kind)?, ObjectKey::new(&it.namespace, &it.name))));
-        let questions = taken.iter().map(|(kind, key)| ExplainQuery {
-            kind: *kind,
-            key: key.clone(),
-            all: false,
-        });
-        let nameable = suggestions::nameable(requester, &questions.collect::<Vec<_>>()).await?;
-        let objects: Vec<_> = taken.iter().cloned().collect();
-        let mut concern = with_explain_context(&translated, |context| concern::of_objects(context, taken));
+        if let Some(gateway) = &prediction.gateway {
+            query.gateway = Some(ObjectKey::new(&gateway.namespace, &gateway.name));
+        }
+
+        // Only query the fleets that serve the matching Route, and only for its clusters.
+        let mut routes = Vec::new();
+        if let Some(winner) = prediction.winner()
+            && let Some(route) = &winner.object
+        {
+            routes.extend(kind_and_key(route));
+        }
+        let nameable = suggestions::nameable(requester, &queries_for(&routes)).await?;
+        let mut concern = evidence_scope(&translated, routes.clone());
         if !prediction.fleet.is_empty() {
             concern
                 .entry(prediction.fleet.into())
                 .or_insert(ClusterSelection::Named(BTreeSet::new()));
         }
-        let TraceQuery { request, gateway } = wanted.clone();
-        self.respond_for(&objects, translated, concern, nameable, move |context| {
+
+        let TraceQuery { request, gateway } = query.clone();
+        self.respond_for(&routes, translated, concern, nameable, move |context| {
             let trace = trace(context, &request, gateway.as_ref())
                 .map_err(|_| Status::unavailable("the Gateways changed during the trace; try again"))?;
-            Ok(if results.is_empty() {
-                trace
-            } else {
-                live::with_probe_results(context, gateway.as_ref(), trace, &results)
-            })
+            if results.is_empty() {
+                return Ok(trace);
+            }
+            Ok(live::with_probe_results(context, gateway.as_ref(), trace, &results))
         })
         .await
     }
@@ -222,14 +217,13 @@ impl ExplainService {
         &self,
         requester: &Requester,
         translated: &Arc<PublishedTranslation>,
-        request: &Asked,
-        unclear: AmbiguousGateway,
+        request: &TracedRequest,
+        AmbiguousGateway(gateways): AmbiguousGateway,
     ) -> Result<Trace, Status> {
-        let gateways = unclear.0.into_iter().map(|gateway| (ExplainKind::Gateway, gateway));
-        let mut concern = with_explain_context(translated, |context| concern::of_objects(context, gateways));
-        concern
-            .values_mut()
-            .for_each(|clusters| *clusters = ClusterSelection::Unasked);
+        let gateways = gateways.into_iter().map(|gateway| (ExplainKind::Gateway, gateway));
+        let mut concern = evidence_scope(translated, gateways);
+        skip_proxy_queries(&mut concern);
+
         let request = request.clone();
         let prediction = self.respond(
             Arc::clone(translated),
@@ -239,42 +233,74 @@ impl ExplainService {
         );
         match prediction.await? {
             Ok(prediction) => Ok(prediction),
-            Err(unclear) => Err(tracing::ambiguous_gateway_error(&unclear, requester).await?),
+            Err(ambiguous) => Err(tracing::ambiguous_gateway_error(&ambiguous, requester).await?),
         }
+    }
+
+    /// Sends the request of `query` through one proxy or all. The inner error says why it couldn't be sent.
+    async fn send_through_proxies(
+        &self,
+        query: &TraceQuery,
+        tls: Option<ClientTls>,
+        timeout: Duration,
+        all_proxies: bool,
+    ) -> Result<Result<Vec<ProbeResult>, String>, Status> {
+        let TraceQuery { request, gateway } = query;
+        let translated = self.translated().await?;
+        let target = match with_explain_context(&translated, |context| live::target(context, request, gateway.as_ref()))
+        {
+            Ok(target) => target,
+            Err(why) => return Ok(Err(why)),
+        };
+
+        // An older plugin sends no TLS settings. It only probes HTTP, and doesn't expect the chain to be verified.
+        if tls.is_none() && target.probe != LiveProbe::Request {
+            return Ok(Err(format!(
+                "port {} doesn't serve HTTP; upgrade the plugin to probe it",
+                request.port
+            )));
+        }
+        let tls = tls.unwrap_or(ClientTls {
+            insecure: true,
+            ..ClientTls::default()
+        });
+
+        let client = ProbeClient::new(request, &tls, timeout).map_err(Status::invalid_argument)?;
+        Ok(self
+            .evidence
+            .send(&translated.outcome, &target, &client, all_proxies)
+            .await)
     }
 }
 
 #[tonic::async_trait]
 impl Agent for ExplainService {
     async fn explain(&self, request: Request<ExplainRequest>) -> Result<Response<ExplainResponse>, Status> {
-        let (
-            requester,
-            ExplainRequest {
-                targets,
-                all,
-                check_freshness,
-            },
-        ) = self.receive(request).await?;
-        let questions = targets
-            .iter()
-            .map(|target| object_query(target, all, &self.extensions))
-            .collect::<Result<Vec<_>, _>>()?;
+        let (requester, message) = self.receive(request).await?;
+        let ExplainRequest {
+            targets,
+            all,
+            check_freshness,
+        } = message;
+        let mut questions = Vec::new();
+        for target in &targets {
+            questions.push(object_query(target, all, &self.extensions)?);
+        }
+
         for ExplainQuery { kind, key, all: _ } in &questions {
             requester
                 .require(&RbacPermission::get(*kind, &key.namespace, &key.name))
                 .await?;
         }
         let nameable = suggestions::nameable(&requester, &questions).await?;
-        let behind = if check_freshness {
-            Some(
-                self.freshness
-                    .lag_reason(&self.latest, &questions)
-                    .await
-                    .unwrap_or_default(),
-            )
-        } else {
-            None
-        };
+
+        // An empty reason says that the translation is current.
+        let mut behind = None;
+        if check_freshness {
+            let reason = self.freshness.lag_reason(&self.latest, &questions).await;
+            behind = Some(reason.unwrap_or_default());
+        }
+
         let translated = self.translated().await?;
         let concern = with_explain_context(&translated, |context| concern::of_questions(context, &questions));
         let objects: Vec<_> = questions
@@ -292,140 +318,102 @@ impl Agent for ExplainService {
     }
 
     async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        let (
-            requester,
-            StatusRequest {
-                targets,
-                namespace,
-                selector,
-                at_once,
-            },
-        ) = self.receive(request).await?;
-        let filter = filter(&targets, namespace, &selector, &self.extensions)?;
+        let (requester, message) = self.receive(request).await?;
+        let StatusRequest {
+            targets,
+            namespace,
+            selector,
+            at_once,
+        } = message;
+        let filter = list_filter(&targets, namespace, &selector, &self.extensions)?;
+
         let translated = self.translated().await?;
         let objects = with_explain_context(&translated, |context| concern::objects(context, &filter));
         let objects = listing::readable(objects, &filter, &requester).await?;
-        // The row of a referenced object, or of an extension server kind, may name the objects that refer to it.
-        let used = objects
-            .iter()
-            .filter(|(kind, _)| matches!(kind, ExplainKind::Used(_)) || *kind == EXTENSION);
-        let used: Vec<ExplainQuery> = used
-            .map(|(kind, key)| ExplainQuery {
-                kind: *kind,
-                key: key.clone(),
-                all: false,
-            })
-            .collect();
-        let nameable = if used.is_empty() {
-            VisibleObjects::Everything
-        } else {
-            suggestions::nameable(&requester, &used).await?
-        };
-        let mut concern = with_explain_context(&translated, |context| {
-            concern::of_objects(context, objects.iter().cloned())
-        });
+        let nameable = nameable_in_rows(&requester, &objects).await?;
+        let mut concern = evidence_scope(&translated, objects.iter().cloned());
         if at_once {
-            concern
-                .values_mut()
-                .for_each(|clusters| *clusters = ClusterSelection::Unasked);
+            skip_proxy_queries(&mut concern);
         }
-        let asked = filter.clone();
+
+        let row_filter = filter.clone();
         let list = self.respond_for(&objects, translated, concern, nameable, move |context| {
-            Ok(status::status(context, &filter))
+            Ok(status::status(context, &row_filter))
         });
         let mut list = list.await?;
-        listing::remove_unreadable(&mut list, &asked, &self.extensions, &requester).await?;
+        listing::remove_unreadable(&mut list, &filter, &self.extensions, &requester).await?;
         Ok(Response::new(StatusResponse { list: json(&list)? }))
     }
 
     async fn graph(&self, request: Request<GraphRequest>) -> Result<Response<GraphResponse>, Status> {
-        let (
-            requester,
-            GraphRequest {
-                targets,
-                namespace,
-                limit,
-                selector,
-            },
-        ) = self.receive(request).await?;
-        let filter = filter(&targets, namespace, &selector, &self.extensions)?;
+        let (requester, message) = self.receive(request).await?;
+        let GraphRequest {
+            targets,
+            namespace,
+            limit,
+            selector,
+        } = message;
+        let filter = list_filter(&targets, namespace, &selector, &self.extensions)?;
+        let limit = match usize::try_from(limit) {
+            Ok(0) | Err(_) => usize::MAX,
+            Ok(limit) => limit,
+        };
+
         let translated = self.translated().await?;
         let readable = match &requester {
             Requester::Anonymous { keys: _ } => ReadableObjects::Everything,
             Requester::Authenticated { .. } => {
-                let all = with_explain_context(&translated, |context| concern::objects(context, &Filter::default()));
-                ReadableObjects::Only(listing::readable(all, &filter, &requester).await?.into_iter().collect())
+                let objects =
+                    with_explain_context(&translated, |context| concern::objects(context, &Filter::default()));
+                let readable = listing::readable(objects, &filter, &requester).await?;
+                ReadableObjects::Only(readable.into_iter().collect())
             }
         };
+        let hidden = listing::omission_notes(&filter, &self.extensions, &requester).await?;
+
         let selection = with_explain_context(&translated, |context| Selection::new(context, &filter, readable));
-        let concern = with_explain_context(&translated, |context| concern::of_objects(context, selection.objects()));
-        let limit = usize::try_from(limit)
-            .ok()
-            .filter(|limit| *limit > 0)
-            .unwrap_or(usize::MAX);
+        let concern = evidence_scope(&translated, selection.objects());
         let graph = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
             Ok(graph(context, &selection, limit))
         });
-        let graph = Graph {
-            hidden: listing::omission_notes(&filter, &self.extensions, &requester).await?,
-            ..graph.await?
-        };
+        let graph = Graph { hidden, ..graph.await? };
         Ok(Response::new(GraphResponse { graph: json(&graph)? }))
     }
 
     async fn trace(&self, request: Request<TraceRequest>) -> Result<Response<TraceResponse>, Status> {
-        let (requester, asked) = self.receive(request).await?;
-        let followed = self
-            .trace_request(&requester, &mut TraceQuery::read(asked)?, Vec::new())
-            .await?;
-        let trace = tracing::redact(followed, &requester).await?;
+        let (requester, message) = self.receive(request).await?;
+        let mut query = TraceQuery::read(message)?;
+        let trace = self.trace_request(&requester, &mut query, Vec::new()).await?;
+        let trace = tracing::redact(trace, &requester).await?;
         Ok(Response::new(TraceResponse { trace: json(&trace)? }))
     }
 
     async fn send(&self, request: Request<SendRequest>) -> Result<Response<TraceResponse>, Status> {
-        let (
-            requester,
-            SendRequest {
-                trace,
-                all_proxies,
-                milliseconds,
-                tls,
-            },
-        ) = self.receive(request).await?;
-        let mut wanted = TraceQuery::read(trace.unwrap_or_default())?;
-        wanted.request.client_certificate = tls.as_ref().is_some_and(|tls| !tls.certificate.is_empty());
-        let followed = self.trace_request(&requester, &mut wanted, Vec::new()).await?;
-        tracing::may_send(&followed, &requester).await?;
-        let translated = self.translated().await?;
-        let TraceQuery { request, gateway } = &wanted;
-        let sent = match with_explain_context(&translated, |context| live::target(context, request, gateway.as_ref())) {
-            Ok(target) if tls.is_none() && target.probe != LiveProbe::Request => Err(format!(
-                "port {} doesn't serve HTTP; upgrade the plugin to probe it",
-                request.port
-            )),
-            Ok(target) => {
-                // A plugin without TLS settings doesn't expect the chain to be verified.
-                let tls = tls.unwrap_or(ClientTls {
-                    insecure: true,
-                    ..ClientTls::default()
-                });
-                let client =
-                    ProbeClient::new(request, &tls, probe_timeout(milliseconds)).map_err(Status::invalid_argument)?;
-                self.evidence
-                    .send(&translated.outcome, &target, &client, all_proxies)
-                    .await
-            }
-            Err(why) => Err(why),
-        };
-        let followed = match sent {
-            // The evidence now includes this request.
-            Ok(results) => self.trace_request(&requester, &mut wanted, results).await?,
+        let (requester, message) = self.receive(request).await?;
+        let SendRequest {
+            trace,
+            all_proxies,
+            milliseconds,
+            tls,
+        } = message;
+        let mut query = TraceQuery::read(trace.unwrap_or_default())?;
+        query.request.client_certificate = tls.as_ref().is_some_and(|tls| !tls.certificate.is_empty());
+
+        let prediction = self.trace_request(&requester, &mut query, Vec::new()).await?;
+        tracing::may_send(&prediction, &requester).await?;
+
+        let sent = self
+            .send_through_proxies(&query, tls, probe_timeout(milliseconds), all_proxies)
+            .await?;
+        let trace = match sent {
+            // The second trace has evidence that includes this request.
+            Ok(results) => self.trace_request(&requester, &mut query, results).await?,
             Err(why) => Trace {
                 unsent: Some(why),
-                ..followed
+                ..prediction
             },
         };
-        let trace = tracing::redact(followed, &requester).await?;
+        let trace = tracing::redact(trace, &requester).await?;
         Ok(Response::new(TraceResponse { trace: json(&trace)? }))
     }
 
@@ -435,38 +423,44 @@ impl Agent for ExplainService {
         requester
             .require(&RbacPermission::get(kind, &key.namespace, &key.name))
             .await?;
+
         let translated = self.translated().await?;
         let key = with_explain_context(&translated, |context| resolve(context, kind, &key));
-        let mut concern = with_explain_context(&translated, |context| {
-            concern::of_objects(context, [(kind, key.clone())])
-        });
+        let mut concern = evidence_scope(&translated, [(kind, key.clone())]);
         let fleets: Vec<Arc<str>> = concern.keys().cloned().collect();
         let (since, mut changes) = self.journal.history(kind, &key, &fleets);
-        let reached_proxies = changes.first().is_some_and(|last| !last.publications.is_empty());
-        for clusters in concern.values_mut() {
-            match clusters {
-                _ if !reached_proxies => *clusters = ClusterSelection::Unasked,
-                // For a Gateway, the state of its listeners is enough.
-                ClusterSelection::All => *clusters = ClusterSelection::Named(BTreeSet::new()),
-                ClusterSelection::Named(_) | ClusterSelection::Unasked => {}
-            }
-        }
         if changes.is_empty() && translated.outcome.resources.get(kind.kind(), &key).is_none() {
             return Err(Status::not_found(format!("{} {key} not found", kind.kind())));
         }
-        if let Some(last) = changes.first_mut().filter(|last| !last.removal) {
-            last.written = self.write_times.write_time(&translated.loaded, kind, &key).await;
+
+        // The newest change is the first.
+        if changes.first().is_some_and(|newest| !newest.publications.is_empty()) {
+            skip_clusters_of_gateways(&mut concern);
+        } else {
+            skip_proxy_queries(&mut concern);
         }
-        let about = concern.clone();
-        let journey = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
-            Ok(Journey::new(
-                context.subject_of(kind, &key),
-                since,
-                &changes,
-                context.live.unwrap_or(&LiveEvidence::default()),
-                &about,
-            ))
-        });
+        if let Some(newest) = changes.first_mut()
+            && !newest.removal
+        {
+            newest.written = self.write_times.write_time(&translated.loaded, kind, &key).await;
+        }
+
+        let journey = self.respond(
+            translated,
+            concern.clone(),
+            VisibleObjects::Everything,
+            move |context| {
+                let no_evidence = LiveEvidence::default();
+                let live = context.live.unwrap_or(&no_evidence);
+                Ok(Journey::new(
+                    context.subject_of(kind, &key),
+                    since,
+                    &changes,
+                    live,
+                    &concern,
+                ))
+            },
+        );
         Ok(Response::new(JourneyResponse {
             journey: json(&journey.await?)?,
         }))
@@ -474,10 +468,8 @@ impl Agent for ExplainService {
 
     async fn preview(&self, request: Request<PreviewRequest>) -> Result<Response<PreviewResponse>, Status> {
         let (requester, PreviewRequest { objects }) = self.receive(request).await?;
-        let preview = self
-            .previews
-            .preview(&*self.translated().await?, &objects, &requester)
-            .await?;
+        let translated = self.translated().await?;
+        let preview = self.previews.preview(&translated, &objects, &requester).await?;
         Ok(Response::new(PreviewResponse {
             preview: json(&preview)?,
         }))
@@ -487,23 +479,21 @@ impl Agent for ExplainService {
         let (requester, ProxiesRequest { gateway, selector }) = self.receive(request).await?;
         let gateways = proxies::GatewaySelector::read(&gateway, &selector).map_err(Status::invalid_argument)?;
         if let Some(gateway) = gateways.named() {
-            requester
-                .require(&RbacPermission::get(
-                    ExplainKind::Gateway,
-                    &gateway.namespace,
-                    &gateway.name,
-                ))
-                .await?;
+            let get = RbacPermission::get(ExplainKind::Gateway, &gateway.namespace, &gateway.name);
+            requester.require(&get).await?;
         }
+
         let translated = self.translated().await?;
         let fleets = with_explain_context(&translated, |context| gateways.fleets(context));
-        let fleets = fleets::readable(fleets, &requester).await?;
         // Warming resources are reported even if no cluster is named.
-        let nothing_more = || ClusterSelection::Named(BTreeSet::new());
-        let concern: EvidenceScope = fleets.into_iter().map(|ir_key| (ir_key, nothing_more())).collect();
-        let asked: Vec<Arc<str>> = concern.keys().cloned().collect();
+        let mut concern = EvidenceScope::new();
+        for ir_key in fleets::readable(fleets, &requester).await? {
+            concern.insert(ir_key, ClusterSelection::Named(BTreeSet::new()));
+        }
+
+        let ir_keys: Vec<Arc<str>> = concern.keys().cloned().collect();
         let list = self.respond(translated, concern, VisibleObjects::Everything, move |context| {
-            Ok(proxies::proxies(context, &asked))
+            Ok(proxies::proxies(context, &ir_keys))
         });
         let list = fleets::redact(list.await?, gateways.named().is_some(), &requester).await?;
         Ok(Response::new(ProxiesResponse { list: json(&list)? }))
@@ -516,15 +506,14 @@ impl Agent for ExplainService {
                 "only agents of this control plane are allowed to query connected proxies",
             ));
         }
-        let proxies = self.evidence.connected().into_iter();
-        let proxies = proxies.map(|(ir_key, proxy)| {
-            Ok(ConnectedProxy {
+        let mut proxies = Vec::new();
+        for (ir_key, proxy) in self.evidence.connected() {
+            proxies.push(ConnectedProxy {
                 ir_key: ir_key.to_string(),
                 facts: json(&proxy)?,
-            })
-        });
+            });
+        }
         let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
-        let proxies = proxies.collect::<Result<_, Status>>()?;
         let requests = match (&self.evidence.request_log, serde_json::from_slice(&requests_of)) {
             (Some(log), Ok(scope)) => json(&log.read_after_flush(&scope).await.into_iter().collect::<Vec<_>>())?,
             _ => Vec::new(),
@@ -541,54 +530,19 @@ impl Agent for ExplainService {
     async fn dump(&self, request: Request<DumpRequest>) -> Result<Response<Self::DumpStream>, Status> {
         let (requester, DumpRequest { ir_key, type_urls }) = self.receive(request).await?;
         requester.require(&RbacPermission::list_all_secrets()).await?;
-        let known = |url: &String| {
-            ResourceType::from_type_url(url)
-                .ok_or_else(|| Status::invalid_argument(format!("unsupported resource type {url}")))
-        };
-        let kinds = type_urls.iter().map(known).collect::<Result<Vec<_>, _>>()?;
-        let kinds = if kinds.is_empty() {
-            ResourceType::ALL.to_vec()
-        } else {
-            kinds
-        };
-        let keys = self
-            .evidence
-            .cache
-            .keys()
-            .into_iter()
-            .filter(|key| ir_key.is_empty() || **key == *ir_key);
-        let keys: Vec<Arc<str>> = keys.collect();
-        if keys.is_empty() && !ir_key.is_empty() {
-            return Err(Status::not_found(format!("fleet {ir_key} not found")));
-        }
+        let kinds = resource_types(&type_urls)?;
+
         let cache = self.evidence.cache.clone();
-        let resources = keys
-            .into_iter()
-            .filter_map(move |key| Some((cache.get(&key)?, key)))
-            .flat_map(move |(snapshot, key)| {
-                let kinds = kinds.clone();
-                kinds
-                    .into_iter()
-                    .flat_map(|kind| {
-                        snapshot
-                            .table
-                            .of(kind)
-                            .iter()
-                            .map(|it| (kind, Arc::clone(it)))
-                            .collect::<Vec<_>>()
-                    })
-                    .map(|(kind, resource)| {
-                        let document = to_json(kind, &resource).map_err(|error| Status::internal(error.to_string()))?;
-                        Ok(DumpedResource {
-                            ir_key: key.to_string(),
-                            type_url: kind.type_url().to_owned(),
-                            name: resource.name.to_string(),
-                            version: resource.version_info(),
-                            json: json(&document)?,
-                        })
-                    })
-                    .collect::<Vec<_>>()
-            });
+        let mut keys = cache.keys();
+        if !ir_key.is_empty() {
+            keys.retain(|key| **key == *ir_key);
+            if keys.is_empty() {
+                return Err(Status::not_found(format!("fleet {ir_key} not found")));
+            }
+        }
+
+        // Each fleet is encoded only when the stream reaches it.
+        let resources = keys.into_iter().flat_map(move |key| dump_fleet(&cache, &key, &kinds));
         Ok(Response::new(Box::pin(tokio_stream::iter(resources))))
     }
 
@@ -608,8 +562,119 @@ pub(crate) fn with_explain_context<T>(
     read(&ExplainContext::new(&translated.outcome, &Sources::default(), None))
 }
 
+/// The fleets that serve `objects`, each with the clusters that belong to them.
+pub(super) fn evidence_scope(
+    translated: &PublishedTranslation,
+    objects: impl IntoIterator<Item = (ExplainKind, ObjectKey)>,
+) -> EvidenceScope {
+    with_explain_context(translated, |context| concern::of_objects(context, objects))
+}
+
+/// Limits `concern` to what the agent knows without querying a proxy.
+fn skip_proxy_queries(concern: &mut EvidenceScope) {
+    for clusters in concern.values_mut() {
+        *clusters = ClusterSelection::Unasked;
+    }
+}
+
+/// Limits `concern` to the listeners where it covers a whole Gateway, and so all its clusters.
+fn skip_clusters_of_gateways(concern: &mut EvidenceScope) {
+    for clusters in concern.values_mut() {
+        if *clusters == ClusterSelection::All {
+            *clusters = ClusterSelection::Named(BTreeSet::new());
+        }
+    }
+}
+
+/// Traces `query` through the translation alone. It fails if only the Gateways' addresses can decide between them.
+fn predict_without_addresses(context: &ExplainContext<'_>, query: &TraceQuery) -> Result<Trace, AmbiguousGateway> {
+    let TraceQuery { request, gateway } = query;
+    if gateway.is_none()
+        && let Some(ambiguous) = gateways_to_tell_by_address(context, request)
+    {
+        return Err(ambiguous);
+    }
+    predict(context, request, gateway.as_ref())
+}
+
+/// The identity of `object`, if its kind can be explained.
+fn kind_and_key(object: &ReportedObject) -> Option<(ExplainKind, ObjectKey)> {
+    let kind = ExplainKind::parse(&object.kind)?;
+    Some((kind, ObjectKey::new(&object.namespace, &object.name)))
+}
+
+fn queries_for(objects: &[(ExplainKind, ObjectKey)]) -> Vec<ExplainQuery> {
+    objects
+        .iter()
+        .map(|(kind, key)| ExplainQuery {
+            kind: *kind,
+            key: key.clone(),
+            all: false,
+        })
+        .collect()
+}
+
+/// The objects that the status rows of `objects` may name for `requester`. Only the row of a referenced object, or of an
+/// extension server kind, names others: those that refer to it.
+async fn nameable_in_rows(
+    requester: &Requester,
+    objects: &[(ExplainKind, ObjectKey)],
+) -> Result<VisibleObjects, Status> {
+    let mut referenced = queries_for(objects);
+    referenced.retain(|query| matches!(query.kind, ExplainKind::Used(_)) || query.kind == EXTENSION);
+    if referenced.is_empty() {
+        return Ok(VisibleObjects::Everything);
+    }
+    suggestions::nameable(requester, &referenced).await
+}
+
+/// The resource types with these URLs; all types if there are none.
+fn resource_types(type_urls: &[String]) -> Result<Vec<ResourceType>, Status> {
+    if type_urls.is_empty() {
+        return Ok(ResourceType::ALL.to_vec());
+    }
+    let mut kinds = Vec::new();
+    for url in type_urls {
+        let Some(kind) = ResourceType::from_type_url(url) else {
+            return Err(Status::invalid_argument(format!("unsupported resource type {url}")));
+        };
+        kinds.push(kind);
+    }
+    Ok(kinds)
+}
+
+/// The resources of these `kinds` that a fleet is served; none if it has been removed meanwhile.
+fn dump_fleet(cache: &SnapshotCache, ir_key: &str, kinds: &[ResourceType]) -> Vec<Result<DumpedResource, Status>> {
+    let Some(snapshot) = cache.get(ir_key) else {
+        return Vec::new();
+    };
+    let mut dumped = Vec::new();
+    for &kind in kinds {
+        for resource in snapshot.table.of(kind).iter() {
+            dumped.push(dump_resource(ir_key, kind, resource));
+        }
+    }
+    dumped
+}
+
+fn dump_resource(ir_key: &str, kind: ResourceType, resource: &Resource) -> Result<DumpedResource, Status> {
+    let document = to_json(kind, resource).map_err(|error| Status::internal(error.to_string()))?;
+    Ok(DumpedResource {
+        ir_key: ir_key.to_owned(),
+        type_url: kind.type_url().to_owned(),
+        name: resource.name.to_string(),
+        version: resource.version_info(),
+        json: json(&document)?,
+    })
+}
+
+/// The status for a task that has panicked.
+fn internal_error(error: JoinError) -> Status {
+    Status::internal(format!("internal error while handling the request: {error}"))
+}
+
 /// The filter of a list request. `extensions` are the extension server kinds.
-fn filter(
+fn list_filter(
     targets: &[Target],
     namespace: Option<String>,
     selector: &str,
@@ -654,21 +719,21 @@ fn sources(loaded: &LoadedObjects) -> Sources {
         earlier: _,
         complete: _,
     } = loaded;
-    let named = |(kind, key): &ObjectIdentity| ((*kind).to_owned(), key.clone());
-    Sources {
-        origins: origins
-            .iter()
-            .map(|(id, at)| (named(id), format!("{}:{}", at.file, at.line)))
-            .collect(),
-        kept: origins
-            .iter()
-            .filter(|(_, origin)| origin.is_kept)
-            .map(|(id, _)| named(id))
-            .collect(),
+    let mut sources = Sources {
         faults: errors.to_vec(),
         warnings: warnings.to_vec(),
         ..Sources::default()
+    };
+    for ((kind, key), origin) in origins.iter() {
+        let object = ((*kind).to_owned(), key.clone());
+        if origin.is_kept {
+            sources.kept.insert(object.clone());
+        }
+        sources
+            .origins
+            .insert(object, format!("{}:{}", origin.file, origin.line));
     }
+    sources
 }
 
 pub(super) fn json(value: &impl serde::Serialize) -> Result<Vec<u8>, Status> {

@@ -1,13 +1,15 @@
 //! Finds out whether the latest translation has the objects as they are now, in the API server or in the files.
 //! `kubectl gateway wait` needs that: otherwise it could confirm the configuration from before a change.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::facts::{ExplainContext, concern};
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
+use gateway_shared::reports::question::ExplainQuery;
 use gateway_shared::reports::resolve;
 use kube::Client;
 
@@ -46,38 +48,45 @@ impl FreshnessCheck {
                 let Some(translated) = latest.borrow().clone() else {
                     return Some("the agent has not finished its first translation".to_owned());
                 };
-                let objects = in_use(&translated, questions)
-                    .into_iter()
-                    .map(|(kind, key)| (kind.row(), key));
-                first_outdated(client, status_cache, &translated.loaded.resources, objects.collect()).await
+                let objects = objects_to_check(&translated, questions);
+                first_outdated(client, status_cache, &translated.loaded.resources, objects).await
             }
         }
     }
 }
 
+/// Has the files read again, and waits until the latest translation is the one of that result.
 async fn await_file_translation(scans: &ScanRequests, mut latest: LatestTranslation) -> Result<(), String> {
-    let loaded = tokio::time::timeout(SCAN_TIMEOUT, scans.scan()).await;
-    let loaded = loaded.unwrap_or_else(|_| Err("the agent is still reading the files".to_owned()))?;
-    let has_them =
-        |latest: &Option<Arc<PublishedTranslation>>| latest.as_ref().is_some_and(|it| Arc::ptr_eq(&it.loaded, &loaded));
-    let is_translated = tokio::time::timeout(SCAN_TIMEOUT, latest.wait_for(has_them))
-        .await
-        .is_ok_and(|it| it.is_ok());
-    if is_translated {
-        Ok(())
-    } else {
-        Err("the agent is still translating the files".to_owned())
+    let Ok(scanned) = tokio::time::timeout(SCAN_TIMEOUT, scans.scan()).await else {
+        return Err("the agent is still reading the files".to_owned());
+    };
+    let loaded = scanned?;
+
+    let is_of_scan = |latest: &Option<Arc<PublishedTranslation>>| {
+        latest
+            .as_ref()
+            .is_some_and(|translated| Arc::ptr_eq(&translated.loaded, &loaded))
+    };
+    match tokio::time::timeout(SCAN_TIMEOUT, latest.wait_for(is_of_scan)).await {
+        Ok(Ok(_)) => Ok(()),
+        Ok(Err(_)) | Err(_) => Err("the agent is still translating the files".to_owned()),
     }
 }
 
 /// The objects of `questions`, without Secrets, Services and the like that nothing uses: the agent may not read those.
-fn in_use(translated: &PublishedTranslation, questions: &[ExplainQuery]) -> Vec<(ExplainKind, ObjectKey)> {
+fn objects_to_check(
+    translated: &PublishedTranslation,
+    questions: &[ExplainQuery],
+) -> BTreeSet<(ObjectKind, ObjectKey)> {
     let sources = Sources::default();
     let context = ExplainContext::new(&translated.outcome, &sources, None);
-    let objects = questions
-        .iter()
-        .map(|question| (question.kind, resolve(&context, question.kind, &question.key)));
+    let mut objects = BTreeSet::new();
+    for question in questions {
+        let kind = question.kind;
+        let key = resolve(&context, kind, &question.key);
+        if kind.is_listed() || !concern::of_objects(&context, [(kind, key.clone())]).is_empty() {
+            objects.insert((kind.row(), key));
+        }
+    }
     objects
-        .filter(|object| object.0.is_listed() || !concern::of_objects(&context, [object.clone()]).is_empty())
-        .collect()
 }

@@ -8,10 +8,10 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::inspect::levels::{LogLevelList, requests};
+use gateway_shared::inspect::levels::{LogLevelList, ProxyLevels, requests};
 use gateway_shared::inspect::representation;
-use gateway_shared::inspect::resources::{self, ResourceList};
-use gateway_shared::inspect::traffic::{Sample, UnresponsiveProxy};
+use gateway_shared::inspect::resources::{self, ResourceItem, ResourceList};
+use gateway_shared::inspect::traffic::UnresponsiveProxy;
 use gateway_shared::install::CONFIG_MAP;
 use gateway_shared::proto::v1::inspect_server::{Inspect, InspectServer};
 use gateway_shared::proto::v1::logs_response::What;
@@ -27,15 +27,17 @@ use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::{proxies, resolve};
 use gateway_shared::xds::table::ResourceType;
+use tokio::time::{Interval, MissedTickBehavior};
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
-use super::explain_service::{ExplainService, json, object_query, with_explain_context};
+use super::explain_service::{ExplainService, evidence_scope, json, object_query, with_explain_context};
 use crate::access::authorization::RbacPermission;
 use crate::access::{Requester, fleets, inspection, listing};
-use crate::evidence::levels::{LogLevelOverrides, configured_levels};
+use crate::evidence::levels::{LogLevelOverrides, configured_levels, selected_proxy};
 use crate::evidence::traffic::{TrafficSampler, traffic_filter};
 use crate::translation::PublishedTranslation;
+use crate::xds::cache::Snapshot;
 
 /// The minimum interval between samples of proxy stats.
 const MIN_SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
@@ -55,27 +57,112 @@ pub(super) struct InspectService {
 /// A response stream.
 type ResponseStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
+/// What a request does to the log levels of proxies.
+enum LevelChange {
+    /// It only reads them.
+    None,
+    /// It sets these levels for a while.
+    Override(BTreeMap<String, String>, Duration),
+    /// It restores the configured levels.
+    Reset,
+}
+
+/// The state of a stream of traffic samples.
+struct TrafficSubscription {
+    service: InspectService,
+    requester: Requester,
+    /// The object whose traffic is counted; `None` for all.
+    target: Option<(ExplainKind, ReportedObject)>,
+    sampler: TrafficSampler,
+    ticks: Interval,
+}
+
+impl TrafficSubscription {
+    /// Waits for the next tick, and returns the current counters, limited to what the requester may see.
+    async fn next_response(&mut self) -> Result<TrafficResponse, Status> {
+        self.ticks.tick().await;
+
+        let service = &self.service.explain_service;
+        let translated = service.translated().await?;
+        let concern = concern_of(&translated, &self.requester, self.target.as_ref()).await?;
+        let sample = service
+            .evidence
+            .count(&translated.outcome, &concern, &mut self.sampler)
+            .await;
+
+        let named = self.target.as_ref().map(|(_, object)| object);
+        let sample = inspection::redact_traffic(sample, named, &self.requester).await?;
+        Ok(TrafficResponse { sample: json(&sample)? })
+    }
+}
+
 impl InspectService {
     /// The service as a tonic server.
     pub(super) fn into_server(self) -> InspectServer<Self> {
         InspectServer::new(self)
     }
 
-    /// The current traffic counters for `target`, or for all objects, limited to what `requester` may see.
-    async fn sample(
+    /// The resources of `kind` in a fleet's `snapshot`, compared with those that its proxies hold, or only `proxy`.
+    async fn held_resources(
         &self,
-        requester: &Requester,
-        target: Option<&(ExplainKind, ReportedObject)>,
-        counting: &mut TrafficSampler,
-    ) -> Result<Sample, Status> {
-        let translated = self.explain_service.translated().await?;
-        let concern = concern_of(&translated, requester, target).await?;
-        let sample = self
-            .explain_service
-            .evidence
-            .count(&translated.outcome, &concern, counting)
+        translated: &PublishedTranslation,
+        snapshot: Arc<Snapshot>,
+        kind: ResourceType,
+        proxy: Option<&str>,
+    ) -> (Vec<ResourceItem>, Vec<UnresponsiveProxy>) {
+        let ir_key = &snapshot.ir_key;
+        let table = &snapshot.table;
+        let evidence = &self.explain_service.evidence;
+        let (held, unresponsive) = evidence
+            .resources(&translated.outcome, ir_key, table, kind, proxy)
             .await;
-        inspection::redact_traffic(sample, target.map(|(_, object)| object), requester).await
+        let items = with_explain_context(translated, |context| {
+            resources::compare_with_proxies(context, ir_key, table, kind, &held)
+        });
+        (items, unresponsive)
+    }
+
+    /// Applies `change` to the proxies of a fleet, or only to `proxy` if that isn't empty. Returns their levels, and
+    /// the proxies that didn't respond.
+    async fn change_levels(
+        &self,
+        translated: &PublishedTranslation,
+        ir_key: &Arc<str>,
+        proxy: &str,
+        change: &LevelChange,
+    ) -> (Vec<ProxyLevels>, Vec<UnresponsiveProxy>) {
+        let evidence = &self.explain_service.evidence;
+        let outcome = &translated.outcome;
+        let selector = (Arc::clone(ir_key), proxy.to_owned());
+        match change {
+            LevelChange::None => {
+                evidence
+                    .levels(outcome, ir_key, selected_proxy(proxy), &BTreeMap::new())
+                    .await
+            }
+            LevelChange::Override(levels, duration) => {
+                self.overrides
+                    .apply(
+                        evidence.clone(),
+                        Arc::clone(outcome),
+                        selector,
+                        levels.clone(),
+                        *duration,
+                    )
+                    .await
+            }
+            LevelChange::Reset => {
+                let configured = configured_levels(outcome, ir_key);
+                let (levels, unresponsive) = evidence
+                    .levels(outcome, ir_key, selected_proxy(proxy), &configured)
+                    .await;
+                // A proxy that didn't respond may still have its override, so the scheduled revert stays.
+                if unresponsive.is_empty() {
+                    self.overrides.cancel_revert(&selector);
+                }
+                (levels, unresponsive)
+            }
+        }
     }
 
     /// The fleets of the selected Gateways ([`proxies::GatewaySelector::read`]) that `requester` may get.
@@ -94,7 +181,9 @@ impl InspectService {
                 .await?;
         }
         let fleets = with_explain_context(translated, |context| gateways.fleets(context));
-        if let (Some(key), true) = (&named, fleets.is_empty()) {
+        if let Some(key) = &named
+            && fleets.is_empty()
+        {
             return Err(Status::not_found(format!(
                 "Gateway {key} not found, or not served by this agent"
             )));
@@ -117,10 +206,8 @@ impl InspectService {
         if translated.outcome.resources.get(kind.kind(), &key).is_none() {
             return Err(Status::not_found(format!("{} {key} not found", kind.kind())));
         }
-        Ok((
-            kind,
-            with_explain_context(&translated, |context| context.subject_of(kind, &key)),
-        ))
+        let object = with_explain_context(&translated, |context| context.subject_of(kind, &key));
+        Ok((kind, object))
     }
 }
 
@@ -134,13 +221,44 @@ async fn concern_of(
         Some((kind, object)) => vec![(*kind, kind.key(&object.namespace, &object.name))],
         None => {
             let filter = traffic_filter();
-            let all = with_explain_context(translated, |context| concern::objects(context, &filter));
-            listing::readable(all, &filter, requester).await?
+            let objects = with_explain_context(translated, |context| concern::objects(context, &filter));
+            listing::readable(objects, &filter, requester).await?
         }
     };
-    Ok(with_explain_context(translated, |context| {
-        concern::of_objects(context, objects)
-    }))
+    Ok(evidence_scope(translated, objects))
+}
+
+/// Requires that `requester` may update every Gateway of a fleet. Merged Gateways share their proxies.
+async fn require_update_of_fleet(
+    translated: &PublishedTranslation,
+    ir_key: &Arc<str>,
+    requester: &Requester,
+) -> Result<(), Status> {
+    for (fleet, gateways) in with_explain_context(translated, proxies::fleets) {
+        if fleet != *ir_key {
+            continue;
+        }
+        for gateway in gateways {
+            let update = RbacPermission::update(ExplainKind::Gateway, &gateway.namespace, &gateway.name);
+            requester.require(&update).await?;
+        }
+    }
+    Ok(())
+}
+
+/// The resource types with these labels; all types if there are none.
+fn resource_types(labels: &[String]) -> Result<Vec<ResourceType>, Status> {
+    if labels.is_empty() {
+        return Ok(ResourceType::ALL.to_vec());
+    }
+    let mut kinds = Vec::new();
+    for label in labels {
+        let Some(kind) = ResourceType::ALL.into_iter().find(|kind| kind.label() == label) else {
+            return Err(Status::invalid_argument(format!("unsupported resource type `{label}`")));
+        };
+        kinds.push(kind);
+    }
+    Ok(kinds)
 }
 
 #[tonic::async_trait]
@@ -152,14 +270,8 @@ impl Inspect for InspectService {
         let (requester, ConfigurationRequest {}) = self.explain_service.receive(request).await?;
         let translated = self.explain_service.translated().await?;
         let config = &translated.outcome.config;
-        requester
-            .require(&RbacPermission::on_object(
-                "get",
-                ObjectKind::ConfigMap,
-                &config.controller_namespace,
-                CONFIG_MAP,
-            ))
-            .await?;
+        let get = RbacPermission::on_object("get", ObjectKind::ConfigMap, &config.controller_namespace, CONFIG_MAP);
+        requester.require(&get).await?;
         let mut configuration = config.with_extras(&self.explain_service.configuration);
         fields::redact(&mut configuration, &mut Placeholders::default());
         Ok(Response::new(ConfigurationResponse {
@@ -175,88 +287,69 @@ impl Inspect for InspectService {
             Some(target) => Some(self.resolve_target(target, &requester).await?),
             None => None,
         };
-        if target
-            .as_ref()
-            .is_some_and(|(kind, _)| *kind != ExplainKind::Gateway && kind.route().is_none())
+        if let Some((kind, _)) = &target
+            && *kind != ExplainKind::Gateway
+            && kind.route().is_none()
         {
             return Err(Status::invalid_argument(
                 "traffic statistics are only available for Gateways and Routes",
             ));
         }
         let mut ticks = tokio::time::interval(Duration::from_millis(milliseconds).max(MIN_SAMPLE_INTERVAL));
-        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
-        let state = (self.clone(), requester, target, TrafficSampler::default(), ticks);
-        let samples = stream::unfold(
-            state,
-            |(service, requester, target, mut counting, mut ticks)| async move {
-                ticks.tick().await;
-                let sample = service.sample(&requester, target.as_ref(), &mut counting).await;
-                let answer = sample.and_then(|sample| Ok(TrafficResponse { sample: json(&sample)? }));
-                Some((answer, (service, requester, target, counting, ticks)))
-            },
-        );
+        ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let state = TrafficSubscription {
+            service: self.clone(),
+            requester,
+            target,
+            sampler: TrafficSampler::default(),
+            ticks,
+        };
+        let samples = stream::unfold(state, |mut state| async move {
+            let response = state.next_response().await;
+            Some((response, state))
+        });
         Ok(Response::new(Box::pin(samples.take_until(self.overrides.stopped()))))
     }
 
     async fn resources(&self, request: Request<ResourcesRequest>) -> Result<Response<ResourcesResponse>, Status> {
-        let (
-            requester,
-            ResourcesRequest {
-                gateway,
-                proxy,
-                types,
-                held,
-                selector,
-            },
-        ) = self.explain_service.receive(request).await?;
-        let kinds = types.iter().map(|label| {
-            let kind = ResourceType::ALL.into_iter().find(|kind| kind.label() == label);
-            kind.ok_or_else(|| Status::invalid_argument(format!("unsupported resource type `{label}`")))
-        });
-        let kinds = kinds.collect::<Result<Vec<_>, _>>()?;
-        let kinds = if kinds.is_empty() {
-            ResourceType::ALL.to_vec()
-        } else {
-            kinds
-        };
+        let (requester, message) = self.explain_service.receive(request).await?;
+        let ResourcesRequest {
+            gateway,
+            proxy,
+            types,
+            held,
+            selector,
+        } = message;
+        let kinds = resource_types(&types)?;
+        let only_proxy = selected_proxy(&proxy);
         let translated = self.explain_service.translated().await?;
-        let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
-        let fleets = self.fleets(&translated, &gateway, &selector, &requester).await?;
-        let evidence = &self.explain_service.evidence;
-        let translated = &translated;
+
+        let mut items = Vec::new();
         let mut queries = Vec::new();
-        for (ir_key, &kind) in fleets.iter().flat_map(|ir_key| std::iter::repeat(ir_key).zip(&kinds)) {
-            let Some(snapshot) = evidence.cache.get(ir_key) else {
+        for ir_key in self.fleets(&translated, &gateway, &selector, &requester).await? {
+            let Some(snapshot) = self.explain_service.evidence.cache.get(&ir_key) else {
                 continue;
             };
-            queries.push(async move {
-                let table = &snapshot.table;
-                if !held {
-                    return (
-                        with_explain_context(translated, |context| resources::served(context, ir_key, table, kind)),
-                        Vec::new(),
-                    );
+            for &kind in &kinds {
+                if held {
+                    queries.push(self.held_resources(&translated, Arc::clone(&snapshot), kind, only_proxy));
+                } else {
+                    items.extend(with_explain_context(&translated, |context| {
+                        resources::served(context, &ir_key, &snapshot.table, kind)
+                    }));
                 }
-                let (has, silent) = evidence
-                    .resources(&translated.outcome, ir_key, table, kind, named)
-                    .await;
-                (
-                    with_explain_context(translated, |context| {
-                        resources::compare_with_proxies(context, ir_key, table, kind, &has)
-                    }),
-                    silent,
-                )
-            });
+            }
         }
+
         // Query concurrently, so that the timeouts of unresponsive proxies don't add up.
-        let mut items = Vec::new();
         let mut unknown = Vec::new();
-        for (found, silent) in join_all(queries).await {
+        for (found, unresponsive) in join_all(queries).await {
             items.extend(found);
-            unknown.extend(silent);
+            unknown.extend(unresponsive);
         }
+
         let list = inspection::redact_resources(ResourceList::new(items, unknown), &requester).await?;
-        if held && named.is_some() && list.items.is_empty() && list.unknown.is_empty() {
+        if held && only_proxy.is_some() && list.items.is_empty() && list.unknown.is_empty() {
             return Err(Status::not_found(format!(
                 "proxy {proxy} not found, or it has no matching resources"
             )));
@@ -265,34 +358,33 @@ impl Inspect for InspectService {
     }
 
     async fn bootstrap(&self, request: Request<BootstrapRequest>) -> Result<Response<BootstrapResponse>, Status> {
-        let (
-            requester,
-            BootstrapRequest {
-                gateway,
-                proxy,
-                selector,
-            },
-        ) = self.explain_service.receive(request).await?;
+        let (requester, message) = self.explain_service.receive(request).await?;
+        let BootstrapRequest {
+            gateway,
+            proxy,
+            selector,
+        } = message;
         // An EnvoyProxy's bootstrap override may hold credentials.
         requester.require(&RbacPermission::list_all_secrets()).await?;
         let translated = self.explain_service.translated().await?;
-        let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
-        let mut answer = BootstrapResponse::default();
         let fleets = self.fleets(&translated, &gateway, &selector, &requester).await?;
-        let queries = fleets.iter().map(|ir_key| {
-            self.explain_service
-                .evidence
-                .bootstraps(&translated.outcome, ir_key, named)
-        });
-        for (responses, silent) in join_all(queries).await {
-            for (proxy, bootstrap) in responses {
-                answer.bootstraps.insert(proxy, json(&bootstrap)?);
-            }
-            answer
-                .unknown
-                .extend(silent.into_iter().map(|UnresponsiveProxy { proxy, why }| (proxy, why)));
+
+        let evidence = &self.explain_service.evidence;
+        let mut queries = Vec::new();
+        for ir_key in &fleets {
+            queries.push(evidence.bootstraps(&translated.outcome, ir_key, selected_proxy(&proxy)));
         }
-        Ok(Response::new(answer))
+
+        let mut response = BootstrapResponse::default();
+        for (bootstraps, unresponsive) in join_all(queries).await {
+            for (proxy, bootstrap) in bootstraps {
+                response.bootstraps.insert(proxy, json(&bootstrap)?);
+            }
+            for UnresponsiveProxy { proxy, why } in unresponsive {
+                response.unknown.insert(proxy, why);
+            }
+        }
+        Ok(Response::new(response))
     }
 
     async fn representation(
@@ -317,113 +409,75 @@ impl Inspect for InspectService {
         let translated = self.explain_service.translated().await?;
         let fleets: Vec<Arc<str>> = match &target {
             Some(target) => {
-                let (kind, object) = self.resolve_target(target, &requester).await?;
-                concern_of(&translated, &requester, Some(&(kind, object)))
-                    .await?
-                    .into_keys()
-                    .collect()
+                let target = self.resolve_target(target, &requester).await?;
+                let concern = concern_of(&translated, &requester, Some(&target)).await?;
+                concern.into_keys().collect()
             }
             None => self.fleets(&translated, "", "", &requester).await?,
         };
-        let mut pods = Vec::new();
-        let mut files = Vec::new();
+
+        // The plugin fetches the logs of pods itself. The agent streams the files of proxies on this host.
+        let evidence = &self.explain_service.evidence;
+        let tail = usize::try_from(tail).unwrap_or(usize::MAX);
+        let mut pod_responses = Vec::new();
+        let mut file_streams = Vec::new();
         for ir_key in &fleets {
-            match self.explain_service.evidence.pods_of(&translated.outcome, ir_key) {
-                Some(of_fleet) => pods.push(Ok(LogsResponse {
-                    what: Some(What::Pods(of_fleet)),
-                })),
-                None => {
-                    let found = self
-                        .explain_service
-                        .evidence
-                        .log_files(&translated.outcome, ir_key)
-                        .await;
-                    files.extend(
-                        found.map_err(|why| Status::unavailable(format!("can't get the logs of {ir_key}: {why}")))?,
-                    );
-                }
+            if let Some(pods) = evidence.pods_of(&translated.outcome, ir_key) {
+                pod_responses.push(Ok(LogsResponse {
+                    what: Some(What::Pods(pods)),
+                }));
+                continue;
+            }
+            let files = evidence.log_files(&translated.outcome, ir_key).await;
+            let files = files.map_err(|why| Status::unavailable(format!("can't get the logs of {ir_key}: {why}")))?;
+            for file in files {
+                file_streams.push(Box::pin(file.read(tail, follow)));
             }
         }
-        let tail = usize::try_from(tail).unwrap_or(usize::MAX);
-        let lines = stream::select_all(files.into_iter().map(|file| Box::pin(file.read(tail, follow))));
-        let lines = lines.map(|lines| match lines {
+
+        let line_responses = stream::select_all(file_streams).map(|batch| match batch {
             Ok(lines) => Ok(LogsResponse {
                 what: Some(What::Lines(lines)),
             }),
             Err(why) => Err(Status::unavailable(why)),
         });
-        Ok(Response::new(Box::pin(
-            stream::iter(pods).chain(lines).take_until(self.overrides.stopped()),
-        )))
+        let responses = stream::iter(pod_responses).chain(line_responses);
+        Ok(Response::new(Box::pin(responses.take_until(self.overrides.stopped()))))
     }
 
     async fn log_levels(&self, request: Request<LogLevelsRequest>) -> Result<Response<LogLevelsResponse>, Status> {
-        let (
-            requester,
-            LogLevelsRequest {
-                gateway,
-                proxy,
-                levels,
-                seconds,
-                reset,
-            },
-        ) = self.explain_service.receive(request).await?;
+        let (requester, message) = self.explain_service.receive(request).await?;
+        let LogLevelsRequest {
+            gateway,
+            proxy,
+            levels,
+            seconds,
+            reset,
+        } = message;
         let levels: BTreeMap<String, String> = levels.into_iter().collect();
+        // Building the admin requests validates the levels.
         requests(&levels).map_err(Status::invalid_argument)?;
+        let change = if reset {
+            LevelChange::Reset
+        } else if levels.is_empty() {
+            LevelChange::None
+        } else {
+            LevelChange::Override(levels, Duration::from_secs(seconds.clamp(1, MAX_OVERRIDE_SECONDS)))
+        };
+
         let translated = self.explain_service.translated().await?;
-        let is_change = reset || !levels.is_empty();
-        let named = Some(proxy.as_str()).filter(|proxy| !proxy.is_empty());
         let mut items = Vec::new();
         let mut unknown = Vec::new();
         for ir_key in self.fleets(&translated, &gateway, "", &requester).await? {
-            if is_change {
-                // Merged Gateways share their proxies, and so their log levels.
-                let all = with_explain_context(&translated, proxies::fleets);
-                for key in all
-                    .into_iter()
-                    .filter(|(key, _)| *key == ir_key)
-                    .flat_map(|(_, gateways)| gateways)
-                {
-                    requester
-                        .require(&RbacPermission::update(ExplainKind::Gateway, &key.namespace, &key.name))
-                        .await?;
-                }
+            if !matches!(change, LevelChange::None) {
+                require_update_of_fleet(&translated, &ir_key, &requester).await?;
             }
-            let proxy_selector = (Arc::clone(&ir_key), proxy.clone());
-            let wanted = if reset {
-                configured_levels(&translated.outcome, &ir_key)
-            } else {
-                levels.clone()
-            };
-            let (mut responses, silent) = if is_change && !reset {
-                let after = Duration::from_secs(seconds.clamp(1, MAX_OVERRIDE_SECONDS));
-                let outcome = Arc::clone(&translated.outcome);
-                self.overrides
-                    .apply(
-                        self.explain_service.evidence.clone(),
-                        outcome,
-                        proxy_selector,
-                        wanted,
-                        after,
-                    )
-                    .await
-            } else {
-                let answers = self
-                    .explain_service
-                    .evidence
-                    .levels(&translated.outcome, &ir_key, named, &wanted)
-                    .await;
-                // A proxy that didn't respond may still have its override, so the scheduled revert stays.
-                if reset && answers.1.is_empty() {
-                    self.overrides.cancel_revert(&proxy_selector);
-                }
-                answers
-            };
-            responses
-                .iter_mut()
-                .for_each(|it| it.resets_in_seconds = self.overrides.seconds_left(&ir_key, &it.proxy));
-            items.extend(responses);
-            unknown.extend(silent);
+            let (responses, unresponsive) = self.change_levels(&translated, &ir_key, &proxy, &change).await;
+            for mut levels in responses {
+                levels.resets_in_seconds = self.overrides.seconds_left(&ir_key, &levels.proxy);
+                items.push(levels);
+            }
+            unknown.extend(unresponsive);
         }
         Ok(Response::new(LogLevelsResponse {
             list: json(&LogLevelList::new(items, unknown))?,

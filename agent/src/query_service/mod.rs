@@ -56,15 +56,15 @@ pub fn serve(
         tasks.spawn(async move { report(grpc::serve(server, connections, ended).await) });
         return Ok(());
     };
-    let peers = match client {
+    let client_cert_policy = match client {
         Some(client) => {
-            let (peers, follow) = client_ca::follow(client, stop.clone());
+            let (policy, follow) = client_ca::follow(client, stop.clone());
             tasks.spawn(follow);
-            peers
+            policy
         }
         None => watch::channel(ClientCertPolicy::NotRequested).1,
     };
-    let (current, refresh) = load_and_watch(directory, peers, stop.clone())?;
+    let (current, refresh) = load_and_watch(directory, client_cert_policy, stop.clone())?;
     tasks.spawn(refresh);
     let open = move |stream, address| tunnel::open(stream, address, current.clone());
     let connections = incoming(listener, open, || {}, stop.clone());

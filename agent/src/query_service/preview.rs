@@ -49,7 +49,8 @@ impl Previewer {
     /// The effect of applying `objects` (each in JSON), redacted for `requester`.
     ///
     /// # Errors
-    /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the requester may not apply one.
+    /// `INVALID_ARGUMENT` when one can't be decoded, `PERMISSION_DENIED` when the requester may not apply one,
+    /// `UNAVAILABLE` when a Secret that they refer to can't be read.
     pub async fn preview(
         &self,
         translated: &PublishedTranslation,
@@ -58,42 +59,51 @@ impl Previewer {
     ) -> Result<Preview, Status> {
         let objects = objects
             .iter()
-            .map(|object| read(object))
+            .map(|object| decode_object(object))
             .collect::<Result<Vec<_>, _>>()?;
         previewing::may_apply(&objects, requester).await?;
-        let questions = objects.iter().filter_map(|object| {
-            Some(ExplainQuery {
-                kind: ExplainKind::of(object.row())?,
-                key: object.key(),
-                all: true,
-            })
-        });
-        let nameable = suggestions::nameable(requester, &questions.collect::<Vec<_>>()).await?;
+        let nameable = suggestions::nameable(requester, &queries_for(&objects)).await?;
+
         let mut before = translated.outcome.resources.clone();
         if let Some(client) = &self.client {
-            unread_secrets(client, &objects, &before)
+            let secrets = unread_secrets(client, &objects, &before)
                 .await
-                .into_iter()
-                .for_each(|secret| before.insert(secret));
+                .map_err(Status::unavailable)?;
+            for secret in secrets {
+                before.insert(secret);
+            }
         }
-        let _room = self
-            .permits
-            .acquire()
-            .await
-            .map_err(|_| Status::unavailable("the agent is stopping"))?;
+
+        let Ok(_permit) = self.permits.acquire().await else {
+            return Err(Status::unavailable("the agent is stopping"));
+        };
         let config = Arc::clone(&self.config);
         let cache = self.cache.clone();
-        let made =
-            tokio::task::spawn_blocking(move || preview_with(cache.copy(), &before, &objects, &config, &nameable))
-                .await;
-        let made =
-            made.map_err(|broken| Status::internal(format!("internal error while handling the request: {broken}")))?;
-        previewing::redact(made, requester).await
+        let translate = move || preview_with(cache.copy(), &before, &objects, &config, &nameable);
+        let preview = tokio::task::spawn_blocking(translate)
+            .await
+            .map_err(|error| Status::internal(format!("internal error while handling the request: {error}")))?;
+        previewing::redact(preview, requester).await
     }
 }
 
+/// A query for each of the `objects` whose kind can be explained.
+fn queries_for(objects: &[AnyObject]) -> Vec<ExplainQuery> {
+    let mut queries = Vec::new();
+    for object in objects {
+        if let Some(kind) = ExplainKind::of(object.row()) {
+            queries.push(ExplainQuery {
+                kind,
+                key: object.key(),
+                all: true,
+            });
+        }
+    }
+    queries
+}
+
 /// Decodes one object.
-fn read(json: &[u8]) -> Result<AnyObject, Status> {
+fn decode_object(json: &[u8]) -> Result<AnyObject, Status> {
     let wrong = |why: &dyn fmt::Display| Status::invalid_argument(format!("can't parse an object: {why}"));
     let object: Value = serde_json::from_slice(json).map_err(|error| wrong(&error))?;
     let name = object.get("kind").and_then(Value::as_str).unwrap_or_default();
