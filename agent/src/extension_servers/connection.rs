@@ -45,14 +45,14 @@ pub(crate) struct TlsSecrets {
 impl TlsSecrets {
     /// The Secrets of `server` among `resources`.
     pub(crate) fn of(server: &ServerSettings, resources: &Resources) -> Self {
+        let Some(ServerTls { ca, identity }) = &server.tls else {
+            return Self::default();
+        };
         let secret = |key| resources.secrets().get(key).cloned();
-        server
-            .tls
-            .as_ref()
-            .map_or_else(Self::default, |ServerTls { ca, identity }| Self {
-                ca: secret(ca),
-                identity: identity.as_ref().map(secret),
-            })
+        Self {
+            ca: secret(ca),
+            identity: identity.as_ref().map(secret),
+        }
     }
 }
 
@@ -73,7 +73,7 @@ impl GrpcClient {
     ///
     /// # Errors
     /// When its TLS Secrets can't be used.
-    pub(crate) fn new(server: &ServerSettings, proofs: &TlsSecrets) -> anyhow::Result<Self> {
+    pub(crate) fn new(server: &ServerSettings, secrets: &TlsSecrets) -> anyhow::Result<Self> {
         let ServerSettings {
             name: _,
             address,
@@ -83,7 +83,11 @@ impl GrpcClient {
             max_response_bytes,
             max_request_bytes,
         } = server;
-        let tls = tls.as_ref().map(|_| tls_config(proofs)).transpose()?;
+        let tls = if tls.is_some() {
+            Some(tls_config(secrets)?)
+        } else {
+            None
+        };
         let origin = match address {
             ServerAddress::Tcp(host, port) if host.contains(':') => format!("http://[{host}]:{port}"),
             ServerAddress::Tcp(host, port) => format!("http://{host}:{port}"),
@@ -166,13 +170,13 @@ impl GrpcClient {
 }
 
 async fn with_timeout(limit: Duration, call: impl Future<Output = Result<Bytes, Status>>) -> Result<Bytes, Status> {
-    let late = |_| {
-        Err(Status::deadline_exceeded(format!(
+    match tokio::time::timeout(limit, call).await {
+        Ok(result) => result,
+        Err(_) => Err(Status::deadline_exceeded(format!(
             "no response within {} s",
             limit.as_secs_f32()
-        )))
-    };
-    tokio::time::timeout(limit, call).await.unwrap_or_else(late)
+        ))),
+    }
 }
 
 async fn open_stream(address: &ServerAddress, tls: Option<Arc<ClientConfig>>) -> io::Result<Pin<Box<dyn ByteStream>>> {
@@ -190,7 +194,7 @@ async fn open_stream(address: &ServerAddress, tls: Option<Arc<ClientConfig>>) ->
 }
 
 /// A value of the Secret that the field `reference` names.
-fn value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::Result<&'s [u8]> {
+fn secret_value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::Result<&'s [u8]> {
     let secret = secret.with_context(|| format!("the Secret in service.tls.{reference} does not exist"))?;
     secret
         .value(key)
@@ -198,24 +202,22 @@ fn value<'s>(secret: Option<&'s Secret>, reference: &str, key: &str) -> anyhow::
 }
 
 /// The client TLS configuration.
-fn tls_config(proofs: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
+fn tls_config(secrets: &TlsSecrets) -> anyhow::Result<Arc<ClientConfig>> {
     const AUTHORITY: &str = "certificateRef";
     const IDENTITY: &str = "clientCertificateRef";
-    let unusable = |reference| move |why: String| anyhow!("the Secret in service.tls.{reference} is invalid: {why}");
-    let trusted = authorities(value(proofs.ca.as_deref(), AUTHORITY, "tls.crt")?).map_err(unusable(AUTHORITY))?;
-    let identity = match &proofs.identity {
+    let invalid = |reference: &str, why: String| anyhow!("the Secret in service.tls.{reference} is invalid: {why}");
+
+    let ca = secret_value(secrets.ca.as_deref(), AUTHORITY, "tls.crt")?;
+    let trusted = authorities(ca).map_err(|why| invalid(AUTHORITY, why))?;
+    let identity = match &secrets.identity {
         None => None,
-        Some(secret) => {
-            let value = |key| value(secret.as_deref(), IDENTITY, key);
-            Some(ClientIdentity {
-                certificate: value("tls.crt")?,
-                key: value("tls.key")?,
-            })
-        }
+        Some(secret) => Some(ClientIdentity {
+            certificate: secret_value(secret.as_deref(), IDENTITY, "tls.crt")?,
+            key: secret_value(secret.as_deref(), IDENTITY, "tls.key")?,
+        }),
     };
-    Ok(Arc::new(
-        client(Trust::Authorities(trusted), identity, &[b"h2"]).map_err(unusable(IDENTITY))?,
-    ))
+    let config = client(Trust::Authorities(trusted), identity, &[b"h2"]).map_err(|why| invalid(IDENTITY, why))?;
+    Ok(Arc::new(config))
 }
 
 /// The error message for a failed call: the root cause, since the wrapping errors don't help to fix it. `called`

@@ -57,16 +57,14 @@ impl HookCall {
     /// response.
     fn record(&mut self, answer: HookResponse, now: Instant) -> bool {
         let is_given = matches!(answer, HookResponse::Given(_));
-        self.due = Some(
-            now + if is_given {
-                with_jitter(REFRESH_INTERVAL)
-            } else {
-                self.backoff.next_delay()
-            },
-        );
-        if is_given {
+        let delay = if is_given {
             self.backoff.reset();
-        }
+            with_jitter(REFRESH_INTERVAL)
+        } else {
+            self.backoff.next_delay()
+        };
+        self.due = Some(now + delay);
+
         let was_given = matches!(self.answer.as_deref(), Some(HookResponse::Given(_)));
         let is_news = (is_given || !was_given) && self.answer.as_deref() != Some(&answer);
         if is_news {
@@ -98,12 +96,17 @@ impl ServerState {
         }
     }
 
+    /// Whether another call may start.
+    const fn has_free_slot(&self) -> bool {
+        self.in_flight < MAX_CONCURRENT_CALLS
+    }
+
     /// Recreates the connection if its TLS Secrets have changed.
     fn refresh_connection(&mut self, resources: &Resources) {
-        let proofs = TlsSecrets::of(&self.server, resources);
-        if self.tls_secrets.as_ref() != Some(&proofs) {
-            self.connection = GrpcClient::new(&self.server, &proofs).map_err(|error| format!("{error:#}"));
-            self.tls_secrets = Some(proofs);
+        let secrets = TlsSecrets::of(&self.server, resources);
+        if self.tls_secrets.as_ref() != Some(&secrets) {
+            self.connection = GrpcClient::new(&self.server, &secrets).map_err(|error| format!("{error:#}"));
+            self.tls_secrets = Some(secrets);
         }
     }
 
@@ -121,6 +124,120 @@ impl ServerState {
     }
 }
 
+/// A call that is due, and counted as in flight.
+struct StartedCall {
+    id: HookRequestId,
+    request: Arc<HookRequest>,
+    connection: Result<GrpcClient, String>,
+}
+
+/// A call that has ended.
+struct FinishedCall {
+    id: HookRequestId,
+    request: Arc<HookRequest>,
+    response: HookResponse,
+}
+
+impl StartedCall {
+    async fn finish(self) -> FinishedCall {
+        let Self {
+            id,
+            request,
+            connection,
+        } = self;
+        let response = call_server(connection, Arc::clone(&request)).await;
+        FinishedCall { id, request, response }
+    }
+}
+
+/// Decides when to call which server, and when to publish the responses.
+struct CallSchedule {
+    servers: BTreeMap<Arc<str>, ServerState>,
+    calls: BTreeMap<HookRequestId, HookCall>,
+    /// When the first response arrived that isn't published yet.
+    unpublished_since: Option<Instant>,
+}
+
+impl CallSchedule {
+    fn new(settings: Vec<ServerSettings>) -> Self {
+        let servers = settings
+            .into_iter()
+            .map(|server| (Arc::clone(&server.name), ServerState::new(server)));
+        Self {
+            servers: servers.collect(),
+            calls: BTreeMap::new(),
+            unpublished_since: None,
+        }
+    }
+
+    /// Takes the requests and the TLS Secrets from the `latest` translation, if there is one.
+    fn follow(&mut self, latest: &mut LatestTranslation) {
+        let Some(translated) = latest.borrow_and_update().clone() else {
+            return;
+        };
+        for server in self.servers.values_mut() {
+            server.refresh_connection(&translated.outcome.resources);
+        }
+        sync_requests(&translated.outcome.snapshots, &mut self.calls, Instant::now());
+    }
+
+    /// Starts the calls that are due, as far as their servers have free slots.
+    fn start_due_calls(&mut self, now: Instant) -> Vec<StartedCall> {
+        let mut started = Vec::new();
+        for (id, call) in &mut self.calls {
+            if call.due.is_some_and(|due| due <= now)
+                && let Some(server) = self.servers.get_mut(&call.question.server)
+                && server.has_free_slot()
+            {
+                call.due = None;
+                server.in_flight += 1;
+                let request = Arc::clone(&call.question);
+                started.push(StartedCall {
+                    id: *id,
+                    request,
+                    connection: server.connection.clone(),
+                });
+            }
+        }
+        started
+    }
+
+    fn record(&mut self, FinishedCall { id, request, response }: FinishedCall, now: Instant) {
+        if let Some(server) = self.servers.get_mut(&request.server) {
+            server.in_flight = server.in_flight.saturating_sub(1);
+            server.record_health(&response);
+        }
+        // The response is dropped if the request is no longer wanted.
+        let Some(call) = self.calls.get_mut(&id) else { return };
+        if call.record(response, now) {
+            self.unpublished_since.get_or_insert(now);
+        }
+    }
+
+    /// All responses, if some have changed and either the batch delay has passed or every request has one.
+    fn take_batch(&mut self, now: Instant) -> Option<HookResponses> {
+        let since = self.unpublished_since?;
+        let is_complete = self.calls.values().all(|call| call.answer.is_some());
+        if !is_complete && now < since + BATCH_DELAY {
+            return None;
+        }
+        self.unpublished_since = None;
+        let responses = self
+            .calls
+            .iter()
+            .filter_map(|(id, call)| Some((*id, call.answer.clone()?)));
+        Some(responses.collect())
+    }
+
+    /// When the next call or batch is due. A call to a busy server instead starts when another call to it completes.
+    fn next_deadline(&self) -> Option<Instant> {
+        let has_free_slot = |server: &Arc<str>| self.servers.get(server).is_some_and(ServerState::has_free_slot);
+        let startable = self.calls.values().filter(|call| has_free_slot(&call.question.server));
+        let next_batch = self.unpublished_since.map(|since| since + BATCH_DELAY);
+        startable.filter_map(|call| call.due).chain(next_batch).min()
+    }
+}
+
 /// Calls the extension servers until `stop`.
 pub async fn run(
     servers: Vec<ServerSettings>,
@@ -131,76 +248,22 @@ pub async fn run(
     if servers.is_empty() {
         return stop.cancelled().await;
     }
-    let mut servers: BTreeMap<Arc<str>, ServerState> = servers
-        .into_iter()
-        .map(|server| (Arc::clone(&server.name), ServerState::new(server)))
-        .collect();
-    let mut known: BTreeMap<HookRequestId, HookCall> = BTreeMap::new();
+    let mut schedule = CallSchedule::new(servers);
+    schedule.follow(&mut latest);
     let mut in_flight = FuturesUnordered::new();
-    let mut changed_since: Option<Instant> = None;
-    let mut is_new = true;
     loop {
         let now = Instant::now();
-        if std::mem::take(&mut is_new) {
-            let translated = latest.borrow_and_update().clone();
-            if let Some(translated) = translated {
-                servers
-                    .values_mut()
-                    .for_each(|server| server.refresh_connection(&translated.outcome.resources));
-                sync_requests(&translated.outcome.snapshots, &mut known, now);
-            }
+        for call in schedule.start_due_calls(now) {
+            in_flight.push(call.finish());
         }
-        for (id, known) in known
-            .iter_mut()
-            .filter(|(_, known)| known.due.is_some_and(|due| due <= now))
-        {
-            let Some(server) = servers
-                .get_mut(&known.question.server)
-                .filter(|it| it.in_flight < MAX_CONCURRENT_CALLS)
-            else {
-                continue;
-            };
-            known.due = None;
-            server.in_flight += 1;
-            let id = *id;
-            let question = Arc::clone(&known.question);
-            let connection = server.connection.clone();
-            in_flight.push(async move { (id, Arc::clone(&question), call_server(connection, question).await) });
+        if let Some(responses) = schedule.take_batch(now) {
+            answers.send_replace(Arc::new(responses));
         }
-        let is_complete = known.values().all(|known| known.answer.is_some());
-        let publish_at = changed_since.map(|since| if is_complete { now } else { since + BATCH_DELAY });
-        if publish_at.is_some_and(|at| at <= now) {
-            let given = known
-                .iter()
-                .filter_map(|(id, known)| Some((*id, Arc::clone(known.answer.as_ref()?))));
-            answers.send_replace(Arc::new(given.collect()));
-            changed_since = None;
-        }
-        // A call to a busy server starts when another call to it completes.
-        let is_free = |name: &Arc<str>| {
-            servers
-                .get(name)
-                .is_some_and(|server| server.in_flight < MAX_CONCURRENT_CALLS)
-        };
-        let due = known
-            .values()
-            .filter(|known| is_free(&known.question.server))
-            .filter_map(|known| known.due);
-        let next = due.chain(publish_at.filter(|_| changed_since.is_some())).min();
         tokio::select! {
             () = stop.cancelled() => return,
-            () = changed(&mut latest) => is_new = true,
-            () = sleep_until(next) => {}
-            Some((id, question, answer)) = in_flight.next() => {
-                if let Some(server) = servers.get_mut(&question.server) {
-                    server.in_flight = server.in_flight.saturating_sub(1);
-                    server.record_health(&answer);
-                }
-                let now = Instant::now();
-                if known.get_mut(&id).is_some_and(|known| known.record(answer, now)) {
-                    changed_since.get_or_insert(now);
-                }
-            }
+            () = changed(&mut latest) => schedule.follow(&mut latest),
+            () = sleep_until(schedule.next_deadline()) => {}
+            Some(finished) = in_flight.next() => schedule.record(finished, Instant::now()),
         }
     }
 }

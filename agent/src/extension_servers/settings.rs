@@ -13,6 +13,7 @@ use gateway_shared::api::envoy_gateway::extension::{
 };
 use gateway_shared::api::gateway_api::references::SecretObjectReference;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::api::kubernetes::quantity::Quantity;
 use gateway_shared::extension_server::ExtensionServer;
 use tonic::Code;
 
@@ -84,7 +85,8 @@ impl ServerSettings {
             "extensionManager and extensionManagers are both set: list all servers in extensionManagers"
         );
         let mut names = BTreeSet::new();
-        let servers = file.extension_managers().iter().enumerate().map(|(index, configured)| {
+        let mut servers = Vec::new();
+        for (index, configured) in file.extension_managers().iter().enumerate() {
             let field = if file.extension_managers.is_empty() {
                 "extensionManager".to_owned()
             } else {
@@ -96,9 +98,9 @@ impl ServerSettings {
                 );
                 format!("extensionManagers[{index}]")
             };
-            Self::new(configured, namespace).context(field)
-        });
-        servers.collect()
+            servers.push(Self::new(configured, namespace).context(field)?);
+        }
+        Ok(servers)
     }
 
     fn new(configured: &ExtensionManager, namespace: &str) -> anyhow::Result<Self> {
@@ -114,16 +116,7 @@ impl ServerSettings {
             .service
             .as_ref()
             .context("service is missing: set the server's address")?;
-        let limit = match &configured.max_message_size {
-            None => None,
-            Some(size) => {
-                let bytes = size
-                    .value()
-                    .and_then(|bytes| usize::try_from(bytes).ok())
-                    .filter(|bytes| *bytes > 0);
-                Some(bytes.with_context(|| format!("maxMessageSize {size} is not a number of bytes"))?)
-            }
-        };
+        let limit = configured.max_message_size.as_ref().map(message_limit).transpose()?;
         Ok(Self {
             max_response_bytes: limit.unwrap_or(MESSAGE_LIMIT),
             max_request_bytes: limit.unwrap_or(usize::MAX),
@@ -134,13 +127,12 @@ impl ServerSettings {
     /// The server in a `service` field, with the default message limits.
     pub(crate) fn of_service(name: &str, service: &ExtensionService, namespace: &str) -> anyhow::Result<Self> {
         let plain = Self::plain(name, address(service).context("service")?)?;
+        let tls = match &service.tls {
+            Some(tls) => Some(ServerTls::new(tls, namespace).context("service.tls")?),
+            None => None,
+        };
         Ok(Self {
-            tls: service
-                .tls
-                .as_ref()
-                .map(|tls| ServerTls::new(tls, namespace))
-                .transpose()
-                .context("service.tls")?,
+            tls,
             retry: RetrySettings::new(service.retry.as_ref()).context("service.retry")?,
             timeout: positive(service.timeout, "service.timeout")?,
             ..plain
@@ -161,6 +153,15 @@ impl ServerSettings {
     }
 }
 
+/// `maxMessageSize` in bytes.
+fn message_limit(size: &Quantity) -> anyhow::Result<usize> {
+    match size.value().map(usize::try_from) {
+        Some(Ok(bytes)) if bytes > 0 => Ok(bytes),
+        _ => bail!("maxMessageSize {size} is not a number of bytes"),
+    }
+}
+
+/// The address of `service`, from the first of its fields that is set.
 fn address(service: &ExtensionService) -> anyhow::Result<ServerAddress> {
     let ExtensionService {
         hostname,
@@ -174,20 +175,38 @@ fn address(service: &ExtensionService) -> anyhow::Result<ServerAddress> {
         timeout: _,
         retry: _,
     } = service;
-    let tcp = |host: &str, port: i32| {
-        let port = u16::try_from(port).ok().filter(|port| *port > 0);
-        Ok(ServerAddress::Tcp(
-            host.to_owned(),
-            port.with_context(|| format!("the port of {host} must be between 1 and 65535"))?,
-        ))
-    };
-    match (fqdn, ip, unix, hostname.as_ref().or(host.as_ref())) {
-        (Some(fqdn), ..) => tcp(&fqdn.hostname, fqdn.port),
-        (_, Some(ip), ..) => tcp(&ip.address, ip.port),
-        (_, _, Some(unix), _) => Ok(ServerAddress::Unix(unix.path.clone().into())),
-        (_, _, _, Some(host)) => tcp(host, port.unwrap_or(80)),
-        _ => bail!("no address: set fqdn, ip or unix"),
+    if let Some(fqdn) = fqdn {
+        tcp_address(&fqdn.hostname, fqdn.port)
+    } else if let Some(ip) = ip {
+        tcp_address(&ip.address, ip.port)
+    } else if let Some(unix) = unix {
+        Ok(ServerAddress::Unix(unix.path.clone().into()))
+    } else if let Some(host) = hostname.as_ref().or(host.as_ref()) {
+        tcp_address(host, port.unwrap_or(80))
+    } else {
+        bail!("no address: set fqdn, ip or unix")
     }
+}
+
+fn tcp_address(host: &str, port: i32) -> anyhow::Result<ServerAddress> {
+    match u16::try_from(port) {
+        Ok(port) if port > 0 => Ok(ServerAddress::Tcp(host.to_owned(), port)),
+        _ => bail!("the port of {host} must be between 1 and 65535"),
+    }
+}
+
+/// The Secret that `reference` names. Without a namespace, it is in `default_namespace`.
+fn secret_key(reference: &SecretObjectReference, default_namespace: &str) -> anyhow::Result<ObjectKey> {
+    let SecretObjectReference {
+        group,
+        kind,
+        name,
+        namespace,
+    } = reference;
+    let is_secret = group.as_deref().is_none_or(str::is_empty) && kind.as_deref().is_none_or(|kind| kind == "Secret");
+    ensure!(is_secret && !name.is_empty(), "must refer to a Secret by name");
+    let namespace = namespace.as_deref().filter(|namespace| !namespace.is_empty());
+    Ok(ObjectKey::new(namespace.unwrap_or(default_namespace), name))
 }
 
 impl ServerTls {
@@ -196,66 +215,70 @@ impl ServerTls {
             certificate_ref,
             client_certificate_ref,
         } = configured;
-        let secret = |reference: &SecretObjectReference| {
-            let SecretObjectReference {
-                group,
-                kind,
-                name,
-                namespace: own,
-            } = reference;
-            let is_secret =
-                group.as_deref().is_none_or(str::is_empty) && kind.as_deref().is_none_or(|it| it == "Secret");
-            ensure!(is_secret && !name.is_empty(), "must refer to a Secret by name");
-            let own = own.as_deref().filter(|own| !own.is_empty());
-            Ok(ObjectKey::new(own.unwrap_or(namespace), name))
+        let ca = secret_key(certificate_ref, namespace).context("certificateRef")?;
+        let identity = match client_certificate_ref {
+            Some(reference) => Some(secret_key(reference, namespace).context("clientCertificateRef")?),
+            None => None,
         };
-        Ok(Self {
-            ca: secret(certificate_ref).context("certificateRef")?,
-            identity: client_certificate_ref
-                .as_ref()
-                .map(secret)
-                .transpose()
-                .context("clientCertificateRef")?,
-        })
+        Ok(Self { ca, identity })
     }
 }
 
 impl RetrySettings {
     fn new(configured: Option<&ExtensionServiceRetry>) -> anyhow::Result<Self> {
-        let nothing = ExtensionServiceRetry::default();
+        let defaults = ExtensionServiceRetry::default();
         let ExtensionServiceRetry {
             max_attempts,
             initial_backoff,
             max_backoff,
             backoff_multiplier,
             retryable_status_codes,
-        } = configured.unwrap_or(&nothing);
-        let pause = |configured: Option<duration::Duration>, default: Duration| {
-            configured
-                .and_then(|configured| u64::try_from(configured.as_nanos()).ok())
-                .map_or(default, Duration::from_nanos)
+        } = configured.unwrap_or(&defaults);
+
+        // A call is attempted at least once, whatever the number.
+        let attempts = match max_attempts {
+            Some(attempts) => u32::try_from(*attempts).unwrap_or(1).max(1),
+            None => 4,
         };
-        let multiplier = backoff_multiplier.as_ref().map_or(2.0, |part| {
-            f64::from(part.numerator) / f64::from(part.denominator.filter(|it| *it > 0).unwrap_or(100))
-        });
-        let codes = retryable_status_codes.iter().map(|name| {
-            let code = (1..=16).map(Code::from_i32).find(|code| code_name(*code) == *name);
-            code.with_context(|| {
-                format!("RetryableStatusCodes: {name} is not a gRPC status code; use a name such as UNAVAILABLE")
-            })
-        });
-        let codes: Vec<Code> = codes.collect::<anyhow::Result<_>>()?;
+        let multiplier = match backoff_multiplier {
+            Some(fraction) => {
+                let denominator = fraction
+                    .denominator
+                    .filter(|denominator| *denominator > 0)
+                    .unwrap_or(100);
+                f64::from(fraction.numerator) / f64::from(denominator)
+            }
+            None => 2.0,
+        };
+        let mut retryable_codes = Vec::new();
+        for name in retryable_status_codes {
+            retryable_codes.push(parse_code(name)?);
+        }
+        if retryable_codes.is_empty() {
+            retryable_codes.push(Code::Unavailable);
+        }
+
         Ok(Self {
-            attempts: max_attempts.map_or(4, |most| u32::try_from(most).unwrap_or(1)).max(1),
-            initial_backoff: pause(*initial_backoff, Duration::from_millis(100)),
-            max_backoff: pause(*max_backoff, Duration::from_secs(1)),
+            attempts,
+            initial_backoff: backoff(*initial_backoff).unwrap_or(Duration::from_millis(100)),
+            max_backoff: backoff(*max_backoff).unwrap_or(Duration::from_secs(1)),
             multiplier,
-            retryable_codes: if codes.is_empty() {
-                vec![Code::Unavailable]
-            } else {
-                codes
-            },
+            retryable_codes,
         })
+    }
+}
+
+/// A configured backoff. A negative one counts as not set: it only decides how soon a failed call is repeated.
+fn backoff(configured: Option<duration::Duration>) -> Option<Duration> {
+    let nanos = u64::try_from(configured?.as_nanos()).ok()?;
+    Some(Duration::from_nanos(nanos))
+}
+
+/// The gRPC error code with this name.
+fn parse_code(name: &str) -> anyhow::Result<Code> {
+    match (1..=16).map(Code::from_i32).find(|code| code_name(*code) == name) {
+        Some(code) => Ok(code),
+        None => bail!("RetryableStatusCodes: {name} is not a gRPC status code; use a name such as UNAVAILABLE"),
     }
 }
 

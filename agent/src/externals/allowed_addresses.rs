@@ -6,10 +6,57 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+use gateway_shared::values::address_range::AddressRange;
 use gateway_shared::values::http_proxy::HttpProxies;
 use gateway_shared::values::local_address::{is_loopback, is_metadata};
 use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
 use tower::Service;
+
+/// The IPv4 ranges that aren't public, beyond those that the standard library knows.
+const SPECIAL_V4: [AddressRange; 5] = [
+    // "This network"
+    v4_range([0, 0, 0, 0], 8),
+    // Carrier-grade NAT
+    v4_range([100, 64, 0, 0], 10),
+    // IETF protocol assignments
+    v4_range([192, 0, 0, 0], 24),
+    // Benchmarking
+    v4_range([198, 18, 0, 0], 15),
+    // Multicast and everything above it
+    v4_range([224, 0, 0, 0], 3),
+];
+
+const GLOBAL_UNICAST: AddressRange = v6_range([0x2000, 0], 3);
+
+/// The parts of [`GLOBAL_UNICAST`] that aren't public.
+const SPECIAL_V6: [AddressRange; 3] = [
+    // IETF protocol assignments, such as benchmarking and tunnels
+    v6_range([0x2001, 0], 23),
+    // Documentation
+    v6_range([0x2001, 0xdb8], 32),
+    v6_range([0x3fff, 0], 16),
+];
+
+/// The addresses of NAT64, which end with an IPv4 address.
+const NAT64: AddressRange = v6_range([0x64, 0xff9b], 32);
+
+/// The addresses of 6to4, in which an IPv4 address follows the prefix.
+const SIX_TO_FOUR: AddressRange = v6_range([0x2002, 0], 16);
+
+const fn v4_range([a, b, c, d]: [u8; 4], length: u8) -> AddressRange {
+    AddressRange {
+        address: IpAddr::V4(Ipv4Addr::new(a, b, c, d)),
+        length,
+    }
+}
+
+/// The range whose addresses start with the first `length` bits of these two segments.
+const fn v6_range([a, b]: [u16; 2], length: u8) -> AddressRange {
+    AddressRange {
+        address: IpAddr::V6(Ipv6Addr::new(a, b, 0, 0, 0, 0, 0, 0)),
+        length,
+    }
+}
 
 /// Where the agent may fetch from.
 #[derive(Clone, Debug)]
@@ -44,10 +91,12 @@ pub(super) enum AllowedAddresses {
 impl AllowedAddresses {
     /// Where a registry at `ip` may send the agent for blobs and tokens: no closer to the agent than it is itself.
     pub(super) fn for_registry_at(ip: IpAddr) -> Self {
-        match (is_public(ip), is_loopback(ip)) {
-            (true, _) => Self::Public,
-            (false, false) => Self::Remote,
-            (false, true) => Self::NotMetadata,
+        if is_public(ip) {
+            Self::Public
+        } else if is_loopback(ip) {
+            Self::NotMetadata
+        } else {
+            Self::Remote
         }
     }
 
@@ -56,21 +105,21 @@ impl AllowedAddresses {
     /// # Errors
     /// Why it isn't.
     pub(super) fn check(self, ip: IpAddr) -> Result<(), String> {
-        match (self, is_public(ip)) {
-            (Self::Public, false) => Err(format!(
+        match self {
+            Self::Public if !is_public(ip) => Err(format!(
                 "the server redirects to {ip}, a private address; the agent's --allow-private-redirects allows it"
             )),
-            (Self::Remote, _) if is_loopback(ip) || is_metadata(ip) => Err(format!(
+            Self::Remote if is_loopback(ip) || is_metadata(ip) => Err(format!(
                 "{ip} is a loopback or cloud metadata address; the agent's --allow-private-redirects allows it"
             )),
-            (Self::NotMetadata, _) if is_metadata(ip) => Err(format!(
+            Self::NotMetadata if is_metadata(ip) => Err(format!(
                 "the server redirects to {ip}, a cloud metadata address; the agent's --allow-private-redirects \
                      allows it"
             )),
-            (Self::Private | Self::Loopback, true) => {
+            Self::Private | Self::Loopback if is_public(ip) => {
                 Err(format!("plain HTTP is not allowed for the public address {ip}"))
             }
-            (Self::Loopback, false) if !is_loopback(ip) => Err(format!(
+            Self::Loopback if !is_loopback(ip) => Err(format!(
                 "the registry at {ip} doesn't serve HTTPS; set `sha256` and use no pull secret, or add the registry \
                  to the agent's --insecure-registry"
             )),
@@ -84,7 +133,10 @@ impl AllowedAddresses {
 /// # Errors
 /// Why it isn't.
 pub(super) fn check(reaches: &[AllowedAddresses], ip: IpAddr) -> Result<(), String> {
-    reaches.iter().try_for_each(|reach| reach.check(ip))
+    for allowed in reaches {
+        allowed.check(ip)?;
+    }
+    Ok(())
 }
 
 /// Whether an address is a public unicast address.
@@ -96,36 +148,36 @@ fn is_public(ip: IpAddr) -> bool {
 }
 
 fn is_public_v4(ip: Ipv4Addr) -> bool {
-    let [a, b, c, _] = ip.octets();
     let is_special = ip.is_private()
         || ip.is_loopback()
         || ip.is_link_local()
         || ip.is_documentation()
-        // "This network", carrier-grade NAT, IETF protocol assignments, benchmarking, multicast and everything above
-        // it.
-        || a == 0
-        || a == 100 && (64..128).contains(&b)
-        || (a, b, c) == (192, 0, 0)
-        || a == 198 && (18..20).contains(&b)
-        || a >= 224;
+        || is_in_any(&SPECIAL_V4, ip.into());
     !is_special
 }
 
 fn is_public_v6(ip: Ipv6Addr) -> bool {
-    let segments = ip.segments();
-    let [a, b, ..] = segments;
-    // An IPv6 address that embeds an IPv4 address leads to that IPv4 address.
-    let [.., high, low] = segments;
-    let inside = |high: u16, low: u16| Ipv4Addr::from((u32::from(high) << 16) | u32::from(low));
-    if ip.to_ipv4_mapped().is_some() || segments.starts_with(&[0x64, 0xff9b]) {
-        return is_public_v4(inside(high, low));
+    match embedded_v4(ip) {
+        Some(embedded) => is_public_v4(embedded),
+        None => GLOBAL_UNICAST.contains(ip.into()) && !is_in_any(&SPECIAL_V6, ip.into()),
     }
-    if a == 0x2002 {
-        let [_, high, low, ..] = segments;
-        return is_public_v4(inside(high, low));
+}
+
+/// The IPv4 address that `ip` embeds, and therefore leads to.
+fn embedded_v4(ip: Ipv6Addr) -> Option<Ipv4Addr> {
+    if NAT64.contains(ip.into()) {
+        let [.., a, b, c, d] = ip.octets();
+        return Some(Ipv4Addr::new(a, b, c, d));
     }
-    // Global unicast is 2000::/3, except for the ranges for documentation, benchmarking and tunnels.
-    a & 0xe000 == 0x2000 && !(a == 0x2001 && (b < 0x200 || b == 0xdb8)) && a != 0x3fff
+    if SIX_TO_FOUR.contains(ip.into()) {
+        let [_, _, a, b, c, d, ..] = ip.octets();
+        return Some(Ipv4Addr::new(a, b, c, d));
+    }
+    ip.to_ipv4_mapped()
+}
+
+fn is_in_any(ranges: &[AddressRange], ip: IpAddr) -> bool {
+    ranges.iter().any(|range| range.contains(ip))
 }
 
 /// A DNS resolver that fails if a name has an address outside one of `reaches`.
@@ -158,8 +210,9 @@ impl Service<Name> for Resolver {
         let reaches = self.reaches.clone();
         Box::pin(async move {
             let found: Vec<SocketAddr> = found.await?.collect();
-            let checked: Result<(), String> = found.iter().try_for_each(|address| check(&reaches, address.ip()));
-            checked.map_err(io::Error::other)?;
+            for address in &found {
+                check(&reaches, address.ip()).map_err(io::Error::other)?;
+            }
             Ok(found.into_iter())
         })
     }
@@ -206,6 +259,19 @@ mod tests {
             ("fe80::1", false),
             ("ff02::1", false),
             ("2001:db8::1", false),
+            // The edges of the ranges.
+            ("100.127.255.255", false),
+            ("192.0.0.255", false),
+            ("192.0.1.0", true),
+            ("198.19.255.255", false),
+            ("198.20.0.0", true),
+            ("223.255.255.255", true),
+            ("2001:1ff::1", false),
+            ("2001:200::1", true),
+            ("3fff:ffff::1", false),
+            ("4000::1", false),
+            ("64:ff9b::808:808", true),
+            ("2002:808:808::", true),
         ] {
             assert_eq!(is_public(ip.parse().unwrap()), public, "{ip}");
         }

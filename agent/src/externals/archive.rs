@@ -11,7 +11,8 @@ use tar::Archive;
 const WASM_HEADER: &[u8] = b"\0asm\x01\0\0\0";
 const GZIP: &[u8] = &[0x1f, 0x8b];
 /// The offset and value of tar's magic number.
-const TAR: (usize, &[u8]) = (257, b"ustar");
+const TAR_MAGIC_OFFSET: usize = 257;
+const TAR_MAGIC: &[u8] = b"ustar";
 
 /// The maximum nesting depth of archives.
 const DEPTH: usize = 4;
@@ -37,76 +38,88 @@ pub(super) fn unpack(
     out: &mut impl io::Write,
     limit: u64,
 ) -> Result<(), String> {
-    open(&mut BufReader::with_capacity(1024, packed), file, out, limit, DEPTH)
+    extract(&mut BufReader::with_capacity(1024, packed), file, out, limit, DEPTH)
 }
 
-fn open(
+/// Copies `packed` to `out` if it is a module, and else looks inside it, through at most `depth` archives.
+fn extract(
     packed: &mut dyn BufRead,
     file: ArchiveMember,
     out: &mut dyn io::Write,
     limit: u64,
     depth: usize,
 ) -> Result<(), String> {
-    let broken = |error: io::Error| format!("can't unpack the download: {error}");
-    let (start, mut rest) = peek(packed).map_err(broken)?;
+    let (start, mut content) = peek(packed).map_err(unpack_error)?;
     if start.starts_with(WASM_HEADER) {
-        let copied = io::copy(&mut rest.take(limit.saturating_add(1)), out).map_err(broken)?;
-        return if copied > limit {
-            Err(format!("the module is larger than {} MiB", limit / 1024 / 1024))
-        } else {
-            Ok(())
-        };
+        let copied = io::copy(&mut content.take(limit.saturating_add(1)), out).map_err(unpack_error)?;
+        if copied > limit {
+            return Err(format!("the module is larger than {} MiB", limit / 1024 / 1024));
+        }
+        return Ok(());
     }
+
     let Some(depth) = depth.checked_sub(1) else {
         return Err("the download has too many nested archives".to_owned());
     };
     if start.starts_with(GZIP) {
         // Also bounds the archive entries that precede the module.
-        let inside = GzDecoder::new(rest).take(limit.saturating_mul(2));
-        return open(&mut BufReader::with_capacity(1024, inside), file, out, limit, depth);
+        let inside = GzDecoder::new(content).take(limit.saturating_mul(2));
+        return extract(&mut BufReader::with_capacity(1024, inside), file, out, limit, depth);
     }
-    let (at, magic) = TAR;
-    if start.get(at..).is_some_and(|rest| rest.starts_with(magic)) {
-        let headers = HeaderLimit::default();
-        let mut folder = Archive::new(headers.stream(&mut rest));
-        for entry in headers.entries(folder.entries().map_err(broken)?) {
-            let mut entry = entry.map_err(broken)?;
-            // Its holes can be of any size, and no other limit counts them.
-            if entry.header().entry_type().is_gnu_sparse() {
-                return Err("the archive contains a sparse file; create it without `tar --sparse`".to_owned());
-            }
-            let path = entry.path().map_err(broken)?;
-            let is_it = match file {
-                ArchiveMember::First => entry.header().entry_type().is_file(),
-                ArchiveMember::Plugin => path.file_name() == Path::new(PLUGIN).file_name(),
-            };
-            if is_it {
-                return open(
-                    &mut BufReader::with_capacity(1024, &mut entry),
-                    ArchiveMember::First,
-                    out,
-                    limit,
-                    depth,
-                );
-            }
-            io::copy(&mut entry, &mut io::sink()).map_err(broken)?;
-        }
-        return Err(match file {
-            ArchiveMember::First => "the archive contains no file".to_owned(),
-            ArchiveMember::Plugin => format!("the image has no file {PLUGIN}"),
-        });
+    if start
+        .get(TAR_MAGIC_OFFSET..)
+        .is_some_and(|rest| rest.starts_with(TAR_MAGIC))
+    {
+        return extract_from_tar(&mut content, file, out, limit, depth);
     }
     Err("the download is not a Wasm module".to_owned())
 }
 
-/// Returns the first bytes, and a reader that still includes them.
+/// Finds `file` in the tar archive `packed`, and extracts the module from it.
+fn extract_from_tar(
+    packed: &mut dyn BufRead,
+    file: ArchiveMember,
+    out: &mut dyn io::Write,
+    limit: u64,
+    depth: usize,
+) -> Result<(), String> {
+    let headers = HeaderLimit::default();
+    let mut archive = Archive::new(headers.stream(packed));
+    for entry in headers.entries(archive.entries().map_err(unpack_error)?) {
+        let mut entry = entry.map_err(unpack_error)?;
+        // Its holes can be of any size, and no other limit counts them.
+        if entry.header().entry_type().is_gnu_sparse() {
+            return Err("the archive contains a sparse file; create it without `tar --sparse`".to_owned());
+        }
+
+        let path = entry.path().map_err(unpack_error)?;
+        let is_wanted = match file {
+            ArchiveMember::First => entry.header().entry_type().is_file(),
+            ArchiveMember::Plugin => path.file_name() == Path::new(PLUGIN).file_name(),
+        };
+        if is_wanted {
+            let mut content = BufReader::with_capacity(1024, &mut entry);
+            return extract(&mut content, ArchiveMember::First, out, limit, depth);
+        }
+        io::copy(&mut entry, &mut io::sink()).map_err(unpack_error)?;
+    }
+    match file {
+        ArchiveMember::First => Err("the archive contains no file".to_owned()),
+        ArchiveMember::Plugin => Err(format!("the image has no file {PLUGIN}")),
+    }
+}
+
+fn unpack_error(error: io::Error) -> String {
+    format!("can't unpack the download: {error}")
+}
+
+/// Returns enough of the first bytes to recognize each format, and a reader that still includes them.
 fn peek<'r>(packed: &'r mut dyn BufRead) -> io::Result<(Vec<u8>, Box<dyn BufRead + 'r>)> {
-    let (at, magic) = TAR;
+    const LENGTH: u64 = (TAR_MAGIC_OFFSET + TAR_MAGIC.len()) as u64;
     let mut start = Vec::new();
-    let enough = u64::try_from(at.saturating_add(magic.len())).unwrap_or_default();
-    Read::take(&mut *packed, enough).read_to_end(&mut start)?;
-    let all = io::Cursor::new(start.clone()).chain(packed);
-    Ok((start, Box::new(all)))
+    Read::take(&mut *packed, LENGTH).read_to_end(&mut start)?;
+    let whole = io::Cursor::new(start.clone()).chain(packed);
+    Ok((start, Box::new(whole)))
 }
 
 #[cfg(test)]

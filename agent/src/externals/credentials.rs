@@ -22,6 +22,11 @@ impl Credentials {
         Self(format!("Bearer {token}"))
     }
 
+    /// Basic credentials, from `USER:PASSWORD`.
+    fn basic(login: &[u8]) -> Self {
+        Self(format!("Basic {}", STANDARD.encode(login)))
+    }
+
     /// The value of the header.
     pub(super) fn header(&self) -> &str {
         &self.0
@@ -40,6 +45,17 @@ struct DockerConfig {
     auths: BTreeMap<String, Auth>,
 }
 
+impl DockerConfig {
+    /// An exact key takes precedence over keys that name the host in a URL.
+    fn entry_for(&self, registry: &str) -> Option<&Auth> {
+        if let Some(auth) = self.auths.get(registry) {
+            return Some(auth);
+        }
+        let (_, auth) = self.auths.iter().find(|(key, _)| host(key) == registry)?;
+        Some(auth)
+    }
+}
+
 #[derive(Default, Deserialize)]
 #[serde(default)]
 struct Auth {
@@ -54,9 +70,7 @@ struct Auth {
 pub(super) fn for_registry(registry: &str, secret: &[u8]) -> Result<Option<Credentials>, FetchError> {
     let wrong = |words: &str| FetchError::Permanent(format!("the pull secret {words}"));
     let config: DockerConfig = serde_json::from_slice(secret).map_err(|_| wrong("has no valid .dockerconfigjson"))?;
-    // An exact key takes precedence over keys that name the host in a URL.
-    let mut found = config.auths.iter().filter(|(key, _)| host(key) == registry);
-    let Some((_, auth)) = config.auths.get_key_value(registry).or_else(|| found.next()) else {
+    let Some(auth) = config.entry_for(registry) else {
         return Ok(None);
     };
     let Auth {
@@ -76,15 +90,12 @@ pub(super) fn for_registry(registry: &str, secret: &[u8]) -> Result<Option<Crede
         let login = STANDARD
             .decode(auth.trim_end_matches('\0'))
             .map_err(|_| wrong("has an `auth` value that is not valid base64"))?;
-        return Ok(Some(Credentials(format!("Basic {}", STANDARD.encode(login)))));
+        return Ok(Some(Credentials::basic(&login)));
     }
     if username.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Credentials(format!(
-        "Basic {}",
-        STANDARD.encode(format!("{username}:{password}"))
-    ))))
+    Ok(Some(Credentials::basic(format!("{username}:{password}").as_bytes())))
 }
 
 /// The host in a key such as `https://index.docker.io/v1/`. Docker Hub's aliases are normalized.

@@ -39,10 +39,13 @@ impl FetchRequest for Issuer {
 
 /// Fetches an issuer's endpoints from its discovery document.
 pub(super) async fn discover(issuer: &Issuer, limits: &FetchLimits) -> Result<OidcEndpoints, FetchError> {
-    let late = |_| FetchError::Transient(format!("no response within {} s", DISCOVERY_TIMEOUT.as_secs()));
-    tokio::time::timeout(DISCOVERY_TIMEOUT, fetch(issuer, limits))
-        .await
-        .map_err(late)?
+    match tokio::time::timeout(DISCOVERY_TIMEOUT, fetch(issuer, limits)).await {
+        Ok(result) => result,
+        Err(_) => Err(FetchError::Transient(format!(
+            "no response within {} s",
+            DISCOVERY_TIMEOUT.as_secs()
+        ))),
+    }
 }
 
 async fn fetch(issuer: &Issuer, limits: &FetchLimits) -> Result<OidcEndpoints, FetchError> {

@@ -10,7 +10,7 @@ use gateway_shared::values::http_proxy::HttpProxies;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::{Body as _, Incoming};
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue, LOCATION, RETRY_AFTER, USER_AGENT};
-use hyper::{Method, Request, Response, StatusCode, Uri};
+use hyper::{Request, Response, StatusCode, Uri};
 use hyper_util::client::legacy::Client;
 use hyper_util::client::legacy::connect::{HttpConnector, HttpInfo};
 use hyper_util::rt::TokioExecutor;
@@ -95,27 +95,24 @@ impl FetchClient {
         let is_verified = registry.is_some_and(|registry| registry.is_verified);
         let mut plain_text = registry.map_or(AllowedAddresses::Anywhere, |registry| registry.plain_text);
         for _ in 0..=MAX_REDIRECTS {
+            let by_host = self.allowed_addresses(&uri, registry.is_some());
             let by_scheme = if uri.scheme_str() == Some("http") {
                 plain_text
             } else {
                 AllowedAddresses::Anywhere
             };
-            let response = self
-                .send(
-                    &uri,
-                    &headers,
-                    &[self.allowed_addresses(&uri, registry.is_some()), by_scheme],
-                )
-                .await?;
+            let response = self.send(&uri, &headers, &[by_host, by_scheme]).await?;
             if !response.status().is_redirection() {
                 return Ok(response);
             }
+            // A missing or unreadable location is reported as an invalid URL.
             let location = response
                 .headers()
                 .get(LOCATION)
                 .and_then(|location| location.to_str().ok());
             let next = redirected(&uri, location.unwrap_or_default(), is_verified)?;
-            if (next.scheme(), next.authority()) != (uri.scheme(), uri.authority()) {
+            let is_same_origin = next.scheme() == uri.scheme() && next.authority() == uri.authority();
+            if !is_same_origin {
                 headers.remove(AUTHORIZATION);
                 if is_verified {
                     plain_text = AllowedAddresses::Anywhere;
@@ -130,15 +127,19 @@ impl FetchClient {
 
     /// A private registry usually has its storage and token service at other private addresses.
     fn allowed_addresses(&self, uri: &Uri, is_registry: bool) -> AllowedAddresses {
-        match self.peer.get() {
-            _ if uri.host() == Some(&*self.host) => self.named,
-            Some(peer) if is_registry && self.redirects == AllowedAddresses::Public => {
-                AllowedAddresses::for_registry_at(*peer)
-            }
-            _ => self.redirects,
+        if uri.host() == Some(&*self.host) {
+            return self.named;
         }
+        if is_registry
+            && self.redirects == AllowedAddresses::Public
+            && let Some(peer) = self.peer.get()
+        {
+            return AllowedAddresses::for_registry_at(*peer);
+        }
+        self.redirects
     }
 
+    /// Sends one GET, directly or through a proxy, if the host's addresses are within all of `reaches`.
     async fn send(
         &self,
         uri: &Uri,
@@ -149,12 +150,15 @@ impl FetchClient {
         let host = uri.host().unwrap_or_default();
         // An IP literal bypasses the resolver, so it is checked here.
         let literal = host.trim_matches(['[', ']']).parse::<IpAddr>().ok();
-        literal
-            .map_or(Ok(()), |ip| check(reaches, ip))
-            .map_err(FetchError::Permanent)?;
+        if let Some(ip) = literal {
+            check(reaches, ip).map_err(FetchError::Permanent)?;
+        }
+
+        // A new request has the method GET.
         let mut request = Request::new(Empty::<Bytes>::new());
-        (*request.method_mut(), *request.uri_mut(), *request.headers_mut()) =
-            (Method::GET, uri.clone(), headers.clone());
+        *request.uri_mut() = uri.clone();
+        *request.headers_mut() = headers.clone();
+
         if let Some(proxy) = self.proxies.select(scheme, host, uri.port_u16()) {
             if literal.is_none() {
                 check_proxied(host, reaches).await.map_err(FetchError::Permanent)?;
@@ -169,7 +173,9 @@ impl FetchClient {
             .request(request)
             .await
             .map_err(|error| FetchError::Transient(root_cause(&error)))?;
-        if let Some(info) = response.extensions().get::<HttpInfo>().filter(|_| host == self.host) {
+        if host == self.host
+            && let Some(info) = response.extensions().get::<HttpInfo>()
+        {
             self.peer.get_or_init(|| info.remote_addr().ip());
         }
         Ok(response)
@@ -178,35 +184,45 @@ impl FetchClient {
 
 /// Checks a name that a proxy will resolve. A name that only the proxy can resolve is taken as public.
 async fn check_proxied(host: &str, reaches: &[AllowedAddresses]) -> Result<(), String> {
-    match tokio::time::timeout(Duration::from_secs(2), tokio::net::lookup_host((host, 0))).await {
-        Ok(Ok(mut found)) => found.try_for_each(|address| check(reaches, address.ip())),
-        _ if reaches
-            .iter()
-            .any(|reach| matches!(reach, AllowedAddresses::Private | AllowedAddresses::Loopback)) =>
-        {
-            Err(format!(
-                "{host} doesn't serve HTTPS; add the registry to the agent's --insecure-registry"
-            ))
+    let lookup = tokio::time::timeout(Duration::from_secs(2), tokio::net::lookup_host((host, 0))).await;
+    if let Ok(Ok(addresses)) = lookup {
+        for address in addresses {
+            check(reaches, address.ip())?;
         }
-        _ => Ok(()),
+        return Ok(());
     }
+
+    let forbids_public = reaches.contains(&AllowedAddresses::Private) || reaches.contains(&AllowedAddresses::Loopback);
+    if forbids_public {
+        return Err(format!(
+            "{host} doesn't serve HTTPS; add the registry to the agent's --insecure-registry"
+        ));
+    }
+    Ok(())
 }
 
 /// The target of a redirect from `uri`. Only content that is verified by its digest may leave TLS.
 fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, FetchError> {
     let scheme = uri.scheme_str().unwrap_or_default();
-    let authority = uri.authority().map_or("", |it| it.as_str());
-    let whole = match location {
-        path if path.starts_with("//") => format!("{scheme}:{path}"),
-        path if path.starts_with('/') => format!("{scheme}://{authority}{path}"),
-        whole => whole.to_owned(),
+    let authority = uri.authority().map_or("", |authority| authority.as_str());
+    let absolute = if location.starts_with("//") {
+        format!("{scheme}:{location}")
+    } else if location.starts_with('/') {
+        format!("{scheme}://{authority}{location}")
+    } else {
+        location.to_owned()
     };
-    let next = whole
-        .parse::<Uri>()
-        .ok()
-        .filter(|next| matches!(next.scheme_str(), Some("http" | "https")));
-    let next = next.ok_or_else(|| FetchError::Permanent("the server redirects to an invalid URL".to_owned()))?;
-    if (scheme, next.scheme_str()) == ("https", Some("http")) && !is_verified {
+
+    let next = match absolute.parse::<Uri>() {
+        Ok(next) if matches!(next.scheme_str(), Some("http" | "https")) => next,
+        _ => {
+            return Err(FetchError::Permanent(
+                "the server redirects to an invalid URL".to_owned(),
+            ));
+        }
+    };
+    let leaves_tls = scheme == "https" && next.scheme_str() == Some("http");
+    if leaves_tls && !is_verified {
         return Err(FetchError::Permanent(
             "the server redirects from https to http".to_owned(),
         ));
@@ -216,7 +232,8 @@ fn redirected(uri: &Uri, location: &str, is_verified: bool) -> Result<Uri, Fetch
 
 /// Whether the server replied to a TLS handshake in plaintext.
 pub(super) fn speaks_plain_text(failure: &FetchError) -> bool {
-    matches!(failure, FetchError::Transient(words) if words.contains(&rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string()))
+    let not_tls = rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType).to_string();
+    matches!(failure, FetchError::Transient(message) if message.contains(&not_tls))
 }
 
 /// Fails unless the status is 200.
@@ -236,16 +253,14 @@ pub(super) fn expect_ok(response: &Response<Incoming>) -> Result<(), FetchError>
     }
 }
 
-/// The wait that `Retry-After` asks for, in seconds or as a date.
+/// The wait that `Retry-After` asks for, in seconds or as a date. Without a usable one, our own backoff applies.
 fn retry_after(headers: &HeaderMap) -> Option<Duration> {
     let value = headers.get(RETRY_AFTER)?.to_str().ok()?.trim();
-    let until_date = || {
-        httpdate::parse_http_date(value)
-            .ok()?
-            .duration_since(SystemTime::now())
-            .ok()
-    };
-    value.parse().ok().map(Duration::from_secs).or_else(until_date)
+    if let Ok(seconds) = value.parse() {
+        return Some(Duration::from_secs(seconds));
+    }
+    let date = httpdate::parse_http_date(value).ok()?;
+    date.duration_since(SystemTime::now()).ok()
 }
 
 /// Reads a small response body into memory, up to the size limit.
@@ -270,13 +285,13 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     let mut length = 0_u64;
     while let Some(frame) = body.frame().await {
         let frame = frame.map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))?;
-        let Ok(data) = frame.into_data() else { continue };
+        let Some(data) = frame.data_ref() else { continue };
         length = length.saturating_add(data.len().try_into().unwrap_or(u64::MAX));
         if length > limit {
             return Err(too_large());
         }
-        digest.update(&data);
-        file.write_all(&data).await.map_err(cant_write)?;
+        digest.update(data);
+        file.write_all(data).await.map_err(cant_write)?;
     }
     file.flush().await.map_err(cant_write)?;
     Ok(hexadecimal(digest.finish().as_ref()))
@@ -295,6 +310,7 @@ fn tls_config(named: CustomCas<'_>) -> Result<ClientConfig, String> {
         authorities(pem.as_bytes())?
     };
     if pem.is_empty() || matches!(named, CustomCas::AddToSystem(_)) {
+        // A system CA that can't be loaded is not trusted, and the handshake that needs it reports that.
         trusted.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
     }
     client(Trust::Authorities(trusted), None, &[])

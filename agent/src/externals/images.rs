@@ -90,34 +90,17 @@ pub(super) async fn find(
     authorities: &str,
     limits: &FetchLimits,
 ) -> Result<Image, FetchError> {
-    let name = parse_reference(url).ok_or_else(|| FetchError::Permanent("invalid image reference".to_owned()))?;
-    let login = login
-        .map(|RegistryCredentials(secret)| credentials::for_registry(&name.registry, secret))
-        .transpose()?
-        .flatten();
-    let host = name
-        .registry
-        .parse::<Uri>()
-        .ok()
-        .and_then(|uri| uri.host().map(str::to_owned));
-    let http = FetchClient::new(&host.unwrap_or_default(), CustomCas::AddToSystem(authorities), limits)?;
-    let plain_text = plain_text(&name, is_pinned, login.is_some(), limits);
-    let mut registry = RegistryClient {
-        http,
-        name,
-        scheme: "https",
-        plain_text,
-        login,
-        authorization: None,
-    };
+    let mut registry = RegistryClient::new(url, is_pinned, login, authorities, limits)?;
     let version = registry.name.version.clone();
-    let (mut digest, mut manifest) = registry.manifest(&version).await?;
-    let mut digests = Vec::new();
-    if let Some(of_platform) = select_platform(&manifest.manifests) {
-        digests.push(digest);
-        (digest, manifest) = registry.manifest(&of_platform.digest).await?;
+    let (digest, mut manifest) = registry.manifest(&version).await?;
+    let mut digests = vec![digest];
+
+    // An index only points to the manifests of its platforms.
+    if let Some(platform) = select_platform(&manifest.manifests) {
+        let (digest, platform_manifest) = registry.manifest(&platform.digest).await?;
+        digests.insert(0, digest);
+        manifest = platform_manifest;
     }
-    digests.insert(0, digest);
     let layer = layer(manifest).map_err(FetchError::Permanent)?;
     Ok(Image {
         registry,
@@ -161,6 +144,31 @@ impl Image {
 }
 
 impl RegistryClient {
+    /// A client for the image at `url`. It tries HTTPS first, and sends credentials only after a challenge.
+    fn new(
+        url: &str,
+        is_pinned: bool,
+        pull_secret: Option<&RegistryCredentials>,
+        authorities: &str,
+        limits: &FetchLimits,
+    ) -> Result<Self, FetchError> {
+        let name = parse_reference(url).ok_or_else(|| FetchError::Permanent("invalid image reference".to_owned()))?;
+        let login = match pull_secret {
+            Some(RegistryCredentials(secret)) => credentials::for_registry(&name.registry, secret)?,
+            None => None,
+        };
+        // If the registry is no valid host, the first request reports its URL as invalid.
+        let registry = name.registry.parse::<Uri>().ok();
+        let host = registry.as_ref().and_then(Uri::host).unwrap_or_default();
+        Ok(Self {
+            http: FetchClient::new(host, CustomCas::AddToSystem(authorities), limits)?,
+            scheme: "https",
+            plain_text: plain_text(&name, is_pinned, login.is_some(), limits),
+            name,
+            login,
+            authorization: None,
+        })
+    }
     /// A manifest with its SHA-256, by tag or digest.
     async fn manifest(&mut self, version: &str) -> Result<(String, Manifest), FetchError> {
         let response = successful(self.get("manifests", version).await?).await?;
@@ -171,12 +179,12 @@ impl RegistryClient {
                 "the registry returned an image that does not match the digest".to_owned(),
             ));
         }
-        let manifest = serde_json::from_slice(&text);
-        Ok((
-            digest,
-            manifest
-                .map_err(|_| FetchError::Permanent("the registry returned an invalid image manifest".to_owned()))?,
-        ))
+        let Ok(manifest) = serde_json::from_slice(&text) else {
+            return Err(FetchError::Permanent(
+                "the registry returned an invalid image manifest".to_owned(),
+            ));
+        };
+        Ok((digest, manifest))
     }
 
     /// Fetches a manifest or blob of the image. The first request also discovers the registry's scheme and
@@ -191,10 +199,11 @@ impl RegistryClient {
         if response.status() != StatusCode::UNAUTHORIZED {
             return Ok(response);
         }
+        // Without a readable challenge for a token, the login itself is tried.
         let challenge = response
             .headers()
             .get(WWW_AUTHENTICATE)
-            .and_then(|it| it.to_str().ok())
+            .and_then(|value| value.to_str().ok())
             .unwrap_or_default();
         self.authorization = match token_url(challenge, &self.name.repository) {
             Some(realm) => Some(self.token(&realm).await?),
@@ -217,36 +226,22 @@ impl RegistryClient {
             "{}://{registry}/v2/{repository}/{what}/{version}",
             self.scheme
         ))?;
+        let accept = if what == "manifests" {
+            MANIFEST_MEDIA_TYPES
+        } else {
+            "*/*"
+        };
         let mut headers = authorized(self.authorization.as_ref())?;
-        headers.insert(
-            ACCEPT,
-            HeaderValue::from_static(if what == "manifests" {
-                MANIFEST_MEDIA_TYPES
-            } else {
-                "*/*"
-            }),
-        );
-        self.http
-            .get(
-                uri,
-                headers,
-                Some(RegistryRules {
-                    plain_text: self.plain_text,
-                    is_verified: what == "blobs",
-                }),
-            )
-            .await
+        headers.insert(ACCEPT, HeaderValue::from_static(accept));
+        let rules = RegistryRules {
+            plain_text: self.plain_text,
+            is_verified: what == "blobs",
+        };
+        self.http.get(uri, headers, Some(rules)).await
     }
 
     /// Fetches a token for this image from the registry's token service at `realm`.
     async fn token(&self, realm: &str) -> Result<Credentials, FetchError> {
-        /// A service may send either field, or both.
-        #[derive(Default, Deserialize)]
-        #[serde(default)]
-        struct Token {
-            token: Option<String>,
-            access_token: Option<String>,
-        }
         let rules = RegistryRules {
             plain_text: self.plain_text,
             is_verified: false,
@@ -257,19 +252,42 @@ impl RegistryClient {
             .await?;
         let response = successful(response).await.map_err(|failure| match failure {
             FetchError::Permanent(words) => FetchError::Permanent(format!("registry authentication failed: {words}")),
-            passing => passing,
+            transient => transient,
         })?;
-        let Token { token, access_token } = serde_json::from_slice(&document(response).await?).unwrap_or_default();
-        let token = token.into_iter().chain(access_token).find(|token| !token.is_empty());
-        Ok(Credentials::token(&token.ok_or_else(|| {
-            FetchError::Permanent("the registry returned no token".to_owned())
-        })?))
+        match parse_token(&document(response).await?) {
+            Some(token) => Ok(Credentials::token(&token)),
+            None => Err(FetchError::Permanent("the registry returned no token".to_owned())),
+        }
     }
 }
 
-/// Fails unless the status is 200. The registry's error is quoted only if it has the specification's format, so that
-/// nothing of other servers reaches a status.
+/// The token in the response of a token service, which may send it in either field, or in both.
+fn parse_token(body: &[u8]) -> Option<String> {
+    #[derive(Default, Deserialize)]
+    #[serde(default)]
+    struct Token {
+        token: Option<String>,
+        access_token: Option<String>,
+    }
+    // The parser's error isn't passed on, since it may quote the response.
+    let Token { token, access_token } = serde_json::from_slice(body).ok()?;
+    token.into_iter().chain(access_token).find(|token| !token.is_empty())
+}
+
+/// Fails unless the status is 200.
 async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, FetchError> {
+    let Err(failure) = expect_ok(&response) else {
+        return Ok(response);
+    };
+    match quote_registry_error(response).await {
+        Some(quote) => Err(failure.reworded(|message| format!("{message} ({quote})"))),
+        None => Err(failure),
+    }
+}
+
+/// The registry's own error in `response`. It is quoted only if it has the specification's format, so that nothing of
+/// other servers reaches a status.
+async fn quote_registry_error(response: Response<Incoming>) -> Option<String> {
     /// The longest quote, in characters.
     const LONGEST: usize = 200;
     #[derive(Deserialize)]
@@ -282,22 +300,12 @@ async fn successful(response: Response<Incoming>) -> Result<Response<Incoming>, 
         #[serde(default)]
         message: String,
     }
-    let Err(failure) = expect_ok(&response) else {
-        return Ok(response);
-    };
-    let errors = document(response)
-        .await
-        .ok()
-        .and_then(|body| serde_json::from_slice::<Errors>(&body).ok());
-    let Some(Error { code, message }) = errors.and_then(|it| it.errors.into_iter().next()) else {
-        return Err(failure);
-    };
-    let quote: String = format!("{code}: {message}")
-        .chars()
-        .filter(|c| !c.is_control())
-        .take(LONGEST)
-        .collect();
-    Err(failure.reworded(|words| format!("{words} ({quote})")))
+
+    let body = document(response).await.ok()?;
+    let Errors { errors } = serde_json::from_slice(&body).ok()?;
+    let Error { code, message } = errors.first()?;
+    let quote = format!("{code}: {message}");
+    Some(quote.chars().filter(|c| !c.is_control()).take(LONGEST).collect())
 }
 
 fn url(text: &str) -> Result<Uri, FetchError> {
@@ -322,38 +330,49 @@ fn parse_reference(url: &str) -> Option<ImageReference> {
     let name = url.strip_prefix(OCI_SCHEME)?;
     let (name, version) = match name.split_once('@') {
         // With a digest, the tag is ignored.
-        Some((name, digest)) => (
-            name.rsplit_once(':')
-                .filter(|(_, tag)| !tag.contains('/'))
-                .map_or(name, |it| it.0),
-            digest,
-        ),
-        None => name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))?,
+        Some((name, digest)) => match split_tag(name) {
+            Some((untagged, _)) => (untagged, digest),
+            None => (name, digest),
+        },
+        None => split_tag(name)?,
     };
-    let (registry, repository) = match name.split_once('/') {
-        Some((registry, path)) if registry.contains(['.', ':']) || registry == "localhost" => {
-            (registry, path.to_owned())
-        }
-        _ => (DOCKER_HUB, name.to_owned()),
-    };
-    let is_hub = [DOCKER_HUB, "docker.io", "registry-1.docker.io"].contains(&registry);
-    let registry = if is_hub { DOCKER_HUB } else { registry };
-    let repository = if is_hub && !repository.contains('/') {
-        format!("library/{repository}")
-    } else {
-        repository
-    };
-    let is_plain = |text: &str| {
-        !text.is_empty()
-            && text.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:[]".contains(c))
-            && !text.contains("..")
-    };
-    let all_plain = [registry, &repository, version].into_iter().all(is_plain);
-    all_plain.then(|| ImageReference {
+    let (registry, repository) = split_registry(name);
+
+    if !is_safe_in_url(registry) || !is_safe_in_url(&repository) || !is_safe_in_url(version) {
+        return None;
+    }
+    Some(ImageReference {
         registry: registry.to_owned(),
         repository,
         version: version.to_owned(),
     })
+}
+
+/// An image's name and its tag, if it has one. A colon before the last slash belongs to the registry's port.
+fn split_tag(name: &str) -> Option<(&str, &str)> {
+    name.rsplit_once(':').filter(|(_, tag)| !tag.contains('/'))
+}
+
+/// The registry and the repository of an image, by Docker's rules for short names.
+fn split_registry(name: &str) -> (&str, String) {
+    let (registry, repository) = match name.split_once('/') {
+        Some((first, rest)) if first.contains(['.', ':']) || first == "localhost" => (first, rest),
+        _ => (DOCKER_HUB, name),
+    };
+    if ![DOCKER_HUB, "docker.io", "registry-1.docker.io"].contains(&registry) {
+        return (registry, repository.to_owned());
+    }
+    if repository.contains('/') {
+        (DOCKER_HUB, repository.to_owned())
+    } else {
+        (DOCKER_HUB, format!("library/{repository}"))
+    }
+}
+
+/// Whether `part` of a reference can be put into a URL without adding a query or leaving its path.
+fn is_safe_in_url(part: &str) -> bool {
+    let has_plain_characters = part.chars().all(|c| c.is_ascii_alphanumeric() || "._-/:[]".contains(c));
+    !part.is_empty() && has_plain_characters && !part.contains("..")
 }
 
 /// The URL of a pull token for `repository`, from a challenge such as `Bearer realm="https://…",service="…"`.
@@ -389,12 +408,11 @@ fn select_platform(manifests: &[Descriptor]) -> Option<&Descriptor> {
         os: "linux".to_owned(),
         architecture: "amd64".to_owned(),
     };
+    if let Some(image) = manifests.iter().find(|image| image.platform == usual) {
+        return Some(image);
+    }
     // Provenance attestations have the platform `unknown`.
-    let mut images = manifests.iter().filter(|it| it.platform.os != "unknown");
-    manifests
-        .iter()
-        .find(|it| it.platform == usual)
-        .or_else(|| images.next())
+    manifests.iter().find(|image| image.platform.os != "unknown")
 }
 
 /// The layer with the module.
@@ -404,12 +422,18 @@ fn layer(manifest: Manifest) -> Result<Descriptor, String> {
         mut layers,
         manifests: _,
     } = manifest;
-    let is_docker = media_type.as_deref() == Some(DOCKER_MANIFEST);
-    let module = layers
-        .iter()
-        .position(|layer| !is_docker && MODULE_MEDIA_TYPES.contains(&layer.media_type.as_str()));
-    let last = layers.len().checked_sub(1).ok_or("the image has no layers")?;
-    let layer = layers.swap_remove(module.unwrap_or(last));
+    // In Docker's format, the module is always a file in the last layer.
+    let module = if media_type.as_deref() == Some(DOCKER_MANIFEST) {
+        None
+    } else {
+        layers
+            .iter()
+            .position(|layer| MODULE_MEDIA_TYPES.contains(&layer.media_type.as_str()))
+    };
+    let layer = match module {
+        Some(index) => layers.swap_remove(index),
+        None => layers.pop().ok_or("the image has no layers")?,
+    };
     if !layer.digest.starts_with("sha256:") {
         return Err("the image has a layer without a SHA-256 digest".to_owned());
     }
@@ -467,7 +491,8 @@ mod tests {
             ("oci://a.com/../../admin:v1", None),
             ("https://a.com/b:v1", None),
         ] {
-            let found = parse_reference(url).map(|it| format!("{} {} {}", it.registry, it.repository, it.version));
+            let found =
+                parse_reference(url).map(|image| format!("{} {} {}", image.registry, image.repository, image.version));
             assert_eq!(found.as_deref(), wanted, "{url}");
         }
     }
@@ -526,7 +551,7 @@ mod tests {
                     ..Descriptor::default()
                 })
                 .collect();
-            select_platform(&manifests).map(|it| it.digest.clone())
+            select_platform(&manifests).map(|image| image.digest.clone())
         };
         assert_eq!(of(&[("linux", "arm64"), ("linux", "amd64")]).unwrap(), "linux/amd64");
         assert_eq!(of(&[("unknown", "unknown"), ("wasi", "wasm")]).unwrap(), "wasi/wasm");
@@ -546,7 +571,7 @@ mod tests {
                 .iter()
                 .map(|kind| serde_json::json!({"mediaType": kind.get(&types), "digest": format!("sha256:{text}")}))
                 .collect();
-            let usable = |layer: &serde_json::Value| layer["mediaType"].as_str().is_some_and(|it| it.starts_with("application/"));
+            let usable = |layer: &serde_json::Value| layer["mediaType"].as_str().is_some_and(|kind| kind.starts_with("application/"));
             let manifest = serde_json::json!({"layers": layers}).to_string();
             let found = layer(serde_json::from_str(&manifest).unwrap());
             prop_assert!(found.is_ok() <= layers.iter().any(usable));

@@ -118,30 +118,30 @@ impl<T> FetchState<T> {
         match answer {
             Ok(found) => {
                 self.backoff.reset();
-                (self.is_inherited, self.failures) = (false, 0);
+                self.is_inherited = false;
+                self.failures = 0;
                 self.due = Some(now + with_jitter(REFRESH_INTERVAL));
                 self.answer = Some(Ok(Arc::new(found)));
             }
-            Err(failure) => {
-                self.failures = self.failures.saturating_add(1);
-                let retry_after = if let FetchError::Throttled(_, wait) = failure {
-                    wait.min(LONGEST_RETRY_AFTER)
-                } else {
-                    Duration::ZERO
-                };
-                self.due = Some(now + with_jitter(self.backoff.next_delay()).max(retry_after));
-                let stays = match &self.answer {
-                    Some(Ok(_)) if self.is_inherited => {
-                        !matches!(failure, FetchError::Permanent(_)) && self.failures < INHERITED_FAILURE_LIMIT
-                    }
-                    Some(Ok(_)) => true,
-                    _ => false,
-                };
-                if !stays {
-                    self.is_inherited = false;
-                    self.answer = Some(Err(failure.to_string().into()));
-                }
-            }
+            Err(failure) => self.record_failure(&failure, now),
+        }
+    }
+
+    fn record_failure(&mut self, failure: &FetchError, now: Instant) {
+        self.failures = self.failures.saturating_add(1);
+
+        let mut delay = with_jitter(self.backoff.next_delay());
+        if let FetchError::Throttled(_, retry_after) = *failure {
+            delay = delay.max(retry_after.min(LONGEST_RETRY_AFTER));
+        }
+        self.due = Some(now + delay);
+
+        // A request's own good result stays. An inherited one only bridges a few transient failures.
+        let may_recover = !matches!(failure, FetchError::Permanent(_)) && self.failures < INHERITED_FAILURE_LIMIT;
+        let keeps_result = self.is_good() && (!self.is_inherited || may_recover);
+        if !keeps_result {
+            self.is_inherited = false;
+            self.answer = Some(Err(failure.to_string().into()));
         }
     }
 
@@ -150,11 +150,11 @@ impl<T> FetchState<T> {
     }
 }
 
-/// Fetches what translation requests, using `ask`, until `stop`.
+/// Fetches what translation requests, using `fetch`, until `stop`.
 pub async fn run<Q: FetchRequest, F: Future<Output = Result<Q::Found, FetchError>> + Send>(
     mut wanted: watch::Receiver<Arc<FetchRequests>>,
     answers: watch::Sender<Arc<Externals>>,
-    ask: impl Fn(Arc<Q>) -> F + Send,
+    fetch: impl Fn(Arc<Q>) -> F + Send,
     metrics: ExternalsMetrics,
     stop: CancellationToken,
 ) {
@@ -163,34 +163,33 @@ pub async fn run<Q: FetchRequest, F: Future<Output = Result<Q::Found, FetchError
     loop {
         let now = Instant::now();
         sync_requests(&mut known, Q::requests_in(&wanted.borrow_and_update()), now);
-        for (question, known) in &mut known {
-            if in_flight.len() < Q::MAX_CONCURRENT && known.due.is_some_and(|due| due <= now) {
-                known.due = None;
-                let answer = ask(Arc::clone(question));
-                let question = Arc::clone(question);
-                in_flight.push(async move { (answer.await, question) });
+        for (request, state) in &mut known {
+            if in_flight.len() < Q::MAX_CONCURRENT && state.due.is_some_and(|due| due <= now) {
+                state.due = None;
+                let result = fetch(Arc::clone(request));
+                let request = Arc::clone(request);
+                in_flight.push(async move { (request, result.await) });
             }
         }
+
         publish(&known, &answers);
-        metrics.failing(Q::KIND, known.values().filter(|known| known.failures > 0).count());
+        metrics.failing(Q::KIND, known.values().filter(|state| state.failures > 0).count());
+
         // At the concurrency limit, the next fetch starts when another one completes.
-        let next = known
-            .values()
-            .filter_map(|known| known.due)
-            .min()
-            .filter(|_| in_flight.len() < Q::MAX_CONCURRENT);
+        let next_due = if in_flight.len() < Q::MAX_CONCURRENT {
+            known.values().filter_map(|state| state.due).min()
+        } else {
+            None
+        };
         tokio::select! {
             () = stop.cancelled() => return,
             () = changed(&mut wanted) => {}
-            () = sleep_until(next) => {}
-            Some((answer, question)) = in_flight.next() => {
-                metrics.requests(Q::KIND, answer.is_ok());
+            () = sleep_until(next_due) => {}
+            Some((request, result)) = in_flight.next() => {
+                metrics.requests(Q::KIND, result.is_ok());
                 // The result is dropped if the request is no longer wanted.
-                if let Some(known) = known.get_mut(&question) {
-                    let error = answer.as_ref().err().map(ToString::to_string);
-                    let was_good = known.is_good() && !known.is_inherited;
-                    known.record(answer, Instant::now());
-                    log_result::<Q>(&question, error, was_good, known);
+                if let Some(state) = known.get_mut(&request) {
+                    record_and_log::<Q>(&request, result, state);
                 }
             }
         }
@@ -203,35 +202,51 @@ fn sync_requests<Q: FetchRequest>(
     wanted: &BTreeSet<Arc<Q>>,
     now: Instant,
 ) {
-    let with_answer = |question: &Arc<Q>| {
-        let mut before = known.iter().filter(|(before, _)| question.replaces(before));
-        let answer = before.find_map(|(_, known)| known.answer.clone().filter(Result::is_ok));
-        (Arc::clone(question), FetchState::new(answer, now))
-    };
-    let new: Vec<_> = wanted
-        .iter()
-        .filter(|question| !known.contains_key(*question))
-        .map(with_answer)
-        .collect();
-    known.retain(|question, _| wanted.contains(question));
-    known.extend(new);
+    let mut added = Vec::new();
+    for request in wanted {
+        if !known.contains_key(request) {
+            let inherited = inherited_result(&**request, known);
+            added.push((Arc::clone(request), FetchState::new(inherited, now)));
+        }
+    }
+    known.retain(|request, _| wanted.contains(request));
+    known.extend(added);
 }
 
-/// Logs the result of a fetch: every failure, but a success only if there was no good result before.
-fn log_result<Q: FetchRequest>(question: &Q, error: Option<String>, was_good: bool, known: &FetchState<Q::Found>) {
+/// The good result of a `known` request that `request` replaces.
+fn inherited_result<Q: FetchRequest>(
+    request: &Q,
+    known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>,
+) -> Option<FetchResult<Q::Found>> {
+    let (_, state) = known
+        .iter()
+        .find(|(earlier, state)| request.replaces(earlier) && state.is_good())?;
+    state.answer.clone()
+}
+
+/// Records the result of a fetch. It logs every failure, but a success only if there was no good result before.
+fn record_and_log<Q: FetchRequest>(
+    request: &Q,
+    result: Result<Q::Found, FetchError>,
+    state: &mut FetchState<Q::Found>,
+) {
+    let error = result.as_ref().err().map(ToString::to_string);
+    let was_good = state.is_good() && !state.is_inherited;
+    state.record(result, Instant::now());
+
     let kind = Q::KIND;
-    let url = question.url();
+    let url = request.url();
     let Some(error) = error else {
         if !was_good {
             info!(kind, url, "fetched an external dependency of a policy");
         }
         return;
     };
-    let wait = known
+
+    let wait = state
         .due
-        .map(|due| due.saturating_duration_since(Instant::now()).as_secs())
-        .unwrap_or_default();
-    let meanwhile = if known.is_good() {
+        .map_or(0, |due| due.saturating_duration_since(Instant::now()).as_secs());
+    let meanwhile = if state.is_good() {
         "still using the last successful response"
     } else {
         "policies that need it fail closed, unless they are set to fail open"
@@ -247,10 +262,12 @@ fn log_result<Q: FetchRequest>(question: &Q, error: Option<String>, was_good: bo
 
 /// Publishes the current results, if they have changed.
 fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, answers: &watch::Sender<Arc<Externals>>) {
-    let found = known
-        .iter()
-        .filter_map(|(question, known)| Some((Arc::clone(question), known.answer.clone()?)));
-    let newer: BTreeMap<_, _> = found.collect();
+    let mut newer = BTreeMap::new();
+    for (request, state) in known {
+        if let Some(result) = &state.answer {
+            newer.insert(Arc::clone(request), result.clone());
+        }
+    }
     answers.send_if_modified(|current| {
         let mut next = Externals::clone(current);
         let results = Q::results_in(&mut next);
@@ -307,9 +324,9 @@ mod tests {
             sync_requests(&mut known, &[issuer("a", "new"), issuer("b", "")].into(), now);
             assert!(known[&issuer("b", "")].answer.is_none() && known.len() == 2);
             let mut known = known.remove(&issuer("a", "new")).unwrap();
-            failures
-                .iter()
-                .for_each(|failure| known.record(Err(failure.clone()), now));
+            for failure in failures {
+                known.record(Err(failure.clone()), now);
+            }
             known.is_good()
         };
         assert!(asked(&[]));

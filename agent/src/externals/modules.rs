@@ -59,33 +59,35 @@ impl ModuleFetcher {
         let key = fingerprint(source);
         let cached = self.store.find(&key);
         self.metrics.looked_up(cached.is_some());
-        let cached = match cached {
+        let CachedModule { sha256, image_sha256 } = match cached {
             Some(cached) => cached,
-            None => {
-                let late = |_| {
-                    FetchError::Transient(format!(
-                        "the download timed out after {} minutes",
-                        DOWNLOAD_TIMEOUT.as_secs() / 60
-                    ))
-                };
-                let fetched = tokio::time::timeout(DOWNLOAD_TIMEOUT, self.download(source))
-                    .await
-                    .map_err(late)
-                    .flatten();
-                self.metrics.fetched(fetched.is_ok());
-                let cached = fetched?;
-                self.store.index(&key, &cached).map_err(storage_error)?;
-                self.metrics.modules(self.store.count());
-                cached
-            }
+            None => self.download_into_cache(source, &key).await?,
         };
-        let CachedModule { sha256, image_sha256 } = cached;
         Ok(WasmModule {
             url: None,
             sha256,
             image_sha256,
             is_checked: true,
         })
+    }
+
+    /// Downloads the module within the timeout, and records it in the index under `key`.
+    async fn download_into_cache(&self, source: &ModuleSource, key: &str) -> Result<CachedModule, FetchError> {
+        let downloaded = match tokio::time::timeout(DOWNLOAD_TIMEOUT, self.download(source)).await {
+            Ok(result) => result,
+            Err(_) => {
+                let minutes = DOWNLOAD_TIMEOUT.as_secs() / 60;
+                Err(FetchError::Transient(format!(
+                    "the download timed out after {minutes} minutes"
+                )))
+            }
+        };
+        self.metrics.fetched(downloaded.is_ok());
+
+        let module = downloaded?;
+        self.store.index(key, &module).map_err(storage_error)?;
+        self.metrics.modules(self.store.count());
+        Ok(module)
     }
 
     async fn download(&self, source: &ModuleSource) -> Result<CachedModule, FetchError> {
@@ -99,8 +101,19 @@ impl ModuleFetcher {
         } = source;
         let wanted = wanted.as_deref();
         if url.starts_with(OCI_SCHEME) {
-            return self.image(url, wanted, login.as_ref(), authorities).await;
+            self.download_image(url, wanted, login.as_ref(), authorities).await
+        } else {
+            self.download_file(url, wanted, authorities).await
         }
+    }
+
+    /// Downloads a module, or an archive with one, from an HTTP URL. `wanted` is the module's SHA-256.
+    async fn download_file(
+        &self,
+        url: &str,
+        wanted: Option<&str>,
+        authorities: &str,
+    ) -> Result<CachedModule, FetchError> {
         let uri: Uri = url
             .parse()
             .map_err(|error| FetchError::Permanent(format!("invalid URL: {error}")))?;
@@ -123,7 +136,8 @@ impl ModuleFetcher {
         })
     }
 
-    async fn image(
+    /// Downloads the module in an image. `wanted` is the SHA-256 of the image's manifest or index.
+    async fn download_image(
         &self,
         url: &str,
         wanted: Option<&str>,
@@ -138,25 +152,29 @@ impl ModuleFetcher {
             None => found,
         };
         // Any registry can name any digest, so a cached layer is only reused for the repository that it came from.
-        let of_layer = format!(
-            "layer-{}-{}",
-            image.content_digest(),
-            gateway_shared::names::hash(image.repository().as_bytes(), 16)
-        );
-        if let Some(CachedModule { sha256, .. }) = self.store.find(&of_layer) {
+        let repository_hash = gateway_shared::names::hash(image.repository().as_bytes(), 16);
+        let layer_key = format!("layer-{}-{repository_hash}", image.content_digest());
+        if let Some(CachedModule { sha256, .. }) = self.store.find(&layer_key) {
             return Ok(CachedModule {
                 sha256,
                 image_sha256: Some(digest),
             });
         }
+
+        let module = CachedModule {
+            sha256: self.download_layer(&mut image).await?,
+            image_sha256: Some(digest),
+        };
+        self.store.index(&layer_key, &module).map_err(storage_error)?;
+        Ok(module)
+    }
+
+    /// Downloads and verifies the layer of `image` that has the module. Stores the module, and returns its SHA-256.
+    async fn download_layer(&self, image: &mut images::Image) -> Result<String, FetchError> {
         let packed = self.store.temporary_file().map_err(storage_error)?;
-        let found = save(
-            image.content().await?,
-            packed.reopen().map_err(storage_error)?,
-            SIZE_LIMIT,
-        )
-        .await?;
-        if found != image.content_digest() {
+        let response = image.content().await?;
+        let digest = save(response, packed.reopen().map_err(storage_error)?, SIZE_LIMIT).await?;
+        if digest != image.content_digest() {
             return Err(FetchError::Transient(
                 "the registry returned a layer that does not match the digest in its manifest".to_owned(),
             ));
@@ -166,12 +184,7 @@ impl ModuleFetcher {
         } else {
             ArchiveMember::First
         };
-        let cached = CachedModule {
-            sha256: self.unpack(packed, file).await?,
-            image_sha256: Some(digest),
-        };
-        self.store.index(&of_layer, &cached).map_err(storage_error)?;
-        Ok(cached)
+        self.unpack(packed, file).await
     }
 
     /// Extracts the module from `packed` into the store, and returns its SHA-256.
@@ -183,10 +196,12 @@ impl ModuleFetcher {
             archive::unpack(content, file, &mut module, SIZE_LIMIT).map_err(FetchError::Permanent)?;
             store.insert(module).map_err(storage_error)
         });
-        unpacking
-            .await
-            .map_err(|error| FetchError::Transient(format!("internal error while unpacking the module: {error}")))
-            .flatten()
+        match unpacking.await {
+            Ok(result) => result,
+            Err(error) => Err(FetchError::Transient(format!(
+                "internal error while unpacking the module: {error}"
+            ))),
+        }
     }
 }
 
@@ -211,15 +226,17 @@ fn fingerprint(source: &ModuleSource) -> String {
         revision,
     } = source;
     let login = login.as_ref().map(|RegistryCredentials(secret)| &**secret);
-    let text = |part: &Option<Arc<str>>| part.as_deref().unwrap_or_default().as_bytes().to_vec();
-    let mut digest = Context::new(&SHA256);
-    for part in [
+    let parts = [
         url.as_bytes(),
-        &text(sha256),
+        sha256.as_deref().unwrap_or_default().as_bytes(),
         authorities.as_bytes(),
         login.unwrap_or_default(),
-        &text(revision),
-    ] {
+        revision.as_deref().unwrap_or_default().as_bytes(),
+    ];
+
+    // Each part follows its length, so that different parts can't add up to the same bytes.
+    let mut digest = Context::new(&SHA256);
+    for part in parts {
         digest.update(&part.len().to_be_bytes());
         digest.update(part);
     }

@@ -64,14 +64,15 @@ pub(super) async fn send(
         let client = Client::builder(TokioExecutor::new()).build(secured(tunnel, tls));
         return client.request(request).await.map_err(|error| failed(&error));
     }
-    let host = request
-        .uri()
-        .authority()
-        .and_then(|authority| HeaderValue::from_str(authority.as_str()).ok());
-    request.headers_mut().extend(host.map(|host| (HOST, host)));
-    request
-        .headers_mut()
-        .extend(proxy.basic_auth().map(|login| (PROXY_AUTHORIZATION, login.clone())));
+    // The authority of a parsed URL is always a valid header value.
+    if let Some(authority) = request.uri().authority()
+        && let Ok(host) = HeaderValue::from_str(authority.as_str())
+    {
+        request.headers_mut().insert(HOST, host);
+    }
+    if let Some(login) = proxy.basic_auth() {
+        request.headers_mut().insert(PROXY_AUTHORIZATION, login.clone());
+    }
     let stream = connector
         .oneshot(proxy.uri().clone())
         .await

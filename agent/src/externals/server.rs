@@ -43,7 +43,8 @@ pub(super) fn serve(
         });
         return Ok(());
     };
-    let (current, refresh) = load_and_watch(certificates, watch::channel(ClientCertPolicy::Required).1, stop.clone())?;
+    let (_, policy) = watch::channel(ClientCertPolicy::Required);
+    let (current, refresh) = load_and_watch(certificates, policy, stop.clone())?;
     tasks.spawn_essential("certificate reloader", refresh);
     let stop = stop.clone();
     tasks.spawn_essential(SERVER, async move {
@@ -64,7 +65,7 @@ fn report(served: std::io::Result<()>) {
 async fn module(State(store): State<ModuleStore>, Path(file): Path<String>) -> Response {
     let sha256 = file
         .strip_suffix(".wasm")
-        .filter(|name| name.len() == 64 && name.bytes().all(|it| it.is_ascii_hexdigit()));
+        .filter(|name| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit()));
     let Some(sha256) = sha256 else {
         return StatusCode::NOT_FOUND.into_response();
     };

@@ -43,19 +43,54 @@ impl ExternalsSettings {
     /// # Errors
     /// When the address is in use.
     pub async fn bind(&self) -> anyhow::Result<TcpListener> {
-        let bind = async |address| {
-            let what = "the Wasm module server can't listen on";
-            let listener = sockets::listen(address).await;
-            listener.with_context(|| format!("{what} {address}; set another address with --wasm-address"))
-        };
         if let Some(address) = self.address {
-            return bind(address).await;
+            return listen(address).await;
         }
-        match bind(SocketAddr::from(([127, 0, 0, 1], MODULE_PORT))).await {
+        match listen(SocketAddr::from(([127, 0, 0, 1], MODULE_PORT))).await {
             Ok(listener) => Ok(listener),
-            Err(_) => bind(SocketAddr::from(([127, 0, 0, 1], 0))).await,
+            // Another agent on this host may have the default port.
+            Err(_) => listen(SocketAddr::from(([127, 0, 0, 1], 0))).await,
         }
     }
+
+    /// Where the agent may fetch from, with the HTTP proxies of this process.
+    fn fetch_limits(&self) -> FetchLimits {
+        let Self {
+            modules: _,
+            address: _,
+            allow_private_redirects,
+            in_cluster,
+            insecure_registries,
+        } = self;
+        let (named, redirects) = if *allow_private_redirects {
+            (AllowedAddresses::Anywhere, AllowedAddresses::Anywhere)
+        } else if *in_cluster {
+            (AllowedAddresses::Remote, AllowedAddresses::Public)
+        } else {
+            (AllowedAddresses::Anywhere, AllowedAddresses::Public)
+        };
+        FetchLimits {
+            named,
+            redirects,
+            insecure_registries: insecure_registries.clone(),
+            // A variable that isn't text can't hold a URL, and counts as not set.
+            proxies: HttpProxies::from_variables(|name| std::env::var(name).ok()),
+        }
+    }
+
+    fn open_module_store(&self) -> anyhow::Result<ModuleStore> {
+        let folder = self
+            .modules
+            .as_deref()
+            .context("HOME is not set: pass a directory with --state-dir")?;
+        ModuleStore::open(folder)
+    }
+}
+
+async fn listen(address: SocketAddr) -> anyhow::Result<TcpListener> {
+    sockets::listen(address).await.with_context(|| {
+        format!("the Wasm module server can't listen on {address}; set another address with --wasm-address")
+    })
 }
 
 /// Fetches what is `wanted` and publishes the results, until `stop`. Serves modules on `listener`.
@@ -70,42 +105,19 @@ pub fn start(
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> anyhow::Result<watch::Receiver<Arc<Externals>>> {
-    let ExternalsSettings {
-        modules,
-        address: _,
-        allow_private_redirects,
-        in_cluster,
-        insecure_registries,
-    } = settings;
     let metrics = metrics.with_registry(ExternalsMetrics::new);
-    let limits = FetchLimits {
-        named: if *in_cluster && !allow_private_redirects {
-            AllowedAddresses::Remote
-        } else {
-            AllowedAddresses::Anywhere
-        },
-        redirects: if *allow_private_redirects {
-            AllowedAddresses::Anywhere
-        } else {
-            AllowedAddresses::Public
-        },
-        insecure_registries: insecure_registries.clone(),
-        proxies: HttpProxies::from_variables(|name| std::env::var(name).ok()),
-    };
+    let limits = settings.fetch_limits();
     let (sender, answers) = watch::channel(Arc::default());
 
-    let of_issuers = limits.clone();
-    let ask = move |issuer: Arc<Issuer>| {
-        let limits = of_issuers.clone();
+    let discovery_limits = limits.clone();
+    let discover = move |issuer: Arc<Issuer>| {
+        let limits = discovery_limits.clone();
         async move { discovery::discover(&issuer, &limits).await }
     };
-    let asking = run(wanted.clone(), sender.clone(), ask, metrics.clone(), stop.clone());
-    tasks.spawn_essential("OIDC discovery", asking);
+    let discovering = run(wanted.clone(), sender.clone(), discover, metrics.clone(), stop.clone());
+    tasks.spawn_essential("OIDC discovery", discovering);
 
-    let folder = modules
-        .as_deref()
-        .context("HOME is not set: pass a directory with --state-dir");
-    let fetcher = match folder.and_then(ModuleStore::open) {
+    let fetcher = match settings.open_module_store() {
         Ok(store) => {
             metrics.modules(store.count());
             server::serve(store.clone(), listener, certificates, tasks, stop)?;

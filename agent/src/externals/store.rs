@@ -41,6 +41,14 @@ pub(super) struct CachedModule {
     pub(super) image_sha256: Option<String>,
 }
 
+/// A module's file. The least recently used one sorts first.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ModuleFile {
+    last_used: SystemTime,
+    length: u64,
+    path: PathBuf,
+}
+
 impl ModuleStore {
     /// Opens the store in `folder`, creating the folder if it is missing.
     ///
@@ -62,17 +70,15 @@ impl ModuleStore {
         self.folder.join(format!("{sha256}.wasm"))
     }
 
-    /// The module for `key`, if it is still cached. Marks it as used.
+    /// The module for `key`, if it is still cached. Marks it as used. One that can't be read is downloaded again.
     pub(super) fn find(&self, key: &str) -> Option<CachedModule> {
-        let answer = self.folder.join(INDEX_FOLDER).join(key);
-        let cached: CachedModule = serde_json::from_slice(&fs::read(&answer).ok()?).ok()?;
-        for file in [self.file(&cached.sha256), answer] {
+        let index_entry = self.folder.join(INDEX_FOLDER).join(key);
+        let json = fs::read(&index_entry).ok()?;
+        let cached: CachedModule = serde_json::from_slice(&json).ok()?;
+        for path in [self.file(&cached.sha256), index_entry] {
+            let file = File::options().append(true).open(path).ok()?;
             // If its modification time can't be set, it may be evicted earlier but is still usable.
-            let _ = File::options()
-                .append(true)
-                .open(file)
-                .ok()?
-                .set_modified(SystemTime::now());
+            let _ = file.set_modified(SystemTime::now());
         }
         Some(cached)
     }
@@ -108,31 +114,37 @@ impl ModuleStore {
         Ok(sha256)
     }
 
-    /// How many modules there are.
+    /// How many modules there are, for a gauge. It is 0 if the folder can't be read, which `insert` reports.
     pub(super) fn count(&self) -> usize {
         self.modules().map(|modules| modules.len()).unwrap_or_default()
     }
 
-    fn modules(&self) -> io::Result<Vec<(SystemTime, u64, PathBuf)>> {
+    /// The modules, least recently used first.
+    fn modules(&self) -> io::Result<Vec<ModuleFile>> {
         let mut found = Vec::new();
         for entry in fs::read_dir(&self.folder)? {
             let path = entry?.path();
             // Another agent may have taken it away meanwhile.
             let Ok(metadata) = path.metadata() else { continue };
             if path.extension().is_some_and(|extension| extension == "wasm") {
-                found.push((metadata.modified()?, metadata.len(), path));
+                found.push(ModuleFile {
+                    last_used: metadata.modified()?,
+                    length: metadata.len(),
+                    path,
+                });
             }
         }
         found.sort();
         Ok(found)
     }
 
+    /// Removes the index entries that have been unused for too long.
     fn prune_index(&self) -> io::Result<()> {
         for entry in fs::read_dir(self.folder.join(INDEX_FOLDER))? {
             let entry = entry?;
-            let needed = entry.metadata().and_then(|metadata| metadata.modified());
-            if needed.is_ok_and(|needed| needed.elapsed().is_ok_and(|ago| ago > INDEX_RETENTION)) {
-                // Another agent may have done so already.
+            // Another agent may remove the entry at any time, so neither step has to succeed.
+            let last_used = entry.metadata().and_then(|metadata| metadata.modified());
+            if last_used.is_ok_and(|time| is_older_than(time, INDEX_RETENTION)) {
                 let _ = fs::remove_file(entry.path());
             }
         }
@@ -142,15 +154,14 @@ impl ModuleStore {
     /// Evicts the least recently used modules until there is room for `length` more bytes.
     fn make_room(&self, length: u64) -> io::Result<()> {
         let modules = self.modules()?;
-        let mut taken: u64 = modules.iter().map(|(_, length, _)| length).sum();
-        let now = SystemTime::now();
-        for (needed, of_module, path) in modules {
+        let mut taken: u64 = modules.iter().map(|module| module.length).sum();
+        for module in modules {
             if taken.saturating_add(length) <= self.capacity {
-                return Ok(());
+                break;
             }
-            if now.duration_since(needed).is_ok_and(|ago| ago > IN_USE) {
-                fs::remove_file(path)?;
-                taken = taken.saturating_sub(of_module);
+            if is_older_than(module.last_used, IN_USE) {
+                fs::remove_file(module.path)?;
+                taken = taken.saturating_sub(module.length);
             }
         }
         if taken.saturating_add(length) <= self.capacity {
@@ -162,6 +173,11 @@ impl ModuleStore {
             self.capacity >> 20
         )))
     }
+}
+
+/// Whether more than `age` has passed since `time`. A time in the future isn't old.
+fn is_older_than(time: SystemTime, age: Duration) -> bool {
+    time.elapsed().is_ok_and(|elapsed| elapsed > age)
 }
 
 /// Adapts a hasher to `io::Write`.
