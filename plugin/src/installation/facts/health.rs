@@ -13,7 +13,7 @@ use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
 use crate::cluster::Cluster;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::installation::live;
 use crate::installation::objects::{CONTROL_PLANE_SELECTOR, LEASE, string_at};
 use crate::installation::skew::ComponentVersions;
@@ -84,9 +84,24 @@ async fn agent_rollout(cluster: &Cluster, namespace: &str) -> Result<Option<Roll
     let Some(found) = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await? else {
         return Ok(None);
     };
-    let deployment: Deployment = read(&found).unwrap_or_default();
-    let pods = agent_pods(cluster, namespace).await.unwrap_or_default();
-    Ok(Some(progress(&deployment, &pods)))
+    let deployment: Deployment = read(&found)
+        .map_err(|error| Failure::new(Exit::Undetermined, format!("can't parse Deployment {NAME}: {error}")))?;
+
+    let rollout = match agent_pods(cluster, namespace).await {
+        Ok(pods) => progress(&deployment, &pods),
+        Err(failure) => progress_without_pods(&deployment, &failure),
+    };
+    Ok(Some(rollout))
+}
+
+/// The progress of `deployment` if listing its pods ended in `failure`. Only they show why a rollout waits.
+fn progress_without_pods(deployment: &Deployment, failure: &Failure) -> RolloutProgress {
+    match progress(deployment, &[]) {
+        RolloutProgress::Waiting(message) => {
+            RolloutProgress::Waiting(format!("{message} (pods not checked: {})", failure.short_reason()))
+        }
+        ready @ RolloutProgress::Ready(_) => ready,
+    }
 }
 
 async fn leader(cluster: &Cluster, namespace: &str) -> Result<Option<Leader>, Failure> {
@@ -126,10 +141,50 @@ impl Leader {
 }
 
 async fn certificate(cluster: &Cluster, namespace: &str, name: &str) -> Result<Option<Validity>, Failure> {
-    let found = live::object(cluster, ObjectKind::Secret, &ObjectKey::new(namespace, name)).await?;
-    let secret = found.and_then(|found| decode::object(ObjectKind::Secret, &found).ok());
-    let Some(AnyObject::Secret(secret)) = secret else {
+    let Some(found) = live::object(cluster, ObjectKind::Secret, &ObjectKey::new(namespace, name)).await? else {
         return Ok(None);
     };
+    let Ok(AnyObject::Secret(secret)) = decode::object(ObjectKind::Secret, &found) else {
+        return Err(Failure::new(Exit::Undetermined, format!("can't parse Secret {name}")));
+    };
     Ok(secret.value("tls.crt").and_then(validity))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::installation::fake_cluster::{response, with_handler};
+
+    /// A cluster that answers each request with `object`, and forbids listing pods.
+    fn cluster_with(object: Value) -> Cluster {
+        with_handler(move |request| {
+            if request.uri().path().ends_with("/pods") {
+                let status =
+                    json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure", "code": 403});
+                return response(403, status.to_string());
+            }
+            response(200, object.to_string())
+        })
+    }
+
+    #[tokio::test]
+    async fn waiting_rollout_says_that_forbidden_pods_were_not_checked() {
+        let cluster = cluster_with(json!({"metadata": {"name": NAME}}));
+        let message = "0 of 1 replicas ready (pods not checked: you may not list pods)";
+        assert_eq!(
+            agent_rollout(&cluster, "gw").await.unwrap(),
+            Some(RolloutProgress::Waiting(message.to_owned()))
+        );
+    }
+
+    #[tokio::test]
+    async fn deployment_or_secret_that_cannot_be_parsed_is_a_failure() {
+        let cluster = cluster_with(json!({"metadata": {"name": NAME}, "spec": {"replicas": "one"}, "data": 1}));
+        let failure = agent_rollout(&cluster, "gw").await.unwrap_err().to_string();
+        assert!(failure.starts_with("can't parse Deployment"), "{failure}");
+        let failure = certificate(&cluster, "gw", NAME).await.unwrap_err().to_string();
+        assert!(failure.starts_with("can't parse Secret"), "{failure}");
+    }
 }
