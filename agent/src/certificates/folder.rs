@@ -8,7 +8,8 @@ use crate::program::private_files::replace;
 use crate::tls::server_config::TlsFiles;
 
 /// The folder of the secret for OIDC, and its file.
-const OIDC: (&str, &str) = ("envoy-oidc-hmac", "hmac-secret");
+const OIDC_FOLDER: &str = "envoy-oidc-hmac";
+const OIDC_FILE: &str = "hmac-secret";
 
 /// A folder of certificates.
 #[derive(Clone, Debug)]
@@ -23,7 +24,7 @@ impl CertificateFolder {
         let read = |holder: CertificateOwner| Some((holder, TlsFiles::read(&self.path.join(holder.secret())).ok()?));
         ExistingCertificates {
             certificates: CertificateOwner::ALL.into_iter().filter_map(read).collect(),
-            oidc: self.path.join(OIDC.0).join(OIDC.1).exists(),
+            oidc: self.path.join(OIDC_FOLDER).join(OIDC_FILE).exists(),
         }
     }
 
@@ -45,7 +46,7 @@ impl CertificateFolder {
 
     /// The secret for OIDC, if it exists.
     pub fn read_oidc(&self) -> Option<Vec<u8>> {
-        std::fs::read(self.path.join(OIDC.0).join(OIDC.1))
+        std::fs::read(self.path.join(OIDC_FOLDER).join(OIDC_FILE))
             .ok()
             .filter(|key| !key.is_empty())
     }
@@ -55,7 +56,7 @@ impl CertificateFolder {
     /// # Errors
     /// When a file can't be written.
     pub fn write_oidc(&self) -> anyhow::Result<()> {
-        replace(&self.path.join(OIDC.0), OIDC.1, &random_secret()?)
+        replace(&self.path.join(OIDC_FOLDER), OIDC_FILE, &random_secret()?)
     }
 }
 

@@ -160,11 +160,11 @@ struct GeneratedCa {
 }
 
 fn generate_ca(now: SystemTime) -> anyhow::Result<GeneratedCa> {
-    let (serial, shown) = serial()?;
+    let (serial, serial_in_decimal) = serial()?;
     let mut params = params(SERVICE, now)?;
     params
         .distinguished_name
-        .push(DnType::CustomDnType(SERIAL_NUMBER.to_vec()), shown);
+        .push(DnType::CustomDnType(SERIAL_NUMBER.to_vec()), serial_in_decimal);
     params.serial_number = Some(serial);
     params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
     params.key_usages = vec![

@@ -44,7 +44,7 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
     if expires_at <= now {
         return Err(format!("tls.crt expired {} ago", days(now, expires_at)));
     }
-    if holder == CertificateOwner::Server && !dns_names(&parsed).any(|name| name == SERVICE) {
+    if holder == CertificateOwner::Server && !has_dns_name(&parsed, SERVICE) {
         return Err(format!(
             "tls.crt is not valid for {SERVICE}, the DNS name that proxies verify"
         ));
@@ -56,7 +56,7 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
     let issuers: Vec<String> = trusted
         .iter()
         .filter(|authority| chains_to(authority, leaf, intermediates, now))
-        .map(|it| to_pem(it))
+        .map(to_pem)
         .collect();
     if issuers.is_empty() {
         return Err("tls.crt is not signed by any CA in ca.crt".to_owned());
@@ -64,7 +64,7 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
     Ok(ValidCertificate { issuers, expires_at })
 }
 
-/// The whole days between two times, as text such as "3 days".
+/// The whole days between two times, as text such as "3 days". It is 0 if they are in the wrong order.
 pub fn days(later: SystemTime, earlier: SystemTime) -> String {
     let days = later.duration_since(earlier).unwrap_or_default().as_secs() / (24 * 3600);
     if days == 1 {
@@ -74,7 +74,7 @@ pub fn days(later: SystemTime, earlier: SystemTime) -> String {
     }
 }
 
-/// Whether `leaf` chains to `authority`.
+/// Whether `leaf` chains to `authority`. No certificate chains to a CA that can't be used.
 fn chains_to(
     authority: &CertificateDer<'static>,
     leaf: &CertificateDer<'_>,
@@ -93,17 +93,16 @@ fn chains_to(
     verifier.verify_client_cert(leaf, intermediates, now).is_ok()
 }
 
-fn dns_names<'a>(certificate: &'a X509Certificate<'a>) -> impl Iterator<Item = &'a str> {
-    let names = certificate.subject_alternative_name().ok().flatten();
-    names
-        .into_iter()
-        .flat_map(|names| &names.value.general_names)
-        .filter_map(|name| match name {
-            GeneralName::DNSName(name) => Some(*name),
-            _ => None,
-        })
+/// Whether `wanted` is among the alternative names of `certificate`. An extension that can't be parsed has no names.
+fn has_dns_name(certificate: &X509Certificate<'_>, wanted: &str) -> bool {
+    let Ok(Some(extension)) = certificate.subject_alternative_name() else {
+        return false;
+    };
+    let mut names = extension.value.general_names.iter();
+    names.any(|name| matches!(name, GeneralName::DNSName(name) if *name == wanted))
 }
 
+/// A time before 1970 counts as 1970.
 fn from_unix_seconds(seconds: i64) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(u64::try_from(seconds).unwrap_or_default())
 }

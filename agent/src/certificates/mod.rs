@@ -11,9 +11,10 @@ pub mod plan;
 pub mod secrets;
 
 use std::path::PathBuf;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, ensure};
+use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
 
 use self::folder::CertificateFolder;
 use self::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
@@ -34,7 +35,7 @@ enum CertificateStore {
 /// # Errors
 /// When a read or write fails, or an unusable certificate is left in place. In the latter case everything else has been
 /// written.
-pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::Result<()> {
+pub async fn run(args: &Certgen, environment: &ProcessEnvironment) -> anyhow::Result<()> {
     let Certgen {
         local,
         config_home,
@@ -42,67 +43,77 @@ pub async fn run(args: &Certgen, surroundings: &ProcessEnvironment) -> anyhow::R
         disable_topology_injector,
         settle,
     } = args;
-    let place = ControlPlaneLocation {
-        namespace: surroundings
-            .namespace
-            .clone()
-            .unwrap_or_else(|| gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE.to_owned()),
-        dns_domain: surroundings
-            .dns_domain
-            .clone()
-            .unwrap_or_else(|| "cluster.local".to_owned()),
-        local: *local,
-    };
+    let place = control_plane_location(environment, *local);
     let store = if *local {
-        CertificateStore::Folder(CertificateFolder {
-            path: config_home_of(config_home.as_ref(), surroundings)?.join("certs"),
-        })
+        let path = config_home_of(config_home.as_ref(), environment)?.join("certs");
+        CertificateStore::Folder(CertificateFolder { path })
     } else {
+        let client = ClusterSettings::client().await?;
         CertificateStore::Cluster(CertificateSecrets {
-            client: ClusterSettings::client().await?,
+            client,
             namespace: place.namespace.clone(),
         })
     };
+
     let now = SystemTime::now();
+    let existing = store.read().await?;
+    let fresh = GeneratedCertificates::generate(&place, now)?;
     let CertgenPlan {
         steps,
         make_oidc,
         findings,
-    } = plan::plan(
-        &store.read().await?,
-        &GeneratedCertificates::generate(&place, now)?,
-        *overwrite,
-        now,
-    );
+    } = plan::plan(&existing, &fresh, *overwrite, now);
     for CertificateFinding { holder, state, text } in &findings {
         let sign = if *state == CertificateState::Good { "·" } else { "‼" };
         print_line(&format!("{sign} {}: {text}", store.name(*holder)));
     }
+
     if make_oidc {
         store.write_oidc().await?;
         print_line("✓ OIDC HMAC secret created");
     }
-    let pauses = steps.len().saturating_sub(1);
-    for (position, CertgenStep { message, writes }) in steps.into_iter().enumerate() {
+    run_steps(&store, steps, *settle, *disable_topology_injector).await?;
+    // Even if nothing was written now: the ConfigMap or the webhook may have lost the CA since an earlier run.
+    store.publish_ca(*disable_topology_injector).await?;
+
+    let mut unusable = Vec::new();
+    for CertificateFinding { holder, state, text } in &findings {
+        if *state == CertificateState::Unusable {
+            unusable.push(format!("{}: {text}", store.name(*holder)));
+        }
+    }
+    ensure!(unusable.is_empty(), "{}", unusable.join("; "));
+    Ok(())
+}
+
+fn control_plane_location(environment: &ProcessEnvironment, local: bool) -> ControlPlaneLocation {
+    let namespace = environment.namespace.as_deref().unwrap_or(DEFAULT_CONTROLLER_NAMESPACE);
+    let dns_domain = environment.dns_domain.as_deref().unwrap_or("cluster.local");
+    ControlPlaneLocation {
+        namespace: namespace.to_owned(),
+        dns_domain: dns_domain.to_owned(),
+        local,
+    }
+}
+
+/// Writes the certificates of each step and publishes their CA. It waits for `settle` between the steps.
+async fn run_steps(
+    store: &CertificateStore,
+    steps: Vec<CertgenStep>,
+    settle: Duration,
+    skip_webhook: bool,
+) -> anyhow::Result<()> {
+    for (index, CertgenStep { message, writes }) in steps.into_iter().enumerate() {
+        if index > 0 {
+            print_line(&format!("… waiting {} s for the change to propagate", settle.as_secs()));
+            tokio::time::sleep(settle).await;
+        }
         for (holder, material) in writes {
             store.write(holder, &material).await?;
         }
-        store.publish_ca(*disable_topology_injector).await?;
+        store.publish_ca(skip_webhook).await?;
         print_line(&format!("✓ {message}"));
-        if position < pauses {
-            print_line(&format!("… waiting {} s for the change to propagate", settle.as_secs()));
-            tokio::time::sleep(*settle).await;
-        }
     }
-    // Even if nothing was written now: the ConfigMap or the webhook may have lost the CA since an earlier run.
-    store.publish_ca(*disable_topology_injector).await?;
-    let unusable = findings
-        .iter()
-        .filter(|finding| finding.state == CertificateState::Unusable);
-    let unusable: Vec<_> = unusable
-        .map(|finding| format!("{}: {}", store.name(finding.holder), finding.text))
-        .collect();
-    ensure!(unusable.is_empty(), "{}", unusable.join("; "));
     Ok(())
 }
 
@@ -125,16 +136,15 @@ pub fn standalone_oidc_key(state: Option<&std::path::Path>) -> Option<Vec<u8>> {
     })
 }
 
-fn config_home_of(flag: Option<&PathBuf>, surroundings: &ProcessEnvironment) -> anyhow::Result<PathBuf> {
-    let home = || {
-        surroundings
-            .home
-            .as_ref()
-            .map(|home| home.join(".config/envoy-gateway"))
-    };
-    flag.cloned()
-        .or_else(home)
-        .context("HOME is not set: pass a directory with --config-home")
+fn config_home_of(flag: Option<&PathBuf>, environment: &ProcessEnvironment) -> anyhow::Result<PathBuf> {
+    if let Some(directory) = flag {
+        return Ok(directory.clone());
+    }
+    let home = environment
+        .home
+        .as_ref()
+        .context("HOME is not set: pass a directory with --config-home")?;
+    Ok(home.join(".config/envoy-gateway"))
 }
 
 impl CertificateStore {
@@ -193,8 +203,6 @@ impl CertificateStore {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use super::*;
 
     #[tokio::test]
@@ -207,18 +215,18 @@ mod tests {
             disable_topology_injector: true,
             settle: Duration::ZERO,
         };
-        let surroundings = ProcessEnvironment::default();
-        run(&asked(false), &surroundings).await.unwrap();
+        let environment = ProcessEnvironment::default();
+        run(&asked(false), &environment).await.unwrap();
         let certs = directory.path().join("certs");
         std::fs::write(certs.join("envoy/tls.key"), "none").unwrap();
         std::fs::remove_dir_all(certs.join("envoy-rate-limit")).unwrap();
-        let error = run(&asked(false), &surroundings).await.unwrap_err().to_string();
+        let error = run(&asked(false), &environment).await.unwrap_err().to_string();
         assert!(
             error.contains("certs/envoy: tls.key") && error.contains("replace it with --overwrite"),
             "{error}"
         );
         assert!(certs.join("envoy-rate-limit/tls.crt").exists());
-        run(&asked(true), &surroundings).await.unwrap();
-        run(&asked(false), &surroundings).await.unwrap();
+        run(&asked(true), &environment).await.unwrap();
+        run(&asked(false), &environment).await.unwrap();
     }
 }

@@ -73,17 +73,16 @@ pub fn plan(
     let mut create = Vec::new();
     let mut findings = Vec::new();
     for holder in CertificateOwner::ALL {
-        match existing
-            .certificates
-            .get(&holder)
-            .map(|material| inspect(material, holder, now))
-        {
-            None => create.push(holder),
-            Some(Ok(found)) => {
+        let Some(files) = existing.certificates.get(&holder) else {
+            create.push(holder);
+            continue;
+        };
+        match inspect(files, holder, now) {
+            Ok(found) => {
                 findings.push(expiry_finding(holder, &found, overwrite, now));
                 valid.insert(holder, found);
             }
-            Some(Err(text)) if overwrite => {
+            Err(text) if overwrite => {
                 findings.push(CertificateFinding {
                     holder,
                     state: CertificateState::Good,
@@ -91,16 +90,15 @@ pub fn plan(
                 });
                 create.push(holder);
             }
-            Some(Err(text)) => findings.push(CertificateFinding {
+            Err(text) => findings.push(CertificateFinding {
                 holder,
                 state: CertificateState::Unusable,
                 text: format!("{text}; not changed: replace it with --overwrite"),
             }),
         }
     }
-    let steps = steps(existing, fresh, &valid, &create, overwrite);
     CertgenPlan {
-        steps,
+        steps: steps(existing, fresh, &valid, &create, overwrite),
         make_oidc: !existing.oidc,
         findings,
     }
@@ -112,24 +110,21 @@ fn expiry_finding(
     overwrite: bool,
     now: SystemTime,
 ) -> CertificateFinding {
-    let rest = days(found.expires_at, now);
-    let near = found.expires_at <= now + EXPIRY_WARNING;
-    let text = match (overwrite, near) {
-        (true, _) => format!("valid for {rest}; replacing it"),
-        (false, false) => format!("kept, valid for {rest}"),
-        (false, true) => format!("kept, but expires in {rest}: replace it with --overwrite"),
+    let remaining = days(found.expires_at, now);
+    let (state, text) = if overwrite {
+        (CertificateState::Good, format!("valid for {remaining}; replacing it"))
+    } else if found.expires_at <= now + EXPIRY_WARNING {
+        (
+            CertificateState::ExpiresSoon,
+            format!("kept, but expires in {remaining}: replace it with --overwrite"),
+        )
+    } else {
+        (CertificateState::Good, format!("kept, valid for {remaining}"))
     };
-    CertificateFinding {
-        holder,
-        state: if near && !overwrite {
-            CertificateState::ExpiresSoon
-        } else {
-            CertificateState::Good
-        },
-        text,
-    }
+    CertificateFinding { holder, state, text }
 }
 
+/// The steps that give each holder in `create` a certificate and, with `overwrite`, rotate the `valid` ones.
 fn steps(
     existing: &ExistingCertificates,
     fresh: &GeneratedCertificates,
@@ -137,45 +132,57 @@ fn steps(
     create: &[CertificateOwner],
     overwrite: bool,
 ) -> Vec<CertgenStep> {
-    let mut steps = Vec::new();
-    if create.is_empty() && (valid.is_empty() || !overwrite) {
-        return steps;
+    let is_rotation = overwrite && !valid.is_empty();
+    if create.is_empty() && !is_rotation {
+        return Vec::new();
     }
-    let all = || create.iter().copied().chain(valid.keys().copied());
-    let both = bundle(fresh, valid);
-    let created = create.iter().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
-    let with_new_ca = valid.keys().filter_map(|holder| {
-        let kept = existing.certificates.get(holder)?;
-        Some((
-            *holder,
-            TlsFiles {
-                authorities: both.clone().into_bytes(),
-                ..kept.clone()
-            },
-        ))
-    });
+    let old_and_new_cas = bundle(fresh, valid);
+
+    // First, all holders trust both CAs. Those with a valid certificate keep it.
+    let mut writes = signed_for_each(fresh, create, &old_and_new_cas);
+    for (holder, files) in &existing.certificates {
+        if valid.contains_key(holder) {
+            let authorities = old_and_new_cas.clone().into_bytes();
+            writes.insert(
+                *holder,
+                TlsFiles {
+                    authorities,
+                    ..files.clone()
+                },
+            );
+        }
+    }
     let message = if valid.is_empty() {
         "certificates created"
     } else {
         "new CA trusted alongside the old CA"
     };
-    steps.push(CertgenStep {
-        message,
-        writes: created.chain(with_new_ca).collect(),
-    });
-    if overwrite && !valid.is_empty() {
-        let replaced = valid.keys().map(|holder| (*holder, signed_by(fresh, *holder, &both)));
+    let mut steps = vec![CertgenStep { message, writes }];
+
+    if is_rotation {
+        let rotated: Vec<CertificateOwner> = valid.keys().copied().collect();
         steps.push(CertgenStep {
             message: "certificates replaced",
-            writes: replaced.collect(),
+            writes: signed_for_each(fresh, &rotated, &old_and_new_cas),
         });
-        let alone = all().map(|holder| (holder, signed_by(fresh, holder, &fresh.ca_certificate)));
         steps.push(CertgenStep {
             message: "old CA removed",
-            writes: alone.collect(),
+            writes: signed_for_each(fresh, &[create, rotated.as_slice()].concat(), &fresh.ca_certificate),
         });
     }
     steps
+}
+
+/// The new certificate of each of the `holders`, with `authorities` as its trust bundle.
+fn signed_for_each(
+    fresh: &GeneratedCertificates,
+    holders: &[CertificateOwner],
+    authorities: &str,
+) -> BTreeMap<CertificateOwner, TlsFiles> {
+    holders
+        .iter()
+        .map(|&holder| (holder, signed_by(fresh, holder, authorities)))
+        .collect()
 }
 
 /// A bundle of the new CA and the CAs that signed the certificates in use.
@@ -341,7 +348,8 @@ mod tests {
                 && near
                     .findings
                     .iter()
-                    .all(|it| it.state == CertificateState::ExpiresSoon && it.text.contains("expires in 10 days"))
+                    .all(|finding| finding.state == CertificateState::ExpiresSoon
+                        && finding.text.contains("expires in 10 days"))
         );
         let other = existing.certificates[&CertificateOwner::RateLimit].key.clone();
         existing.certificates.get_mut(&CertificateOwner::Proxy).unwrap().key = other;
@@ -349,7 +357,7 @@ mod tests {
         let finding = wrong
             .findings
             .iter()
-            .find(|it| it.holder == CertificateOwner::Proxy)
+            .find(|finding| finding.holder == CertificateOwner::Proxy)
             .unwrap();
         assert!(
             finding.state == CertificateState::Unusable && finding.text.contains("tls.key does not match tls.crt"),
@@ -366,7 +374,8 @@ mod tests {
             expired
                 .findings
                 .iter()
-                .all(|it| it.state == CertificateState::Unusable && it.text.contains("tls.crt expired 36")),
+                .all(|finding| finding.state == CertificateState::Unusable
+                    && finding.text.contains("tls.crt expired 36")),
             "{expired:?}"
         );
     }

@@ -121,8 +121,9 @@ impl CertificateSecrets {
                 }
             };
             match written {
-                Err(kube::Error::Api(status)) if status.code == 409 => {}
-                other => return other.map(|_| true).with_context(context),
+                Ok(_) => return Ok(true),
+                Err(error) if is_conflict(&error) => {}
+                Err(error) => return Err(error).with_context(context),
             }
         }
         anyhow::bail!("{}: too many conflicting updates", context())
@@ -143,20 +144,13 @@ impl CertificateSecrets {
             let Some(authorities) = self.ca_bundle().await? else {
                 return Ok(WebhookPatch::Unchanged);
             };
-            let authorities = ByteString(authorities);
-            let mut changed = false;
-            for webhook in found.webhooks.iter_mut().flatten() {
-                if webhook.client_config.ca_bundle.as_ref() != Some(&authorities) {
-                    webhook.client_config.ca_bundle = Some(authorities.clone());
-                    changed = true;
-                }
-            }
-            if !changed {
+            if !set_ca_bundle(&mut found, &ByteString(authorities)) {
                 return Ok(WebhookPatch::Unchanged);
             }
             match webhooks.replace(&name, &PostParams::default(), &found).await {
-                Err(kube::Error::Api(status)) if status.code == 409 => {}
-                other => return other.map(|_| WebhookPatch::Patched).with_context(context),
+                Ok(_) => return Ok(WebhookPatch::Patched),
+                Err(error) if is_conflict(&error) => {}
+                Err(error) => return Err(error).with_context(context),
             }
         }
         anyhow::bail!("{}: too many conflicting updates", context())
@@ -198,8 +192,9 @@ impl CertificateSecrets {
                 }
             };
             match written {
-                Err(kube::Error::Api(status)) if status.code == 409 => {}
-                other => return other.map(drop).with_context(context),
+                Ok(_) => return Ok(()),
+                Err(error) if is_conflict(&error) => {}
+                Err(error) => return Err(error).with_context(context),
             }
         }
         anyhow::bail!("{}: too many conflicting updates", context())
@@ -217,6 +212,23 @@ impl CertificateSecrets {
             ..ObjectMeta::default()
         }
     }
+}
+
+/// Whether a write failed because the object changed after it was read, so that another attempt may succeed.
+fn is_conflict(error: &kube::Error) -> bool {
+    matches!(error, kube::Error::Api(status) if status.code == 409)
+}
+
+/// Sets the CA bundle of each webhook in `configuration`. Returns whether any had another one.
+fn set_ca_bundle(configuration: &mut MutatingWebhookConfiguration, authorities: &ByteString) -> bool {
+    let mut changed = false;
+    for webhook in configuration.webhooks.iter_mut().flatten() {
+        if webhook.client_config.ca_bundle.as_ref() != Some(authorities) {
+            webhook.client_config.ca_bundle = Some(authorities.clone());
+            changed = true;
+        }
+    }
+    changed
 }
 
 /// The labels of what `certgen` makes, as Envoy Gateway sets them.

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::{bail, ensure};
 use gateway_shared::api::duration;
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
+use gateway_shared::api::envoy_gateway::extension::{ExtensionService, GroupVersionKind};
 use gateway_shared::api::envoy_gateway::{Debounce, EnvoyGateway};
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::api::kinds::{Capability, ObjectKind};
@@ -17,10 +17,10 @@ use gateway_shared::translate::fleets::envoy_proxy;
 /// Validates that a duration of the configuration, if set, is greater than zero.
 pub(crate) fn positive(time: Option<duration::Duration>, field: &str) -> anyhow::Result<Option<Duration>> {
     let Some(time) = time else { return Ok(None) };
-    let nanos = u64::try_from(time.as_nanos()).ok().filter(|nanos| *nanos > 0);
-    nanos
-        .map(|nanos| Some(Duration::from_nanos(nanos)))
-        .with_context(|| format!("{field} must be greater than zero"))
+    match u64::try_from(time.as_nanos()) {
+        Ok(nanos) if nanos > 0 => Ok(Some(Duration::from_nanos(nanos))),
+        _ => bail!("{field} must be greater than zero"),
+    }
 }
 
 /// When a batch of changes ends.
@@ -51,77 +51,143 @@ pub(crate) fn debounce(file: &EnvoyGateway) -> anyhow::Result<Option<Batching>> 
 /// # Errors
 /// When a setting is invalid, and `behavior` doesn't allow it.
 pub(super) fn warnings(name: &str, file: &EnvoyGateway, config: &Config) -> anyhow::Result<Vec<ManifestFinding>> {
-    let of_proxy = |fault: Diagnostic| (fault.path.to_string().replacen("spec", "envoyProxy", 1), fault.message);
-    let mut faults: Vec<(String, String)> = Vec::new();
-    let mut warnings: Vec<(String, String)> = Vec::new();
-    if let Some(spec) = &file.envoy_proxy {
-        faults.extend(envoy_proxy::validate(spec, config).into_iter().map(of_proxy));
-        warnings.extend(envoy_proxy::warnings(spec, config).into_iter().map(of_proxy));
-    }
-    let infrastructure = file
-        .provider
-        .as_ref()
-        .and_then(|it| it.custom.as_ref()?.infrastructure.as_ref());
-    let remote = infrastructure.and_then(|it| it.remote.as_ref()?.service.as_ref());
-    let mut services = vec![("provider.custom.infrastructure.remote".to_owned(), remote)];
-    for (index, server) in file.extension_managers().iter().enumerate() {
-        let is_listed = !file.extension_managers.is_empty();
-        let field = if is_listed {
-            format!("extensionManagers[{index}]")
-        } else {
-            "extensionManager".to_owned()
-        };
-        for (index, known) in server
-            .backend_resources
+    let errors = invalid_settings(file, config);
+    let warnings = questionable_settings(file, config)?;
+
+    let is_strict = Conventions::new(config.behavior, EnvoyVersion::DEFAULT).strict_configuration;
+    if is_strict && !errors.is_empty() {
+        let lines: Vec<String> = errors
             .iter()
-            .enumerate()
-            .filter(|(_, it)| is_built_in(it))
-        {
-            let message = format!(
-                "the agent resolves {} backends itself: remove it, and use the Cluster hook",
-                known.kind
-            );
-            faults.push((format!("{field}.backendResources[{index}]"), message));
-        }
-        services.push((field, server.service.as_ref()));
+            .map(|error| format!("{}: {}", error.path, error.message))
+            .collect();
+        bail!("{}", lines.join("; "));
     }
-    for (field, service) in services {
-        if service.is_some_and(|service| service.host.is_some() || service.port.is_some()) {
-            warnings.push((
-                format!("{field}.service"),
-                "host and port are deprecated: use fqdn, ip or unix".to_owned(),
-            ));
-        }
+
+    let mut findings = Vec::new();
+    for FieldProblem { path, message } in errors.into_iter().chain(warnings) {
+        findings.push(ManifestFinding {
+            file: name.to_owned(),
+            line: 0,
+            document: 0,
+            object: None,
+            path,
+            message,
+            instead: None,
+        });
     }
-    if debounce(file)?.is_some() && !file.runs_on_kubernetes() {
-        warnings.push((
-            "debounce".to_owned(),
-            "has no effect on objects that are read from files".to_owned(),
-        ));
-    }
-    ensure!(
-        faults.is_empty() || !Conventions::new(config.behavior, EnvoyVersion::DEFAULT).strict_configuration,
-        "{}",
-        faults
-            .iter()
-            .map(|(path, message)| format!("{path}: {message}"))
-            .collect::<Vec<_>>()
-            .join("; ")
-    );
-    let finding = |(path, message)| ManifestFinding {
-        file: name.to_owned(),
-        line: 0,
-        document: 0,
-        object: None,
-        path,
-        message,
-        instead: None,
-    };
-    Ok(faults.into_iter().chain(warnings).map(finding).collect())
+    Ok(findings)
 }
 
-fn is_built_in(known: &GroupVersionKind) -> bool {
-    ObjectKind::with(Capability::Backend).any(|it| it.names().group == known.group && it.names().kind == known.kind)
+/// What is wrong with one field of the configuration file.
+struct FieldProblem {
+    path: String,
+    message: String,
+}
+
+impl FieldProblem {
+    /// The problem for a diagnostic about the default EnvoyProxy, whose `spec` is the field `envoyProxy`.
+    fn in_envoy_proxy(diagnostic: Diagnostic) -> Self {
+        Self {
+            path: diagnostic.path.to_string().replacen("spec", "envoyProxy", 1),
+            message: diagnostic.message,
+        }
+    }
+}
+
+/// The settings that a strict `behavior` rejects.
+fn invalid_settings(file: &EnvoyGateway, config: &Config) -> Vec<FieldProblem> {
+    let mut problems = Vec::new();
+    if let Some(spec) = &file.envoy_proxy {
+        problems.extend(
+            envoy_proxy::validate(spec, config)
+                .into_iter()
+                .map(FieldProblem::in_envoy_proxy),
+        );
+    }
+
+    for (server_index, server) in file.extension_managers().iter().enumerate() {
+        for (index, backend) in server.backend_resources.iter().enumerate() {
+            if is_built_in(backend) {
+                problems.push(FieldProblem {
+                    path: format!(
+                        "{}.backendResources[{index}]",
+                        extension_manager_path(file, server_index)
+                    ),
+                    message: format!(
+                        "the agent resolves {} backends itself: remove it, and use the Cluster hook",
+                        backend.kind
+                    ),
+                });
+            }
+        }
+    }
+    problems
+}
+
+/// The settings that are valid, but deprecated or without effect.
+///
+/// # Errors
+/// When `debounce` is invalid.
+fn questionable_settings(file: &EnvoyGateway, config: &Config) -> anyhow::Result<Vec<FieldProblem>> {
+    let mut problems = Vec::new();
+    if let Some(spec) = &file.envoy_proxy {
+        problems.extend(
+            envoy_proxy::warnings(spec, config)
+                .into_iter()
+                .map(FieldProblem::in_envoy_proxy),
+        );
+    }
+
+    problems.extend(deprecated_address(
+        "provider.custom.infrastructure.remote",
+        remote_service(file),
+    ));
+    for (index, server) in file.extension_managers().iter().enumerate() {
+        problems.extend(deprecated_address(
+            &extension_manager_path(file, index),
+            server.service.as_ref(),
+        ));
+    }
+
+    if debounce(file)?.is_some() && !file.runs_on_kubernetes() {
+        problems.push(FieldProblem {
+            path: "debounce".to_owned(),
+            message: "has no effect on objects that are read from files".to_owned(),
+        });
+    }
+    Ok(problems)
+}
+
+/// The warning for the `service` under `parent`, if it has `host` or `port`.
+fn deprecated_address(parent: &str, service: Option<&ExtensionService>) -> Option<FieldProblem> {
+    let service = service?;
+    if service.host.is_none() && service.port.is_none() {
+        return None;
+    }
+    Some(FieldProblem {
+        path: format!("{parent}.service"),
+        message: "host and port are deprecated: use fqdn, ip or unix".to_owned(),
+    })
+}
+
+/// The service of the remote infrastructure provider.
+fn remote_service(file: &EnvoyGateway) -> Option<&ExtensionService> {
+    let custom = file.provider.as_ref()?.custom.as_ref()?;
+    custom.infrastructure.as_ref()?.remote.as_ref()?.service.as_ref()
+}
+
+/// The field path of the extension server at `index`.
+fn extension_manager_path(file: &EnvoyGateway, index: usize) -> String {
+    if file.extension_managers.is_empty() {
+        "extensionManager".to_owned()
+    } else {
+        format!("extensionManagers[{index}]")
+    }
+}
+
+fn is_built_in(backend: &GroupVersionKind) -> bool {
+    let mut built_in = ObjectKind::with(Capability::Backend);
+    built_in.any(|kind| kind.names().group == backend.group && kind.names().kind == backend.kind)
 }
 
 #[cfg(test)]

@@ -10,17 +10,19 @@ use gateway_shared::yaml::{FILE_BYTES, Limit};
 /// # Errors
 /// When it can't be read or exceeds the limit. A regular file that is too large isn't read at all.
 pub(crate) fn read(path: &Path) -> std::io::Result<Vec<u8>> {
-    let within = |size: u64| {
-        if size > FILE_BYTES {
-            Err(Error::other(Limit::FileBytes.to_string()))
-        } else {
-            Ok(())
-        }
-    };
     let file = std::fs::File::open(path)?;
-    within(file.metadata()?.len())?;
+    check_size(file.metadata()?.len())?;
+
+    // A pipe has no length, and a file may have grown.
     let mut content = Vec::new();
     file.take(FILE_BYTES + 1).read_to_end(&mut content)?;
-    within(content.len() as u64)?;
+    check_size(content.len() as u64)?;
     Ok(content)
+}
+
+fn check_size(bytes: u64) -> std::io::Result<()> {
+    if bytes > FILE_BYTES {
+        return Err(Error::other(Limit::FileBytes.to_string()));
+    }
+    Ok(())
 }

@@ -83,11 +83,14 @@ const RENAMED_TARGETS: [(&str, &str); 2] = [
 
 /// One directive of a filter, with the current name of its target.
 fn with_current_target(directive: &str) -> String {
-    let renamed = RENAMED_TARGETS.iter().find_map(|(old, new)| {
-        let rest = directive.trim_start().strip_prefix(old)?;
-        (rest.is_empty() || rest.starts_with([':', '=', '['])).then(|| format!("{new}{rest}"))
-    });
-    renamed.unwrap_or_else(|| directive.to_owned())
+    for (old, new) in RENAMED_TARGETS {
+        if let Some(rest) = directive.trim_start().strip_prefix(old)
+            && (rest.is_empty() || rest.starts_with([':', '=', '[']))
+        {
+            return format!("{new}{rest}");
+        }
+    }
+    directive.to_owned()
 }
 
 fn parse(level: &str) -> Result<EnvFilter, String> {

@@ -16,30 +16,58 @@ pub(crate) fn register(metrics: &Metrics) {
     metrics.sample("gateway_agent_build_info", "Always 1, with the agent's version", || {
         vec![GaugeSample::new(1.0).with("version", env!("CARGO_PKG_VERSION"))]
     });
-    metrics.sample_counter("process_cpu_seconds", "User and system CPU time, in seconds", || {
-        Duration::try_from(clock_gettime(ClockId::ProcessCPUTime))
-            .unwrap_or_default()
-            .as_secs_f64()
-    });
+    metrics.sample_counter(
+        "process_cpu_seconds",
+        "User and system CPU time, in seconds",
+        cpu_seconds,
+    );
     let started = STARTED.as_secs_f64();
     metrics.sample("process_start_time_seconds", "Unix time of the start", move || {
         vec![GaugeSample::new(started)]
     });
-    let gauge = |name, help, read: fn() -> Option<f64>| {
-        metrics.sample(name, help, move || read().map(GaugeSample::new).into_iter().collect());
-    };
-    gauge("process_resident_memory_bytes", "Resident memory, in bytes", || {
-        memory("VmRSS:")
+    optional_gauge(
+        metrics,
+        "process_resident_memory_bytes",
+        "Resident memory, in bytes",
+        || memory("VmRSS:"),
+    );
+    optional_gauge(
+        metrics,
+        "process_virtual_memory_bytes",
+        "Virtual memory, in bytes",
+        || memory("VmSize:"),
+    );
+    optional_gauge(metrics, "process_open_fds", "Open file descriptors", open_descriptors);
+    optional_gauge(
+        metrics,
+        "process_max_fds",
+        "The limit of open file descriptors",
+        descriptor_limit,
+    );
+}
+
+/// Registers a gauge that has no series while `read` returns `None`.
+fn optional_gauge(metrics: &Metrics, name: &'static str, help: &'static str, read: fn() -> Option<f64>) {
+    metrics.sample(name, help, move || match read() {
+        Some(value) => vec![GaugeSample::new(value)],
+        None => Vec::new(),
     });
-    gauge("process_virtual_memory_bytes", "Virtual memory, in bytes", || {
-        memory("VmSize:")
-    });
-    gauge("process_open_fds", "Open file descriptors", || {
-        Some(std::fs::read_dir("/proc/self/fd").ok()?.count() as f64)
-    });
-    gauge("process_max_fds", "The limit of open file descriptors", || {
-        Some(getrlimit(Resource::Nofile).current? as f64)
-    });
+}
+
+fn cpu_seconds() -> f64 {
+    // The conversion only fails for a negative time.
+    Duration::try_from(clock_gettime(ClockId::ProcessCPUTime))
+        .unwrap_or_default()
+        .as_secs_f64()
+}
+
+fn open_descriptors() -> Option<f64> {
+    let descriptors = std::fs::read_dir("/proc/self/fd").ok()?;
+    Some(descriptors.count() as f64)
+}
+
+fn descriptor_limit() -> Option<f64> {
+    getrlimit(Resource::Nofile).current.map(|limit| limit as f64)
 }
 
 /// A size in the kernel's status of this process, in bytes.

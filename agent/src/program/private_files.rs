@@ -27,20 +27,23 @@ pub(crate) fn private_folder(path: &Path) -> anyhow::Result<()> {
 /// # Errors
 /// When it can't be written.
 pub(crate) fn replace(folder: &Path, name: &str, content: &[u8]) -> anyhow::Result<()> {
-    let file = folder.join(name);
-    let write = || -> io::Result<()> {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        let new = folder.join(format!(".{name}.new"));
-        drop(std::fs::remove_file(&new));
-        OpenOptions::new()
-            .write(true)
-            .create_new(true)
-            .mode(0o600)
-            .open(&new)?
-            .write_all(content)?;
-        std::fs::rename(&new, &file)
-    };
-    write().with_context(|| format!("can't write {}", file.display()))
+    write_and_rename(folder, name, content).with_context(|| format!("can't write {}", folder.join(name).display()))
+}
+
+fn write_and_rename(folder: &Path, name: &str, content: &[u8]) -> io::Result<()> {
+    DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
+
+    // An interrupted write may have left this file. If it can't be removed, creating it reports that.
+    let temporary = folder.join(format!(".{name}.new"));
+    let _ = std::fs::remove_file(&temporary);
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(&temporary)?;
+    file.write_all(content)?;
+
+    std::fs::rename(&temporary, folder.join(name))
 }
 
 /// Listens on `path`, in a private directory. A socket left by an earlier agent is removed, so the caller must hold the
@@ -49,8 +52,11 @@ pub(crate) fn replace(folder: &Path, name: &str, content: &[u8]) -> anyhow::Resu
 /// # Errors
 /// When the directory or the socket can't be created.
 pub fn listen(path: &Path) -> anyhow::Result<UnixListener> {
-    path.parent().map_or(Ok(()), private_folder)?;
-    drop(std::fs::remove_file(path));
+    if let Some(folder) = path.parent() {
+        private_folder(folder)?;
+    }
+    // If an old socket can't be removed, binding reports that.
+    let _ = std::fs::remove_file(path);
     let bound = short_socket_path(path).and_then(|(short, _folder)| UnixListener::bind(short));
     let listener = bound.with_context(|| format!("can't listen on the socket {}", path.display()))?;
     std::fs::set_permissions(path, Permissions::from_mode(0o600))?;
@@ -73,12 +79,10 @@ fn short_socket_path(path: &Path) -> io::Result<(PathBuf, File)> {
         return Err(io::Error::from(io::ErrorKind::InvalidFilename));
     };
     let folder = File::open(folder)?;
-    Ok((
-        Path::new("/proc/self/fd")
-            .join(folder.as_raw_fd().to_string())
-            .join(name),
-        folder,
-    ))
+    let short = Path::new("/proc/self/fd")
+        .join(folder.as_raw_fd().to_string())
+        .join(name);
+    Ok((short, folder))
 }
 
 #[cfg(test)]

@@ -18,7 +18,7 @@ pub fn spawn<T: Send + 'static>(task: impl Future<Output = T> + Send + 'static) 
 /// The tasks of one agent. Clones share the same set.
 #[derive(Clone, Debug)]
 pub struct Tasks {
-    all: TaskTracker,
+    tracker: TaskTracker,
     stop: CancellationToken,
     failure: Arc<watch::Sender<Option<String>>>,
 }
@@ -27,7 +27,7 @@ impl Deref for Tasks {
     type Target = TaskTracker;
 
     fn deref(&self) -> &TaskTracker {
-        &self.all
+        &self.tracker
     }
 }
 
@@ -35,7 +35,7 @@ impl Tasks {
     /// An empty set of tasks, which all end when `stop` is cancelled.
     pub fn new(stop: CancellationToken) -> Self {
         Self {
-            all: TaskTracker::new(),
+            tracker: TaskTracker::new(),
             stop,
             failure: Arc::new(watch::channel(None).0),
         }
@@ -43,7 +43,7 @@ impl Tasks {
 
     /// Spawns a task that the agent waits for when it stops.
     pub fn spawn<T: Send + 'static>(&self, task: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
-        spawn(self.all.track_future(task))
+        spawn(self.tracker.track_future(task))
     }
 
     /// Spawns a task that must run as long as the agent: without it the agent would look healthy but do only part of
@@ -54,17 +54,23 @@ impl Tasks {
 
     fn report_early_end(&self, name: &'static str, running: JoinHandle<()>) {
         let stop = self.stop.clone();
-        let broken = Arc::clone(&self.failure);
+        let failure = Arc::clone(&self.failure);
         self.spawn(async move {
             let ended = running.await;
             if stop.is_cancelled() {
                 return;
             }
-            let why = ended.map_or_else(|error| error.to_string(), |()| "it exited unexpectedly".to_owned());
-            broken.send_if_modified(|first| {
-                let is_first = first.is_none();
-                first.get_or_insert_with(|| format!("task `{name}` failed: {why}"));
-                is_first
+            let why = match ended {
+                Ok(()) => "it exited unexpectedly".to_owned(),
+                Err(error) => error.to_string(),
+            };
+            // Only the first failure is kept, since later ones usually follow from it.
+            failure.send_if_modified(|failure| {
+                if failure.is_some() {
+                    return false;
+                }
+                *failure = Some(format!("task `{name}` failed: {why}"));
+                true
             });
         });
     }
@@ -80,8 +86,8 @@ impl Tasks {
 
     /// Resolves when an essential task ends early, with its name and the reason.
     pub async fn failure(&self) -> String {
-        let mut broken = self.failure.subscribe();
-        match broken.wait_for(Option::is_some).await {
+        let mut failure = self.failure.subscribe();
+        match failure.wait_for(Option::is_some).await {
             Ok(why) => why.clone().unwrap_or_default(),
             // We hold the sender ourselves.
             Err(_) => std::future::pending().await,

@@ -38,7 +38,7 @@ pub(crate) fn plus_jitter(period: Duration, percent: u32) -> Duration {
 }
 
 fn random_up_to(most: u32) -> u32 {
-    // Hasher keys are the standard library's only source of randomness.
+    // Hasher keys are the standard library's only source of randomness. The remainder always fits into a `u32`.
     u32::try_from(RandomState::new().hash_one(()) % (u64::from(most) + 1)).unwrap_or_default()
 }
 
@@ -82,8 +82,11 @@ mod tests {
         let periods: Vec<_> = (0..50)
             .map(|_| with_jitter(Duration::from_secs(10)).as_millis())
             .collect();
-        assert!(periods.iter().all(|it| (9_000..=11_000).contains(it)), "{periods:?}");
-        assert!(periods.iter().any(|it| *it != periods[0]), "{periods:?}");
+        assert!(
+            periods.iter().all(|period| (9_000..=11_000).contains(period)),
+            "{periods:?}"
+        );
+        assert!(periods.iter().any(|period| *period != periods[0]), "{periods:?}");
     }
 
     #[test]

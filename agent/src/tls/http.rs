@@ -41,6 +41,7 @@ impl Listener for TlsListener {
         loop {
             match self.connections.next().await {
                 Some(Ok(connection)) => return (connection, self.address),
+                // The accept loop logs its own errors, and sends only connections.
                 Some(Err(_)) => {}
                 None => std::future::pending().await,
             }

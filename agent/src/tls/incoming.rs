@@ -69,25 +69,31 @@ where
                 oldest.abort();
                 failed();
             }
-            let opening = open(stream, address);
-            let ready = ready.clone();
-            let failed = failed.clone();
-            let task = spawn(async move {
-                let opened = tokio::time::timeout(HANDSHAKE_TIMEOUT, opening).await;
-                let opened =
-                    opened.unwrap_or_else(|_| Err(format!("timed out after {} s", HANDSHAKE_TIMEOUT.as_secs())));
-                match opened {
-                    Ok(connection) => drop(ready.send(Ok(connection)).await),
-                    Err(why) => {
-                        tracing::debug!(%address, why, "connection handshake failed");
-                        failed();
-                    }
-                }
-            });
+            let task = spawn(deliver(open(stream, address), address, ready.clone(), failed.clone()));
             pending.push_back(task.abort_handle());
         }
     });
     ReceiverStream::new(connections)
+}
+
+/// Waits for `opening` within the timeout, and sends the connection to `ready`, or else calls `failed`.
+async fn deliver<C>(
+    opening: impl Future<Output = Result<C, String>>,
+    address: SocketAddr,
+    ready: mpsc::Sender<io::Result<C>>,
+    failed: impl Fn(),
+) {
+    let why = match tokio::time::timeout(HANDSHAKE_TIMEOUT, opening).await {
+        Ok(Ok(connection)) => {
+            // Sending only fails if the server has stopped.
+            let _ = ready.send(Ok(connection)).await;
+            return;
+        }
+        Ok(Err(why)) => why,
+        Err(_) => format!("timed out after {} s", HANDSHAKE_TIMEOUT.as_secs()),
+    };
+    tracing::debug!(%address, why, "connection handshake failed");
+    failed();
 }
 
 /// Opens connections with just a TLS handshake.

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio::sync::watch;
-use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
@@ -107,21 +108,8 @@ impl TlsFiles {
         let key = PrivateKeyDer::from_pem_slice(key)
             .map_err(|error| unusable("tls.key", format!("no PEM private key found ({error})")))?;
         let provider = Arc::new(ring::default_provider());
-        let verifier = match policy {
-            ClientCertPolicy::NotRequested => WebPkiClientVerifier::no_client_auth(),
-            ClientCertPolicy::Required => {
-                let trusted = certificates(authorities).map_err(|why| unusable("ca.crt", why))?;
-                WebPkiClientVerifier::builder_with_provider(Arc::new(roots(&trusted)), Arc::clone(&provider))
-                    .build()
-                    .map_err(|error| unusable("ca.crt", error.to_string()))?
-            }
-            ClientCertPolicy::Optional(trusted) => {
-                WebPkiClientVerifier::builder_with_provider(Arc::new(roots(trusted)), Arc::clone(&provider))
-                    .allow_unauthenticated()
-                    .build()
-                    .map_err(|error| unusable("ca.crt", error.to_string()))?
-            }
-        };
+        let verifier = client_verifier(policy, authorities, &provider).map_err(|why| unusable("ca.crt", why))?;
+
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS13])
             .map_err(|error| unusable("tls.crt", error.to_string()))?
@@ -131,6 +119,23 @@ impl TlsFiles {
         config.alpn_protocols = PROTOCOLS.map(<[u8]>::to_vec).into();
         Ok(config)
     }
+}
+
+/// The verifier of client certificates for `policy`. `own_authorities` is our `ca.crt`.
+fn client_verifier(
+    policy: &ClientCertPolicy,
+    own_authorities: &[u8],
+    provider: &Arc<CryptoProvider>,
+) -> Result<Arc<dyn ClientCertVerifier>, String> {
+    let trusting = |authorities: &[CertificateDer<'static>]| {
+        WebPkiClientVerifier::builder_with_provider(Arc::new(roots(authorities)), Arc::clone(provider))
+    };
+    let builder = match policy {
+        ClientCertPolicy::NotRequested => return Ok(WebPkiClientVerifier::no_client_auth()),
+        ClientCertPolicy::Required => trusting(&certificates(own_authorities)?),
+        ClientCertPolicy::Optional(authorities) => trusting(authorities).allow_unauthenticated(),
+    };
+    builder.build().map_err(|error| error.to_string())
 }
 
 /// The certificates in a PEM file.
@@ -188,48 +193,71 @@ pub(crate) fn load_and_watch_observed(
     stop: CancellationToken,
     observe: impl Fn(Option<&TlsFiles>) + Send + 'static,
 ) -> Result<(ServerConfigWatch, impl Future<Output = ()> + Send + 'static), TlsFilesError> {
-    let current_policy = policy.borrow().clone();
-    let material = TlsFiles::read(&directory)?;
-    let (fresh, current) = watch::channel(Arc::new(material.server(&directory, &current_policy)?));
-    observe(Some(&material));
+    let initial_policy = policy.borrow().clone();
+    let files = TlsFiles::read(&directory)?;
+    let (sender, current) = watch::channel(Arc::new(files.server(&directory, &initial_policy)?));
+    observe(Some(&files));
+
+    let mut loaded = LoadedConfig {
+        directory,
+        files,
+        policy: initial_policy,
+        sender,
+    };
     let refresh = async move {
-        let mut used = (material, current_policy);
         let mut last_error = String::new();
         loop {
             tokio::select! {
                 () = stop.cancelled() => return,
                 () = clock.sleep(POLL_INTERVAL) => {}
             }
-            let from = directory.clone();
             let current_policy = policy.borrow().clone();
-            let Ok(read) = tokio::task::spawn_blocking(move || TlsFiles::read(&from)).await else {
-                continue;
-            };
-            let newer = match read {
-                Ok(material) if (&material, &current_policy) == (&used.0, &used.1) => {
+            match loaded.reload_if_changed(current_policy).await {
+                Ok(is_reloaded) => {
                     last_error.clear();
-                    continue;
+                    if is_reloaded {
+                        observe(Some(&loaded.files));
+                    }
                 }
-                Ok(material) => material
-                    .server(&directory, &current_policy)
-                    .map(|config| (config, material)),
-                Err(error) => Err(error),
-            };
-            observe(newer.as_ref().ok().map(|(_, material)| material));
-            match newer {
-                Ok((config, material)) => {
-                    tracing::info!(directory = %directory.display(), "certificates reloaded");
-                    fresh.send_replace(Arc::new(config));
-                    used = (material, current_policy);
-                    last_error.clear();
+                Err(error) => {
+                    observe(None);
+                    if error.to_string() != last_error {
+                        tracing::warn!("{error}; still using the previous certificates");
+                        last_error = error.to_string();
+                    }
                 }
-                Err(error) if error.to_string() != last_error => {
-                    tracing::warn!("{error}; still using the previous certificates");
-                    last_error = error.to_string();
-                }
-                Err(_) => {}
             }
         }
     };
     Ok((current, refresh))
+}
+
+/// What the current server configuration was made from, and where it is published.
+struct LoadedConfig {
+    directory: PathBuf,
+    files: TlsFiles,
+    policy: ClientCertPolicy,
+    sender: watch::Sender<Arc<ServerConfig>>,
+}
+
+impl LoadedConfig {
+    /// Reads the files, and publishes a new configuration if they or `policy` have changed. Returns whether it did.
+    async fn reload_if_changed(&mut self, policy: ClientCertPolicy) -> Result<bool, TlsFilesError> {
+        let directory = self.directory.clone();
+        // The task only fails while the runtime shuts down.
+        let Ok(files) = tokio::task::spawn_blocking(move || TlsFiles::read(&directory)).await else {
+            return Ok(false);
+        };
+        let files = files?;
+        if files == self.files && policy == self.policy {
+            return Ok(false);
+        }
+
+        let config = files.server(&self.directory, &policy)?;
+        tracing::info!(directory = %self.directory.display(), "certificates reloaded");
+        self.sender.send_replace(Arc::new(config));
+        self.files = files;
+        self.policy = policy;
+        Ok(true)
+    }
 }

@@ -16,7 +16,7 @@ const COMPONENTS: &[(&str, &[&str])] = &[
 ];
 
 /// Maps a level to the agent's own log levels, which have none above `error`.
-const fn of_agent(level: &LogLevel) -> &'static str {
+const fn agent_level(level: &LogLevel) -> &'static str {
     match level {
         LogLevel::Critical => LogLevel::Error.as_str(),
         level => level.as_str(),
@@ -25,16 +25,12 @@ const fn of_agent(level: &LogLevel) -> &'static str {
 
 /// The log level of the configuration, as a filter.
 pub(super) fn log_level(config: &EnvoyGateway) -> String {
-    let levels = config.logging.as_ref().map(|logging| &logging.level);
-    let mut filter = levels
-        .and_then(|levels| levels.get("default"))
-        .map_or("info", of_agent)
-        .to_owned();
+    let level_of = |component: &str| config.logging.as_ref()?.level.get(component).map(agent_level);
+    let mut filter = level_of("default").unwrap_or("info").to_owned();
     for (component, modules) in COMPONENTS {
-        if let Some(level) = levels.and_then(|levels| levels.get(*component)) {
-            for module in *modules {
-                filter.push_str(&format!(",{module}={}", of_agent(level)));
-            }
+        let Some(level) = level_of(component) else { continue };
+        for module in *modules {
+            filter.push_str(&format!(",{module}={level}"));
         }
     }
     filter

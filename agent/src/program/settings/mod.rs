@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayAdminAddress};
+use gateway_shared::api::kubernetes::quantity::Quantity;
 use gateway_shared::config::{Config, MODULE_PORT};
 use gateway_shared::infra::rate_limit::{CONFIGURATION_PORT, check, render};
 use gateway_shared::install::API_PORT;
@@ -22,7 +23,7 @@ use gateway_shared::translate::policies::cluster_settings::of_rate_limit_service
 
 use self::logging::{log_format, log_level};
 pub use self::providers::HostSettings;
-use self::providers::{host_settings, providers, runs_in_cluster};
+use self::providers::{StandaloneProviders, runs_in_cluster, standalone_providers};
 use crate::cluster::ClusterSettings;
 use crate::extension_servers::settings::ServerSettings;
 use crate::externals::start::ExternalsSettings;
@@ -121,6 +122,7 @@ pub struct ProcessEnvironment {
 impl ProcessEnvironment {
     /// Reads this process's environment. The variable names are those Envoy Gateway's Deployment sets.
     pub fn of_process() -> Self {
+        // A variable that is empty or isn't text counts as not set.
         let variable = |name| std::env::var(name).ok().filter(|value| !value.is_empty());
         Self {
             home: std::env::var_os("HOME").map(PathBuf::from),
@@ -133,6 +135,57 @@ impl ProcessEnvironment {
             ipv6_cluster: variable("KUBERNETES_SERVICE_HOST").is_some_and(|host| host.parse::<Ipv6Addr>().is_ok()),
             certificates: Some(PathBuf::from(CERTIFICATES)).filter(|directory| directory.join("tls.crt").exists()),
         }
+    }
+}
+
+/// Where the agent runs, which decides on which addresses its servers listen by default.
+struct Placement {
+    in_cluster: bool,
+    /// Whether the agent runs Envoys on this host.
+    runs_envoys: bool,
+    /// The directory of our certificates; `None` to speak plain text.
+    certificates: Option<PathBuf>,
+}
+
+impl Placement {
+    /// The default address of a server: all interfaces in a pod, and only loopback on a host.
+    fn default_address(&self, port: u16) -> SocketAddr {
+        let ip = if self.in_cluster {
+            sockets::ANY
+        } else {
+            Ipv4Addr::LOCALHOST.into()
+        };
+        SocketAddr::new(ip, port)
+    }
+
+    /// The address of a server that by default uses a Unix socket (`None`) when Envoys run on this host.
+    fn address_or_socket(&self, flag: Option<SocketAddr>, port: u16) -> Option<SocketAddr> {
+        match flag {
+            Some(address) => Some(address),
+            None if self.runs_envoys => None,
+            None => Some(self.default_address(port)),
+        }
+    }
+
+    /// The address for health probes, which by default are only served in a cluster.
+    fn health_address(&self, flag: Option<SocketAddr>) -> Option<SocketAddr> {
+        match flag {
+            None if self.in_cluster => Some(self.default_address(HEALTH_PORT)),
+            flag => flag,
+        }
+    }
+
+    /// In a cluster, rejects a plain-text listener on anything but loopback.
+    fn refuse_plain_text(&self, address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow::Result<()> {
+        let Some(address) = address else { return Ok(()) };
+        if !self.in_cluster || self.certificates.is_some() || address.ip().is_loopback() {
+            return Ok(());
+        }
+        bail!(
+            "{what} would listen on {address} in plain text, because there are no certificates in {CERTIFICATES}. \
+             Create them with `gateway-agent certgen` and mount the Secret envoy-gateway there, pass another directory \
+             with --certs-dir, or listen on loopback with {flag}"
+        )
     }
 }
 
@@ -166,104 +219,55 @@ impl Settings {
         if let Some(domain) = environment.dns_domain.clone().or(extras.dns_domain) {
             translation.dns_domain = domain;
         }
-        warnings.extend(checks::warnings(
-            &args.config.display().to_string(),
-            &config,
-            &translation,
-        )?);
+        let file_name = args.config.display().to_string();
+        warnings.extend(checks::warnings(&file_name, &config, &translation)?);
+
+        // Where objects come from, and what runs the proxies.
         let remote = RemoteSettings::new(&config, &translation.controller_namespace)?;
-        let cluster = runs_in_cluster(&config).then(|| ClusterSettings {
-            file: Arc::new(config.clone()),
-            controller_namespace: translation.controller_namespace.clone(),
-            dns_domain: translation.dns_domain.clone(),
-            ipv6_cluster: environment.ipv6_cluster,
-            image: environment.image.clone(),
-            pod: environment.pod.clone(),
-        });
-        cluster.as_ref().map_or(Ok(()), ClusterSettings::check_election)?;
-        let (files, host) = if cluster.is_some() {
-            (Vec::new(), None)
-        } else {
-            providers(&config)?
-        };
-        let host = host
-            .map(|host| host_settings(args, host.unwrap_or_default(), environment.home.as_deref()))
-            .transpose()?;
-        let metrics_off = config
-            .telemetry
-            .as_ref()
-            .and_then(|telemetry| telemetry.metrics.as_ref()?.prometheus.as_ref())
-            .is_some_and(|prometheus| prometheus.disable);
-        let xds = config.xds_server.clone().unwrap_or_default();
+        let cluster = cluster_settings(&config, &translation, environment)?;
         let in_cluster = cluster.is_some();
-        // In a pod, listen on all interfaces; on a host, only on loopback.
-        let here = |port| {
-            SocketAddr::new(
-                if in_cluster {
-                    sockets::ANY
-                } else {
-                    Ipv4Addr::LOCALHOST.into()
-                },
-                port,
-            )
-        };
         translation.ipv6_cluster = in_cluster && environment.ipv6_cluster;
-        let mounted = environment.certificates.clone().filter(|_| in_cluster);
-        let certificates = args.certs_dir.clone().or(mounted);
-        // When Envoys run on this host, the default is a Unix socket.
-        let listens = |named: Option<SocketAddr>, port| named.or_else(|| host.is_none().then(|| here(port)));
-        let xds_address = listens(args.xds_address, XDS_PORT);
-        let api_address = listens(args.api_address, API_PORT);
-        if in_cluster && certificates.is_none() {
-            refuse_plain_text(xds_address, "the xDS server", "--xds-address 127.0.0.1:18000")?;
-            refuse_plain_text(api_address, "the API", "--api-address 127.0.0.1:19010")?;
-        }
-        if host.is_some() && certificates.is_some() {
+        let StandaloneProviders { files, host } = if in_cluster {
+            StandaloneProviders::default()
+        } else {
+            standalone_providers(args, &config, environment.home.as_deref())?
+        };
+
+        // The xDS server and the API.
+        let mounted_certificates = if in_cluster {
+            environment.certificates.clone()
+        } else {
+            None
+        };
+        let placement = Placement {
+            in_cluster,
+            runs_envoys: host.is_some(),
+            certificates: args.certs_dir.clone().or(mounted_certificates),
+        };
+        let xds_address = placement.address_or_socket(args.xds_address, XDS_PORT);
+        let api_address = placement.address_or_socket(args.api_address, API_PORT);
+        placement.refuse_plain_text(xds_address, "the xDS server", "--xds-address 127.0.0.1:18000")?;
+        placement.refuse_plain_text(api_address, "the API", "--api-address 127.0.0.1:19010")?;
+        if placement.runs_envoys && placement.certificates.is_some() {
             bail!("in standalone mode, Envoy connects to the agent without TLS: remove --certs-dir");
         }
-        let rate_limit = config.rate_limit.clone().map(|service| RateLimitSettings {
-            service,
-            address: args.rate_limit_address.unwrap_or_else(|| here(CONFIGURATION_PORT)),
-            program: args.rate_limit_binary.clone(),
-        });
+
+        // The other services.
+        let namespace = &translation.controller_namespace;
+        let rate_limit = rate_limit_settings(args, &config, &placement)?;
         if let Some(rate_limit) = &rate_limit {
-            let namespace = &translation.controller_namespace;
-            check_rate_limit(rate_limit, cluster.as_ref(), namespace, certificates.is_some())?;
+            check_rate_limit(rate_limit, cluster.as_ref(), namespace)?;
         }
-        let extension_servers = ServerSettings::all(&config, &translation.controller_namespace)?;
-        let externals = ExternalsSettings {
-            modules: if in_cluster {
-                Some(PathBuf::from(CLUSTER_MODULES))
-            } else {
-                let home = || environment.home.as_ref().map(|home| home.join(HOST_STATE));
-                let state = host
-                    .as_ref()
-                    .map(|host| host.state_dir.clone())
-                    .or_else(|| args.state_dir.clone());
-                state.or_else(home).map(|state| state.join(HOST_MODULES))
-            },
-            // Without certificates, only Envoys on this machine are served by default.
-            address: args
-                .wasm_address
-                .or_else(|| certificates.as_ref().map(|_| here(MODULE_PORT))),
-            allow_private_redirects: args.allow_private_redirects,
-            in_cluster,
-            insecure_registries: args.insecure_registry.clone(),
-        };
-        if in_cluster && certificates.is_none() {
-            refuse_plain_text(
-                externals.address,
-                "the Wasm module server",
-                "--wasm-address 127.0.0.1:18002",
-            )?;
-        }
+        let extension_servers = ServerSettings::all(&config, namespace)?;
+        let externals = externals_settings(args, host.as_ref(), environment, &placement)?;
+
+        let xds = config.xds_server.clone().unwrap_or_default();
         Ok(Self {
             files,
             cluster,
             translation,
             host,
             remote,
-            certificates,
             xds_address,
             rate_limit,
             extension_servers,
@@ -271,10 +275,7 @@ impl Settings {
             xds_max_receive_bytes: xds
                 .max_receive_message_size
                 .as_ref()
-                .map(|size| {
-                    let bytes = size.value().and_then(|bytes| usize::try_from(bytes).ok());
-                    bytes.with_context(|| format!("xdsServer.maxReceiveMessageSize {size} is not a number of bytes"))
-                })
+                .map(max_receive_bytes)
                 .transpose()?,
             xds_max_connection_age: positive(xds.max_connection_age, "xdsServer.maxConnectionAge")?,
             xds_max_connection_age_grace: positive(xds.max_connection_age_grace, "xdsServer.maxConnectionAgeGrace")?,
@@ -283,8 +284,9 @@ impl Settings {
                 Some(address) => address,
                 None => admin_address(config.admin.as_ref().and_then(|admin| admin.address.as_ref()))?,
             },
-            metrics_address: (!metrics_off).then_some(args.metrics_address.unwrap_or_else(|| here(METRICS_PORT))),
-            health_address: args.health_address.or_else(|| in_cluster.then(|| here(HEALTH_PORT))),
+            metrics_address: metrics_address(args, &config, &placement),
+            health_address: placement.health_address(args.health_address),
+            certificates: placement.certificates,
             telemetry: TelemetrySettings::new(&config, &environment.pod)?,
             log_level: args.log_level.clone().unwrap_or_else(|| log_level(&config)),
             log_format: args.log_format.unwrap_or_else(|| log_format(&config)),
@@ -319,7 +321,7 @@ impl Settings {
             warnings: _,
             file: _,
         } = self;
-        [
+        let comparisons = [
             (*files != newer.files, "manifest paths"),
             (*cluster != newer.cluster, "Kubernetes provider settings"),
             (*translation != newer.translation, "translation settings"),
@@ -346,54 +348,133 @@ impl Settings {
             (*metrics_address != newer.metrics_address, "metrics address"),
             (*health_address != newer.health_address, "health probe address"),
             (*telemetry != newer.telemetry, "OpenTelemetry settings"),
-        ]
-        .into_iter()
-        .filter_map(|(differs, what)| differs.then_some(what))
-        .collect()
+        ];
+        comparisons
+            .into_iter()
+            .filter_map(|(differs, name)| differs.then_some(name))
+            .collect()
     }
 }
 
-/// Rejects a rate limit configuration that can't be rendered or would be served to anyone in plain text.
+/// The settings of the Kubernetes provider; `None` if objects come from files.
+fn cluster_settings(
+    config: &EnvoyGateway,
+    translation: &Config,
+    environment: &ProcessEnvironment,
+) -> anyhow::Result<Option<ClusterSettings>> {
+    if !runs_in_cluster(config) {
+        return Ok(None);
+    }
+    let cluster = ClusterSettings {
+        file: Arc::new(config.clone()),
+        controller_namespace: translation.controller_namespace.clone(),
+        dns_domain: translation.dns_domain.clone(),
+        ipv6_cluster: environment.ipv6_cluster,
+        image: environment.image.clone(),
+        pod: environment.pod.clone(),
+    };
+    cluster.check_election()?;
+    Ok(Some(cluster))
+}
+
+/// The settings of the global rate limit service; `None` if none is configured.
+fn rate_limit_settings(
+    args: &Args,
+    config: &EnvoyGateway,
+    placement: &Placement,
+) -> anyhow::Result<Option<RateLimitSettings>> {
+    let Some(service) = config.rate_limit.clone() else {
+        return Ok(None);
+    };
+    let address = args
+        .rate_limit_address
+        .unwrap_or_else(|| placement.default_address(CONFIGURATION_PORT));
+    let flag = "--rate-limit-address 127.0.0.1:18001";
+    placement.refuse_plain_text(Some(address), "the rate limit configuration server", flag)?;
+    Ok(Some(RateLimitSettings {
+        service,
+        address,
+        program: args.rate_limit_binary.clone(),
+    }))
+}
+
+/// Rejects a rate limit configuration that can't be rendered.
 fn check_rate_limit(
     settings: &RateLimitSettings,
     cluster: Option<&ClusterSettings>,
     namespace: &str,
-    has_certificates: bool,
 ) -> anyhow::Result<()> {
-    if cluster.is_some() && !has_certificates {
-        let flag = "--rate-limit-address 127.0.0.1:18001";
-        refuse_plain_text(Some(settings.address), "the rate limit configuration server", flag)?;
-    }
     let mut faults = match cluster {
         Some(cluster) => render(&cluster.infra()).err().unwrap_or_default(),
         None => check(&settings.service, namespace),
     };
-    faults.extend(
-        settings
-            .service
-            .service_settings
-            .as_deref()
-            .and_then(|it| of_rate_limit_service(it).err()),
-    );
+    if let Some(service_settings) = settings.service.service_settings.as_deref()
+        && let Err(fault) = of_rate_limit_service(service_settings)
+    {
+        faults.push(fault);
+    }
     if faults.is_empty() {
         return Ok(());
     }
-    bail!(
-        "{}",
-        faults.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ")
+    let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
+    bail!("{}", messages.join("; "))
+}
+
+/// The settings for OIDC discovery, and for downloading and serving Wasm modules.
+fn externals_settings(
+    args: &Args,
+    host: Option<&HostSettings>,
+    environment: &ProcessEnvironment,
+    placement: &Placement,
+) -> anyhow::Result<ExternalsSettings> {
+    let modules = if placement.in_cluster {
+        Some(PathBuf::from(CLUSTER_MODULES))
+    } else if let Some(host) = host {
+        Some(host.state_dir.join(HOST_MODULES))
+    } else if let Some(state_dir) = &args.state_dir {
+        Some(state_dir.join(HOST_MODULES))
+    } else {
+        environment
+            .home
+            .as_ref()
+            .map(|home| home.join(HOST_STATE).join(HOST_MODULES))
+    };
+
+    // Without certificates, only Envoys on this machine are served by default.
+    let address = match args.wasm_address {
+        None if placement.certificates.is_some() => Some(placement.default_address(MODULE_PORT)),
+        flag => flag,
+    };
+    placement.refuse_plain_text(address, "the Wasm module server", "--wasm-address 127.0.0.1:18002")?;
+
+    Ok(ExternalsSettings {
+        modules,
+        address,
+        allow_private_redirects: args.allow_private_redirects,
+        in_cluster: placement.in_cluster,
+        insecure_registries: args.insecure_registry.clone(),
+    })
+}
+
+/// Where metrics are served; `None` if the configuration disables them.
+fn metrics_address(args: &Args, config: &EnvoyGateway, placement: &Placement) -> Option<SocketAddr> {
+    let metrics = config
+        .telemetry
+        .as_ref()
+        .and_then(|telemetry| telemetry.metrics.as_ref());
+    let prometheus = metrics.and_then(|metrics| metrics.prometheus.as_ref());
+    if prometheus.is_some_and(|prometheus| prometheus.disable) {
+        return None;
+    }
+    Some(
+        args.metrics_address
+            .unwrap_or_else(|| placement.default_address(METRICS_PORT)),
     )
 }
 
-/// In a cluster, rejects a plain-text listener on anything but loopback.
-fn refuse_plain_text(address: Option<SocketAddr>, what: &str, flag: &str) -> anyhow::Result<()> {
-    let Some(address) = address.filter(|address| !address.ip().is_loopback()) else {
-        return Ok(());
-    };
-    bail!(
-        "{what} would listen on {address} in plain text, because there are no certificates in {CERTIFICATES}. Create \
-         them with `gateway-agent certgen` and mount the Secret envoy-gateway there, pass another directory with \
-         --certs-dir, or listen on loopback with {flag}"
-    )
+fn max_receive_bytes(size: &Quantity) -> anyhow::Result<usize> {
+    let bytes = size.value().and_then(|bytes| usize::try_from(bytes).ok());
+    bytes.with_context(|| format!("xdsServer.maxReceiveMessageSize {size} is not a number of bytes"))
 }
 
 fn admin_address(address: Option<&EnvoyGatewayAdminAddress>) -> anyhow::Result<SocketAddr> {

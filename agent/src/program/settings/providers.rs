@@ -27,26 +27,29 @@ pub struct HostSettings {
 
 /// Whether objects come from a cluster, which is also the default for an empty file.
 pub(super) fn runs_in_cluster(config: &EnvoyGateway) -> bool {
-    config
-        .provider
-        .as_ref()
-        .is_none_or(|provider| provider.r#type == ProviderType::Kubernetes)
-        || (config.runs_on_kubernetes() && config.infra_is_remote())
+    let Some(provider) = &config.provider else { return true };
+    provider.r#type == ProviderType::Kubernetes || (config.runs_on_kubernetes() && config.infra_is_remote())
 }
 
-/// Where objects come from, and whether Envoys run here.
-#[expect(
-    clippy::option_option,
-    reason = "whether this host runs Envoys, and whether it says anything about how"
-)]
-pub(super) fn providers(
+/// The providers of an agent that runs outside a cluster.
+#[derive(Default)]
+pub(super) struct StandaloneProviders {
+    /// The files and folders that objects are read from.
+    pub(super) files: Vec<PathBuf>,
+    /// How Envoys run on this host; `None` if the agent doesn't run them.
+    pub(super) host: Option<HostSettings>,
+}
+
+/// Where objects come from outside a cluster, and whether Envoys run here.
+pub(super) fn standalone_providers(
+    args: &Args,
     config: &EnvoyGateway,
-) -> anyhow::Result<(Vec<PathBuf>, Option<Option<EnvoyGatewayHostInfrastructureProvider>>)> {
-    let custom = config
-        .provider
-        .as_ref()
-        .filter(|provider| provider.r#type == ProviderType::Custom)
-        .and_then(|provider| provider.custom.as_ref());
+    home: Option<&Path>,
+) -> anyhow::Result<StandaloneProviders> {
+    let custom = match &config.provider {
+        Some(provider) if provider.r#type == ProviderType::Custom => provider.custom.as_ref(),
+        _ => None,
+    };
     let Some(custom) = custom else {
         bail!(
             "provider.custom is missing: set provider.custom.resource.type to File and list the manifests in \
@@ -70,14 +73,18 @@ pub(super) fn providers(
     let host = match &custom.infrastructure {
         None => None,
         Some(infrastructure) => match infrastructure.r#type {
-            InfrastructureProviderType::Host => Some(infrastructure.host.clone()),
+            InfrastructureProviderType::Host => Some(host_settings(
+                args,
+                infrastructure.host.clone().unwrap_or_default(),
+                home,
+            )?),
             InfrastructureProviderType::Remote => None,
         },
     };
-    Ok((files, host))
+    Ok(StandaloneProviders { files, host })
 }
 
-pub(super) fn host_settings(
+fn host_settings(
     args: &Args,
     host: EnvoyGatewayHostInfrastructureProvider,
     home: Option<&Path>,
@@ -88,11 +95,14 @@ pub(super) fn host_settings(
         state_home,
         runtime_dir: _,
     } = host;
-    let state_dir = match (&args.state_dir, state_home, home) {
-        (Some(directory), _, _) => directory.clone(),
-        (None, Some(directory), _) => PathBuf::from(directory),
-        (None, None, Some(home)) => home.join(HOST_STATE),
-        (None, None, None) => bail!("HOME is not set: pass a directory with --state-dir"),
+    let state_dir = if let Some(directory) = &args.state_dir {
+        directory.clone()
+    } else if let Some(directory) = state_home {
+        PathBuf::from(directory)
+    } else if let Some(home) = home {
+        home.join(HOST_STATE)
+    } else {
+        bail!("HOME is not set: pass a directory with --state-dir")
     };
     Ok(HostSettings {
         // Guards have their own working directories, so paths must be absolute.
