@@ -64,7 +64,7 @@ impl EvidenceSources {
         ir_key: &Arc<str>,
         node: &str,
     ) -> Result<Vec<String>, String> {
-        let proxies = self.reachable(outcome, ir_key).await?;
+        let proxies = self.reachable(outcome, ir_key).await?.found;
         let found = proxies.into_iter().find(|(name, _)| name == node);
         let (name, proxy) = found.ok_or("the proxy is not connected")?;
         match proxy {

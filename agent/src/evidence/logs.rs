@@ -60,7 +60,7 @@ impl EvidenceSources {
     /// Why there are none.
     pub async fn log_files(&self, outcome: &PipelineOutput, ir_key: &Arc<str>) -> Result<Vec<ProxyLogReader>, String> {
         let mut readers = Vec::new();
-        for (name, proxy) in self.reachable(outcome, ir_key).await? {
+        for (name, proxy) in self.reachable(outcome, ir_key).await?.found {
             if let ReachableProxy::Local { admin, log } = proxy {
                 readers.push(ProxyLogReader::new(name, admin, log));
             }

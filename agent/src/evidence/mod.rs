@@ -153,12 +153,8 @@ impl EvidenceSources {
         Self { request_log, ..self }
     }
 
-    /// The recent requests of `scope` at all agents. Each worker thread of a proxy may report to another one.
-    async fn requests(&self, scope: &RequestScope) -> Option<RecentRequests> {
-        self.requests_and_gaps(scope).await.0
-    }
-
-    /// Like `requests`, with a sentence for each agent whose requests are missing.
+    /// The recent requests of `scope` at all agents, and a sentence for each agent whose requests are missing. Each
+    /// worker thread of a proxy may report to another agent.
     async fn requests_and_gaps(&self, scope: &RequestScope) -> (Option<RecentRequests>, Vec<String>) {
         let Some(log) = &self.request_log else {
             return (None, Vec::new());
@@ -191,12 +187,8 @@ impl EvidenceSources {
             .collect()
     }
 
-    /// The proxies connected to any agent. Other agents are only queried if `concern` has a fleet.
-    async fn proxies(&self, concern: &EvidenceScope) -> Vec<FleetProxy> {
-        self.proxies_and_gaps(concern).await.0
-    }
-
-    /// Like `proxies`, with a sentence for each agent whose proxies are missing.
+    /// The proxies connected to any agent, and a sentence for each agent whose proxies are missing. Other agents are
+    /// only queried if `concern` has a fleet.
     async fn proxies_and_gaps(&self, concern: &EvidenceScope) -> (Vec<FleetProxy>, Vec<String>) {
         let PeerResponses { mut proxies, gaps, .. } = match &self.peers {
             Some(peers) if !concern.is_empty() => peers.query_all(None).await,

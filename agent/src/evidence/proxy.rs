@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
+use gateway_shared::reports::facts::evidence::MaybeKnown;
 use tokio::net::TcpStream;
 
 use super::EvidenceSources;
@@ -18,6 +19,14 @@ pub(super) enum ReachableProxy<'w> {
     Pod { pods: &'w ProxyPods, pod: PodName },
 }
 
+/// The running proxies of a fleet.
+pub(super) struct FleetProxies<'w> {
+    /// The proxies that were found, by name.
+    pub(super) found: Vec<(String, ReachableProxy<'w>)>,
+    /// Why there may be others, if there may.
+    pub(super) incomplete: Option<String>,
+}
+
 /// An open connection.
 pub(super) struct ProxyConnection {
     pub(super) stream: Box<dyn ByteStream>,
@@ -28,15 +37,18 @@ pub(super) struct ProxyConnection {
 }
 
 impl EvidenceSources {
-    /// The running proxies of a fleet, by name.
+    /// The running proxies of a fleet.
     pub(super) async fn reachable(
         &self,
         outcome: &PipelineOutput,
         ir_key: &Arc<str>,
-    ) -> Result<Vec<(String, ReachableProxy<'_>)>, String> {
+    ) -> Result<FleetProxies<'_>, String> {
         match &self.pods {
             Some(pods) => self.connected_pods(pods, outcome, ir_key).await,
-            None => Ok(vec![self.local_envoy(ir_key)?]),
+            None => Ok(FleetProxies {
+                found: vec![self.local_envoy(ir_key)?],
+                incomplete: None,
+            }),
         }
     }
 
@@ -46,12 +58,12 @@ impl EvidenceSources {
         pods: &'s ProxyPods,
         outcome: &PipelineOutput,
         ir_key: &Arc<str>,
-    ) -> Result<Vec<(String, ReachableProxy<'s>)>, String> {
+    ) -> Result<FleetProxies<'s>, String> {
         let namespace = pods
             .namespace_of(outcome, ir_key)
             .ok_or("the namespace of its proxies is unknown")?;
         let concern: EvidenceScope = [(Arc::clone(ir_key), ClusterSelection::Unasked)].into();
-        let connected = self.proxies(&concern).await;
+        let (connected, gaps) = self.proxies_and_gaps(&concern).await;
 
         let mut proxies = Vec::new();
         for (fleet, facts) in connected {
@@ -60,11 +72,20 @@ impl EvidenceSources {
                 proxies.push((facts.node, ReachableProxy::Pod { pods, pod }));
             }
         }
-        if proxies.is_empty() {
-            return Err("none of its proxies is connected".to_owned());
-        }
         proxies.sort_by(|(a, _), (b, _)| a.cmp(b));
-        Ok(proxies)
+
+        let ready = match pods.infra(ir_key) {
+            MaybeKnown::Is(infra) => Some(infra.ready),
+            MaybeKnown::Unknown(_) => None,
+        };
+        let incomplete = why_incomplete(proxies.len(), ready, &gaps);
+        if proxies.is_empty() {
+            return Err(incomplete.unwrap_or_else(|| "none of its proxies is connected".to_owned()));
+        }
+        Ok(FleetProxies {
+            found: proxies,
+            incomplete,
+        })
     }
 
     /// The ready Envoy of a fleet on this host, with its name.
@@ -96,6 +117,15 @@ impl EvidenceSources {
             None => "the local Envoy".to_owned(),
         }
     }
+}
+
+/// Why a fleet may have more proxies than the `found` ones: agent replicas didn't respond (`gaps`), and not all `ready`
+/// pods are known to be at the others.
+fn why_incomplete(found: usize, ready: Option<usize>, gaps: &[String]) -> Option<String> {
+    if gaps.is_empty() || ready.is_some_and(|ready| found >= ready) {
+        return None;
+    }
+    Some(gaps.join("; "))
 }
 
 impl ReachableProxy<'_> {
@@ -142,5 +172,51 @@ impl ReachableProxy<'_> {
                 AdminConnection::open(stream, Some(forwarding)).await
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::convert::Infallible;
+
+    use gateway_shared::config::Config;
+    use gateway_shared::pipeline::{self, Cache};
+    use gateway_shared::resources::Resources;
+    use hyper::{Request, Response, StatusCode};
+    use kube::client::Body;
+    use tokio::sync::watch;
+
+    use super::*;
+    use crate::evidence::peers::Peers;
+    use crate::xds::cache::SnapshotCache;
+    use crate::xds::ledger::Ledger;
+
+    #[test]
+    fn silent_replica_makes_the_proxies_incomplete_unless_all_ready_pods_were_found() {
+        let gaps = ["agent replica b did not respond within 2 s".to_owned()];
+        assert_eq!(why_incomplete(1, Some(2), &gaps).as_ref(), gaps.first());
+        assert_eq!(why_incomplete(1, None, &gaps).as_ref(), gaps.first());
+        assert_eq!(why_incomplete(2, Some(2), &gaps), None);
+        assert_eq!(why_incomplete(1, Some(2), &[]), None);
+    }
+
+    #[tokio::test]
+    async fn forbidden_list_of_replicas_is_not_reported_as_no_connected_proxy() {
+        let forbid = |_: Request<Body>| async {
+            let mut response = Response::new(Body::empty());
+            *response.status_mut() = StatusCode::FORBIDDEN;
+            Ok::<_, Infallible>(response)
+        };
+        let client = kube::Client::new(tower::service_fn(forbid), "gw");
+        let pods = ProxyPods::new(client.clone(), watch::channel(None).1, Some("gw".to_owned()));
+        let peers = Peers::new(client, "gw".to_owned(), "a".to_owned(), PathBuf::new());
+        let evidence = EvidenceSources::new(SnapshotCache::new(), Ledger::new(), None);
+        let evidence = evidence.in_cluster("a".to_owned(), pods, Some(peers));
+        let outcome = pipeline::run(&Resources::default(), &Config::default(), &mut Cache::default());
+
+        let (bootstraps, unresponsive) = evidence.bootstraps(&outcome, &"infra/edge".into(), None).await;
+        assert!(bootstraps.is_empty());
+        let why = &unresponsive[0].why;
+        assert!(why.starts_with("the agent can't list its other replicas"), "{why}");
     }
 }

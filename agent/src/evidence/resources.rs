@@ -21,7 +21,7 @@ use serde_json::Value;
 use super::EvidenceSources;
 use super::clusters;
 use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
-use super::proxy::ReachableProxy;
+use super::proxy::{FleetProxies, ReachableProxy};
 use crate::infra::admin_client::AdminConnection;
 
 /// The timeout for all requests to one proxy, including the wait for a free slot.
@@ -126,7 +126,7 @@ impl EvidenceSources {
         F: Fn(AdminConnection) -> A,
         A: Future<Output = Result<T, String>>,
     {
-        let proxies = match self.reachable(outcome, ir_key).await {
+        let FleetProxies { found, incomplete } = match self.reachable(outcome, ir_key).await {
             Ok(proxies) => proxies,
             Err(why) => {
                 let proxy = format!("the proxies of {ir_key}");
@@ -135,13 +135,14 @@ impl EvidenceSources {
         };
 
         let mut queries = Vec::new();
-        for (name, proxy) in proxies {
+        for (name, proxy) in found {
             if only_proxy.is_none_or(|only| only == name) {
                 let result = self.query_proxy(proxy, &query);
                 queries.push(async move { (name, result.await) });
             }
         }
 
+        let has_requested_proxy = only_proxy.is_some() && !queries.is_empty();
         let mut responses = Vec::new();
         let mut unresponsive = Vec::new();
         for (proxy, result) in join_all(queries).await {
@@ -149,6 +150,10 @@ impl EvidenceSources {
                 Ok(response) => responses.push((proxy, response)),
                 Err(why) => unresponsive.push(UnresponsiveProxy { proxy, why }),
             }
+        }
+        if !has_requested_proxy && let Some(why) = incomplete {
+            let proxy = format!("other proxies of {ir_key}");
+            unresponsive.push(UnresponsiveProxy { proxy, why });
         }
         (responses, unresponsive)
     }

@@ -25,7 +25,7 @@ use serde::Deserialize;
 use super::EvidenceSources;
 use super::clusters;
 use super::name_filter::{MAX_NAMES_PER_QUERY, any_of};
-use super::proxy::ReachableProxy;
+use super::proxy::{FleetProxies, ReachableProxy};
 use crate::infra::admin_client::AdminConnection;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::Snapshot;
@@ -35,6 +35,9 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Asks for statistics that were used, with the bins of histograms.
 const STATISTICS: &str = "/stats?format=json&usedonly&histogram_buckets=detailed&filter=";
+
+/// The name under which the request log's counts appear among those of the proxies.
+const REQUEST_LOG: &str = "request log";
 
 /// The cluster stats to fetch: requests, connections (for TLS and TCP routes) and datagrams.
 const CLUSTER_STATS: &str =
@@ -112,7 +115,7 @@ impl EvidenceSources {
             return Vec::new();
         };
         let names = sampler.names_of(&snapshot);
-        let proxies = match self.reachable(outcome, ir_key).await {
+        let FleetProxies { found, incomplete } = match self.reachable(outcome, ir_key).await {
             Ok(proxies) => proxies,
             Err(why) => return vec![unknown_sample(ir_key, why)],
         };
@@ -123,7 +126,7 @@ impl EvidenceSources {
             names: &names,
         };
         let mut queries = Vec::new();
-        for (name, proxy) in proxies {
+        for (name, proxy) in found {
             let open = sampler.open.remove(&(Arc::clone(ir_key), name.clone()));
             queries.push(self.query_stats(name, proxy, open, &query));
         }
@@ -146,6 +149,9 @@ impl EvidenceSources {
                 Err(why) => sample.unknown = Some(why),
             }
             samples.push(sample);
+        }
+        if let Some(why) = incomplete {
+            samples.push(unknown_sample(&format!("other proxies of {ir_key}"), why));
         }
         samples
     }
@@ -177,7 +183,12 @@ impl EvidenceSources {
             fleets: concern.keys().cloned().collect(),
             routes: None,
         };
-        let requests = self.requests(&scope).await?;
+        let (requests, gaps) = self.requests_and_gaps(&scope).await;
+        let requests = requests?;
+        // These are running totals. Without one replica's part, its return would look like a burst of requests.
+        if !gaps.is_empty() {
+            return Some(unknown_sample(REQUEST_LOG, gaps.join("; ")));
+        }
 
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
@@ -194,7 +205,7 @@ impl EvidenceSources {
             });
         }
         Some(ProxySample {
-            proxy: "request log".to_owned(),
+            proxy: REQUEST_LOG.to_owned(),
             series,
             ..ProxySample::default()
         })

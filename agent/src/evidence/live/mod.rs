@@ -18,7 +18,7 @@ use tokio::time::{Instant, timeout_at};
 
 pub use self::client::ProbeClient;
 use super::EvidenceSources;
-use super::proxy::{ProxyConnection, ReachableProxy};
+use super::proxy::{FleetProxies, ProxyConnection, ReachableProxy};
 
 /// How long to wait for the access log line after a flush.
 const LOG_TIMEOUT: Duration = Duration::from_secs(2);
@@ -36,7 +36,7 @@ impl EvidenceSources {
     /// Sends the request of `client` through one proxy that serves `target`, or through `all`.
     ///
     /// # Errors
-    /// Why there is no proxy to send it through.
+    /// Why there is no proxy to send it through, or why `all` of them can't be found.
     pub async fn send(
         &self,
         outcome: &PipelineOutput,
@@ -47,7 +47,13 @@ impl EvidenceSources {
         if self.pods.is_some() && matches!(target.probe, LiveProbe::Datagram(_)) {
             return Err("the agent reaches proxy pods by port forwarding, which doesn't carry UDP".to_owned());
         }
-        let mut proxies = self.reachable(outcome, &target.ir_key).await?;
+        let FleetProxies {
+            found: mut proxies,
+            incomplete,
+        } = self.reachable(outcome, &target.ir_key).await?;
+        if all && let Some(why) = incomplete {
+            return Err(format!("the agent can't find all proxies: {why}"));
+        }
         proxies.truncate(if all { MAX_PROXIES } else { 1 });
         let probes = proxies.into_iter().map(|(name, proxy)| async move {
             let _permit = self.permits.acquire().await;
