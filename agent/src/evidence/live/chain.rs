@@ -46,7 +46,7 @@ impl ChainVerifier {
         }
     }
 
-    /// Describes and verifies `chain`; `None` if it is empty or can't be parsed.
+    /// Describes and verifies `chain`; `None` if it is empty or its first certificate can't be parsed.
     pub(super) fn verify(&self, chain: &[CertificateDer<'_>], request: &Request) -> Option<ServedChain> {
         let (leaf, intermediates) = chain.split_first()?;
         let shown = certificate(leaf)?;
@@ -57,7 +57,7 @@ impl ChainVerifier {
         } else if let Some(wrong_time) = wrong_time(leaf, "it") {
             wrong_time
         } else {
-            self.verify_issuer(leaf, intermediates)?
+            self.verify_issuer(leaf, intermediates)
         };
 
         let names = if shown.names.is_empty() {
@@ -87,14 +87,10 @@ impl ChainVerifier {
     }
 
     /// The verdict on whether the chain leads to a trusted CA.
-    fn verify_issuer(
-        &self,
-        leaf: &CertificateDer<'_>,
-        intermediates: &[CertificateDer<'_>],
-    ) -> Option<(Verdict, String)> {
+    fn verify_issuer(&self, leaf: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> (Verdict, String) {
         let (trusted, trusted_ca) = match self {
             Self::Given(_, given) if given.iter().any(|certificate| certificate.as_ref() == leaf.as_ref()) => {
-                return Some((Verdict::Yes, "it is in --cacert".to_owned()));
+                return (Verdict::Yes, "it is in --cacert".to_owned());
             }
             Self::Given(trusted, _) => (trusted, "a CA in --cacert"),
             Self::Public | Self::Insecure => (&*SYSTEM_CAS, "a public CA"),
@@ -105,19 +101,19 @@ impl ChainVerifier {
             verify_server_cert_signed_by_trust_anchor(&leaf, trusted, intermediates, UnixTime::now(), algorithms)
         });
         let Err(error) = verified else {
-            return Some((Verdict::Yes, format!("its chain leads to {trusted_ca}")));
+            return (Verdict::Yes, format!("its chain leads to {trusted_ca}"));
         };
 
         for intermediate in intermediates {
             if let Some(expired) = wrong_time(intermediate, "an intermediate certificate") {
-                return Some(expired);
+                return expired;
             }
         }
-        let reason = why_untrusted(&error, intermediates.last().unwrap_or(leaf), trusted_ca)?;
-        Some(match self {
+        let reason = why_untrusted(&error, intermediates.last().unwrap_or(leaf), trusted_ca);
+        match self {
             Self::Given(..) => (Verdict::No, reason),
             Self::Public | Self::Insecure => (Verdict::Unknown, format!("{reason}; pass --cacert to verify it")),
-        })
+        }
     }
 }
 
@@ -133,10 +129,12 @@ fn is_valid_for(leaf: &CertificateDer<'_>, name: &str) -> bool {
 }
 
 /// Explains the verification `error` of a chain that ends with `last`. `trusted_ca` describes where it had to lead.
-fn why_untrusted(error: &Error, last: &CertificateDer<'_>, trusted_ca: &str) -> Option<String> {
-    let (_, last) = X509Certificate::from_der(last).ok()?;
+fn why_untrusted(error: &Error, last: &CertificateDer<'_>, trusted_ca: &str) -> String {
+    let Ok((_, last)) = X509Certificate::from_der(last) else {
+        return format!("its chain doesn't lead to {trusted_ca}, and the last certificate in it can't be parsed");
+    };
     let issuer = last.issuer();
-    let reason = if issuer == last.subject() {
+    if issuer == last.subject() {
         format!("its chain ends at the self-signed {issuer}, which isn't {trusted_ca}")
     } else if matches!(error, Error::InvalidCertificate(CertificateError::UnknownIssuer)) {
         format!(
@@ -145,8 +143,7 @@ fn why_untrusted(error: &Error, last: &CertificateDer<'_>, trusted_ca: &str) -> 
         )
     } else {
         error.to_string()
-    };
-    Some(reason)
+    }
 }
 
 /// The verdict for a certificate outside its validity period. One that can't be parsed fails the issuer check instead.
@@ -158,4 +155,26 @@ fn wrong_time(der: &CertificateDer<'_>, what: &str) -> Option<(Verdict, String)>
     let shown = certificate(der)?;
     let reason = format!("{what} is only valid from {} to {}", shown.not_before, shown.not_after);
     Some((Verdict::No, reason))
+}
+
+#[cfg(test)]
+mod tests {
+    use rcgen::generate_simple_self_signed;
+
+    use super::*;
+
+    #[test]
+    fn untrusted_chain_with_an_unparsable_intermediate_gets_a_verdict() {
+        let self_signed = |name: &str| generate_simple_self_signed([name.to_owned()]).unwrap().cert;
+        let verifier = ChainVerifier::new(self_signed("ca.example").pem().as_bytes(), false).unwrap();
+        let chain = [
+            self_signed("shop.example").der().clone(),
+            CertificateDer::from(vec![1, 2, 3]),
+        ];
+        let request = Request::parse("GET", "https://shop.example/", &[], None).unwrap();
+
+        let served = verifier.verify(&chain, &request).unwrap();
+        assert_eq!(served.verdict, Verdict::No);
+        assert!(served.reason.contains("can't be parsed"), "{}", served.reason);
+    }
 }
