@@ -30,25 +30,23 @@ const DATAGRAM: &[u8] = b"\n";
 pub(super) struct Counter<'p> {
     proxy: &'p ReachableProxy<'p>,
     name: String,
-    before: u64,
+    /// The value, or why it couldn't be read.
+    before: Result<u64, String>,
 }
 
 impl<'p> Counter<'p> {
     /// The counter of the connections that were established for clients, in the cluster with this statistics prefix.
-    pub(super) async fn for_connections(proxy: &'p ReachableProxy<'p>, cluster: &str) -> Option<Self> {
+    pub(super) async fn for_connections(proxy: &'p ReachableProxy<'p>, cluster: &str) -> Self {
         Self::new(proxy, format!("{cluster}.upstream_rq_total")).await
     }
 
-    async fn new(proxy: &'p ReachableProxy<'p>, name: String) -> Option<Self> {
-        Some(Self {
-            before: Self::read(proxy, &name).await?,
-            proxy,
-            name,
-        })
+    async fn new(proxy: &'p ReachableProxy<'p>, name: String) -> Self {
+        let before = Self::read(proxy, &name).await;
+        Self { proxy, name, before }
     }
 
     /// Its value; 0 if Envoy hasn't created it yet.
-    async fn read(proxy: &ReachableProxy<'_>, name: &str) -> Option<u64> {
+    async fn read(proxy: &ReachableProxy<'_>, name: &str) -> Result<u64, String> {
         let mut value = 0;
         let read_line = |line: &str| {
             if let Some(found) = stat_value(line, name) {
@@ -57,40 +55,44 @@ impl<'p> Counter<'p> {
         };
         let path = by_name("/stats?usedonly&filter=", std::iter::once(name));
         let query = async { proxy.admin().await?.lines(&path, read_line).await };
-        timeout(ADMIN_TIMEOUT, query).await.ok()?.ok()?;
-        Some(value)
+        let timed_out = |_| format!("Envoy did not respond within {} s", ADMIN_TIMEOUT.as_secs());
+        timeout(ADMIN_TIMEOUT, query).await.map_err(timed_out)??;
+        Ok(value)
     }
 
-    async fn has_risen(&self) -> bool {
-        Self::read(self.proxy, &self.name)
-            .await
-            .is_some_and(|now| now > self.before)
+    async fn has_risen(&self) -> Result<bool, String> {
+        let before = self.before.clone()?;
+        Ok(Self::read(self.proxy, &self.name).await? > before)
     }
 }
 
 /// Holds a connection open, without sending, until it is known whether the backend has accepted it.
-pub(super) async fn connection(
-    mut stream: Box<dyn ByteStream>,
-    established: Option<Counter<'_>>,
-    deadline: Instant,
-) -> Reply {
+pub(super) async fn connection(mut stream: Box<dyn ByteStream>, established: Counter<'_>, deadline: Instant) -> Reply {
     let closed = "the connection closed without data";
     loop {
         match timeout(DATA_TIMEOUT, stream.read(&mut [0; 1024])).await {
             Ok(Ok(0)) => return Reply::Closed(closed.to_owned()),
             Ok(Ok(_)) => return Reply::Reached("connected, and the backend sent data".to_owned()),
             Ok(Err(error)) => return failure(closed, &error),
-            Err(_) => {}
+            Err(_no_data_yet) => {}
         }
-        match &established {
-            Some(counter) if counter.has_risen().await => {
+
+        // The counter is read again until the deadline, unless there is no earlier value to compare it with.
+        let may_retry = established.before.is_ok();
+        match established.has_risen().await {
+            Ok(true) => {
                 close(&mut stream).await;
                 return Reply::Reached("the backend accepted the connection; no data was sent".to_owned());
             }
-            Some(_) if Instant::now() + DATA_TIMEOUT < deadline => {}
-            _ => {
+            _ if may_retry && Instant::now() + DATA_TIMEOUT < deadline => {}
+            Ok(false) => {
                 let why = "the proxy accepted the connection, and its statistics show no connection to the backend";
                 return Reply::Inconclusive(why.to_owned());
+            }
+            Err(why) => {
+                return Reply::Inconclusive(format!(
+                    "the proxy accepted the connection, and the agent can't read its statistics: {why}"
+                ));
             }
         }
     }
@@ -125,10 +127,35 @@ pub(super) async fn datagram(proxy: &ReachableProxy<'_>, port: u16, cluster: &st
         received.map_err(|error| Reply::Failed(format!("can't send to local UDP port {port}: {error}")))?;
         return Ok(Reply::Reached("the backend replied to a datagram".to_owned()));
     }
-    Ok(match refusals {
-        Some(counter) if counter.has_risen().await => Reply::Closed("the backend refused the datagram".to_owned()),
-        _ => Reply::Inconclusive(
+    Ok(match refusals.has_risen().await {
+        Ok(true) => Reply::Closed("the backend refused the datagram".to_owned()),
+        Ok(false) => Reply::Inconclusive(
             "no reply came; a healthy server also ignores a datagram that it can't parse".to_owned(),
         ),
+        Err(why) => Reply::Inconclusive(format!(
+            "no reply came, and the agent can't read the proxy's statistics: {why}"
+        )),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::infra::admin_client::AdminAddress;
+
+    #[tokio::test]
+    async fn silent_connection_with_unreadable_statistics_is_reported_as_such() {
+        let folder = tempfile::tempdir().unwrap();
+        let proxy = ReachableProxy::Local {
+            admin: AdminAddress::Socket(folder.path().join("admin.sock")),
+            log: folder.path().join("envoy.log"),
+        };
+        let counter = Counter::for_connections(&proxy, "cluster.cart").await;
+        let (stream, _silent_peer) = tokio::io::duplex(64);
+
+        let Reply::Inconclusive(why) = connection(Box::new(stream), counter, Instant::now()).await else {
+            panic!("the probe has a result");
+        };
+        assert!(why.contains("can't read its statistics: can't connect to"), "{why}");
+    }
 }

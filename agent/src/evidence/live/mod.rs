@@ -131,7 +131,7 @@ async fn probe(
     let timed_out = |what: &str| Reply::Failed(format!("{what} within {} s", client.timeout.as_secs()));
     let connections = match &target.probe {
         LiveProbe::Datagram(cluster) => return forwarded::datagram(proxy, target.port, cluster).await,
-        LiveProbe::Connection(cluster) => forwarded::Counter::for_connections(proxy, cluster).await,
+        LiveProbe::Connection(cluster) => Some(forwarded::Counter::for_connections(proxy, cluster).await),
         LiveProbe::Request | LiveProbe::Handshake => None,
     };
 
@@ -155,24 +155,23 @@ async fn probe(
         (stream, progress.chain) = handshake?;
     }
 
-    match &target.probe {
-        LiveProbe::Request => {
-            let user_agent = unique_user_agent();
-            progress.marks.push(user_agent.clone());
-            progress.has_sent_request = true;
-            let response = http::exchange(stream, client.request, target.uses_http2, &user_agent, deadline).await?;
-            let response = response.ok_or_else(|| timed_out("no response"))?;
-            let certificate = progress.chain.as_ref().map(|chain| chain.certificate.clone());
-            Ok(Reply::Response(Response {
-                certificate,
-                ..response
-            }))
-        }
-        LiveProbe::Handshake => Ok(forwarded::after_handshake(stream).await),
-        LiveProbe::Connection(_) | LiveProbe::Datagram(_) => {
-            Ok(forwarded::connection(stream, connections, deadline).await)
-        }
+    if let Some(connections) = connections {
+        return Ok(forwarded::connection(stream, connections, deadline).await);
     }
+    if target.probe == LiveProbe::Handshake {
+        return Ok(forwarded::after_handshake(stream).await);
+    }
+
+    let user_agent = unique_user_agent();
+    progress.marks.push(user_agent.clone());
+    progress.has_sent_request = true;
+    let response = http::exchange(stream, client.request, target.uses_http2, &user_agent, deadline).await?;
+    let response = response.ok_or_else(|| timed_out("no response"))?;
+    let certificate = progress.chain.as_ref().map(|chain| chain.certificate.clone());
+    Ok(Reply::Response(Response {
+        certificate,
+        ..response
+    }))
 }
 
 /// A unique user agent, which identifies the request in the access log.
