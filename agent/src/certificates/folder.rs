@@ -1,11 +1,14 @@
 //! Stores the certificates of a control plane that runs on a host: one folder per holder, in Envoy Gateway's layout.
 
+use std::io::ErrorKind;
 use std::path::PathBuf;
+
+use anyhow::Context as _;
 
 use super::generate::{CertificateOwner, random_secret};
 use super::plan::ExistingCertificates;
 use crate::program::private_files::replace;
-use crate::tls::server_config::TlsFiles;
+use crate::tls::server_config::{TlsFiles, TlsFilesError};
 
 /// The folder of the secret for OIDC, and its file.
 const OIDC_FOLDER: &str = "envoy-oidc-hmac";
@@ -19,13 +22,26 @@ pub struct CertificateFolder {
 }
 
 impl CertificateFolder {
-    /// The existing certificates. Unreadable files count as missing.
-    pub fn read(&self) -> ExistingCertificates {
-        let read = |holder: CertificateOwner| Some((holder, TlsFiles::read(&self.path.join(holder.secret())).ok()?));
-        ExistingCertificates {
-            certificates: CertificateOwner::ALL.into_iter().filter_map(read).collect(),
-            oidc: self.path.join(OIDC_FOLDER).join(OIDC_FILE).exists(),
+    /// The existing certificates. One that lacks a file counts as missing.
+    ///
+    /// # Errors
+    /// When a file exists and can't be read.
+    pub fn read(&self) -> anyhow::Result<ExistingCertificates> {
+        let mut existing = ExistingCertificates::default();
+        for holder in CertificateOwner::ALL {
+            match TlsFiles::read(&self.path.join(holder.secret())) {
+                Ok(files) => {
+                    existing.certificates.insert(holder, files);
+                }
+                Err(TlsFilesError::Unreadable { file: _, cause }) if cause.kind() == ErrorKind::NotFound => {}
+                Err(error) => return Err(error.into()),
+            }
         }
+        let oidc = self.oidc_file();
+        existing.oidc = oidc
+            .try_exists()
+            .with_context(|| format!("can't read {}", oidc.display()))?;
+        Ok(existing)
     }
 
     /// Writes one certificate.
@@ -44,11 +60,31 @@ impl CertificateFolder {
         replace(&folder, "tls.crt", certificate)
     }
 
-    /// The secret for OIDC, if it exists.
-    pub fn read_oidc(&self) -> Option<Vec<u8>> {
-        std::fs::read(self.path.join(OIDC_FOLDER).join(OIDC_FILE))
-            .ok()
-            .filter(|key| !key.is_empty())
+    /// The secret for OIDC; `None` if its file is missing or empty.
+    ///
+    /// # Errors
+    /// When the file exists and can't be read.
+    pub fn read_oidc(&self) -> anyhow::Result<Option<Vec<u8>>> {
+        let file = self.oidc_file();
+        match std::fs::read(&file) {
+            Ok(key) if key.is_empty() => Ok(None),
+            Ok(key) => Ok(Some(key)),
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+            Err(error) => Err(error).with_context(|| format!("can't read {}", file.display())),
+        }
+    }
+
+    /// The secret for OIDC, which is generated first if there is none.
+    pub(super) fn read_or_generate_oidc(&self) -> anyhow::Result<Option<Vec<u8>>> {
+        if let Some(key) = self.read_oidc()? {
+            return Ok(Some(key));
+        }
+        self.write_oidc()?;
+        self.read_oidc()
+    }
+
+    fn oidc_file(&self) -> PathBuf {
+        self.path.join(OIDC_FOLDER).join(OIDC_FILE)
     }
 
     /// Makes the secret for OIDC.
@@ -70,25 +106,46 @@ mod tests {
     use crate::certificates::plan::plan;
 
     #[test]
+    fn unreadable_certificate_or_oidc_secret_is_an_error_and_not_missing() {
+        let directory = tempfile::tempdir().unwrap();
+        let folder = CertificateFolder {
+            path: directory.path().to_owned(),
+        };
+        // Even root can't read a link to itself.
+        for file in [folder.path.join("envoy/tls.crt"), folder.oidc_file()] {
+            std::fs::create_dir_all(file.parent().unwrap()).unwrap();
+            std::os::unix::fs::symlink(&file, &file).unwrap();
+        }
+
+        let error = folder.read().unwrap_err().to_string();
+        assert!(
+            error.contains("can't read") && error.contains("envoy/tls.crt"),
+            "{error}"
+        );
+        assert!(folder.read_or_generate_oidc().is_err());
+        assert!(folder.oidc_file().is_symlink(), "the secret was replaced");
+    }
+
+    #[test]
     fn certificates_round_trip_and_key_file_has_mode_0600() {
         let directory = tempfile::tempdir().unwrap();
         let folder = CertificateFolder {
             path: directory.path().join("certs"),
         };
-        assert_eq!(folder.read(), ExistingCertificates::default());
+        assert_eq!(folder.read().unwrap(), ExistingCertificates::default());
         let place = ControlPlaneLocation {
             namespace: "eg".into(),
             dns_domain: "cluster.local".into(),
             local: true,
         };
         let fresh = GeneratedCertificates::generate(&place, SystemTime::now()).unwrap();
-        let plan = plan(&folder.read(), &fresh, false, SystemTime::now());
+        let plan = plan(&folder.read().unwrap(), &fresh, false, SystemTime::now());
         for (holder, material) in &plan.steps[0].writes {
             folder.write(*holder, material).unwrap();
         }
         folder.write_oidc().unwrap();
-        assert_eq!(folder.read().certificates, plan.steps[0].writes);
-        assert!(folder.read().oidc);
+        assert_eq!(folder.read().unwrap().certificates, plan.steps[0].writes);
+        assert!(folder.read().unwrap().oidc);
         let key = std::fs::metadata(folder.path.join("envoy-gateway/tls.key")).unwrap();
         assert_eq!(key.permissions().mode() & 0o777, 0o600);
     }

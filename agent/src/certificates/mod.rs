@@ -124,15 +124,24 @@ fn print_line(line: &str) {
 /// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in
 /// the state directory.
 pub fn standalone_oidc_key(state: Option<&std::path::Path>) -> Option<Vec<u8>> {
-    let of_certgen = config_home_of(None, &ProcessEnvironment::of_process()).map(|home| CertificateFolder {
-        path: home.join("certs"),
-    });
-    of_certgen.ok().and_then(|folder| folder.read_oidc()).or_else(|| {
-        let own = CertificateFolder {
-            path: state?.to_owned(),
+    // Without a home directory, there is no key from `certgen`.
+    if let Ok(home) = config_home_of(None, &ProcessEnvironment::of_process()) {
+        let certgen_folder = CertificateFolder {
+            path: home.join("certs"),
         };
-        own.read_oidc()
-            .or_else(|| own.write_oidc().ok().and_then(|()| own.read_oidc()))
+        match certgen_folder.read_oidc() {
+            Ok(Some(key)) => return Some(key),
+            Ok(None) => {}
+            Err(error) => tracing::warn!("can't use the OIDC HMAC secret from `certgen --local`: {error:#}"),
+        }
+    }
+
+    let state_folder = CertificateFolder {
+        path: state?.to_owned(),
+    };
+    state_folder.read_or_generate_oidc().unwrap_or_else(|error| {
+        tracing::warn!("can't use the OIDC HMAC secret in the state directory: {error:#}");
+        None
     })
 }
 
@@ -151,7 +160,7 @@ impl CertificateStore {
     async fn read(&self) -> anyhow::Result<ExistingCertificates> {
         match self {
             Self::Cluster(cluster) => cluster.read().await,
-            Self::Folder(folder) => Ok(folder.read()),
+            Self::Folder(folder) => folder.read(),
         }
     }
 
