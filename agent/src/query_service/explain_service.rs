@@ -19,6 +19,7 @@ use gateway_shared::reports::extension_kind::{EXTENSION, parse_type_and_name};
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::concern::{self, ClusterSelection, EvidenceScope};
 use gateway_shared::reports::facts::evidence::LiveEvidence;
+use gateway_shared::reports::facts::requests::RequestScope;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::filter::{Filter, LabelTerm};
@@ -514,8 +515,8 @@ impl Agent for ExplainService {
             });
         }
         let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
-        let requests = match (&self.evidence.request_log, serde_json::from_slice(&requests_of)) {
-            (Some(log), Ok(scope)) => json(&log.read_after_flush(&scope).await.into_iter().collect::<Vec<_>>())?,
+        let requests = match (&self.evidence.request_log, request_scope(&requests_of)?) {
+            (Some(log), Some(scope)) => json(&log.read_after_flush(&scope).await.into_iter().collect::<Vec<_>>())?,
             _ => Vec::new(),
         };
         Ok(Response::new(ConnectedResponse {
@@ -628,6 +629,19 @@ async fn nameable_in_rows(
     suggestions::nameable(requester, &referenced).await
 }
 
+/// The scope for which another replica asks for recent requests; `None` if it asks for none.
+fn request_scope(json: &[u8]) -> Result<Option<RequestScope>, Status> {
+    if json.is_empty() {
+        return Ok(None);
+    }
+    match serde_json::from_slice(json) {
+        Ok(scope) => Ok(Some(scope)),
+        Err(error) => Err(Status::invalid_argument(format!(
+            "can't parse the scope of the requests: {error}"
+        ))),
+    }
+}
+
 /// The resource types with these URLs; all types if there are none.
 fn resource_types(type_urls: &[String]) -> Result<Vec<ResourceType>, Status> {
     if type_urls.is_empty() {
@@ -738,4 +752,23 @@ fn sources(loaded: &LoadedObjects) -> Sources {
 
 pub(super) fn json(value: &impl serde::Serialize) -> Result<Vec<u8>, Status> {
     serde_json::to_vec(value).map_err(|error| Status::internal(format!("can't serialize the response: {error}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unparsable_request_scope_is_an_error_and_an_empty_one_asks_for_nothing() {
+        let scope = RequestScope {
+            fleets: ["infra/edge".into()].into(),
+            routes: None,
+        };
+        assert_eq!(
+            request_scope(&json(&scope).unwrap()).unwrap().unwrap().fleets,
+            scope.fleets
+        );
+        assert!(request_scope(b"").unwrap().is_none());
+        assert!(request_scope(br#"{"fleets": 1}"#).is_err_and(|status| status.code() == tonic::Code::InvalidArgument));
+    }
 }
