@@ -114,10 +114,22 @@ impl Authenticator {
         Ok(caller)
     }
 
-    /// The agent's own identity; `None` without a service account token, or when the TokenReview fails.
-    pub async fn own_identity(&self) -> Option<Caller> {
-        let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await.ok()?;
-        self.by_token(token.trim()).await.ok()
+    /// The agent's own identity; `None` if it has no service account token.
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` when the token can't be read or verified.
+    pub async fn own_identity(&self) -> Result<Option<Caller>, Status> {
+        let unavailable =
+            |why: &str| Status::unavailable(format!("the agent can't verify its own service account token: {why}"));
+        let token = match tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await {
+            Ok(token) => token,
+            Err(error) if error.kind() == std::io::ErrorKind::NotFound => return Ok(None),
+            Err(error) => return Err(unavailable(&error.to_string())),
+        };
+        match self.by_token(token.trim()).await {
+            Ok(caller) => Ok(Some(caller)),
+            Err(status) => Err(unavailable(status.message())),
+        }
     }
 
     fn cached(&self, token: &str) -> Option<Caller> {

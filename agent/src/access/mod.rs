@@ -90,14 +90,17 @@ impl Access {
     }
 
     /// Whether `requester` is an agent of this control plane, that is, uses our service account.
-    pub async fn is_agent(&self, requester: &Requester) -> bool {
+    ///
+    /// # Errors
+    /// `UNAVAILABLE` when the agent can't verify its own identity.
+    pub async fn is_agent(&self, requester: &Requester) -> Result<bool, Status> {
         match (self, requester) {
-            (Self::Open { .. }, _) => true,
-            (Self::Checked { .. }, Requester::Anonymous { .. }) => false,
-            (Self::Checked { authenticator, .. }, Requester::Authenticated { caller, .. }) => authenticator
-                .own_identity()
-                .await
-                .is_some_and(|ourselves| ourselves.user == caller.user),
+            (Self::Open { .. }, _) => Ok(true),
+            (Self::Checked { .. }, Requester::Anonymous { .. }) => Ok(false),
+            (Self::Checked { authenticator, .. }, Requester::Authenticated { caller, .. }) => {
+                let agent = authenticator.own_identity().await?;
+                Ok(agent.is_some_and(|agent| agent.user == caller.user))
+            }
         }
     }
 }

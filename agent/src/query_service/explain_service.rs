@@ -502,7 +502,7 @@ impl Agent for ExplainService {
 
     async fn connected(&self, request: Request<ConnectedRequest>) -> Result<Response<ConnectedResponse>, Status> {
         let (requester, ConnectedRequest { requests_of }) = self.receive(request).await?;
-        if !self.access.is_agent(&requester).await {
+        if !self.access.is_agent(&requester).await? {
             return Err(Status::permission_denied(
                 "only agents of this control plane are allowed to query connected proxies",
             ));
