@@ -109,14 +109,18 @@ pub async fn load(cluster: &Cluster, namespace: &str) -> Result<Option<Vec<Insta
     let found = cluster
         .request(&format!("get Secret {NAME}"), api(cluster, namespace).get_opt(NAME))
         .await?;
-    let Some(ByteString(text)) = found.and_then(|secret| secret.data?.remove(KEY)) else {
+    let Some(secret) = found else {
         return Ok(None);
     };
+
     let unreadable = |why: String| {
         Failure::new(
             Exit::Undetermined,
             format!("the backup in Secret {namespace}/{NAME} can't be read: {why}"),
         )
+    };
+    let Some(ByteString(text)) = secret.data.unwrap_or_default().remove(KEY) else {
+        return Err(unreadable(format!("it has no key {KEY}")));
     };
     let contents: Vec<Value> = serde_json::from_slice(&text).map_err(|error| unreadable(error.to_string()))?;
     objects(contents).map(Some).map_err(unreadable)
@@ -221,5 +225,15 @@ mod tests {
             objects_to_back_up(&facts, &wanted[1..], &[]).is_empty(),
             "what is ours is nothing to go back to"
         );
+    }
+
+    #[tokio::test]
+    async fn backup_secret_without_its_key_is_unreadable_and_not_absent() {
+        let content = json!({ "metadata": { "name": NAME, "namespace": "gw" } });
+        let secret = InstallObject::new(InstallStep::Permissions, InstallKind::Secret, content);
+        let (cluster, _) = crate::installation::fake_cluster::cluster(vec![secret]);
+        let failure = load(&cluster, "gw").await.unwrap_err().to_string();
+        assert!(failure.ends_with("it has no key objects.json"), "{failure}");
+        assert_eq!(load(&cluster, "other").await.unwrap(), None);
     }
 }
