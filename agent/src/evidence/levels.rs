@@ -55,6 +55,7 @@ impl LogLevelOverrides {
         after: Duration,
     ) -> LevelResponses {
         let overrides = self.clone();
+        let fleet = Arc::clone(&selector.0);
         let task = self.tasks.spawn(async move {
             let (ir_key, proxy) = &selector;
             let (changed, unresponsive) = evidence.levels(&outcome, ir_key, selected_proxy(proxy), &levels).await;
@@ -64,7 +65,13 @@ impl LogLevelOverrides {
             }
             (changed, unresponsive)
         });
-        task.await.unwrap_or_default()
+        task.await.unwrap_or_else(|error| {
+            let failure = UnresponsiveProxy {
+                proxy: format!("the proxies of {fleet}"),
+                why: format!("internal error while setting the log level: {error}"),
+            };
+            (Vec::new(), vec![failure])
+        })
     }
 
     /// Schedules the revert for the proxies of `selector`, replacing any earlier schedule.
