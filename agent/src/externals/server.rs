@@ -62,6 +62,12 @@ fn report(served: std::io::Result<()>) {
     }
 }
 
+async fn open_with_length(path: PathBuf) -> std::io::Result<(tokio::fs::File, u64)> {
+    let file = tokio::fs::File::open(path).await?;
+    let length = file.metadata().await?.len();
+    Ok((file, length))
+}
+
 async fn module(State(store): State<ModuleStore>, Path(file): Path<String>) -> Response {
     let sha256 = file
         .strip_suffix(".wasm")
@@ -69,9 +75,8 @@ async fn module(State(store): State<ModuleStore>, Path(file): Path<String>) -> R
     let Some(sha256) = sha256 else {
         return StatusCode::NOT_FOUND.into_response();
     };
-    match tokio::fs::File::open(store.file(sha256)).await {
-        Ok(file) => {
-            let length = file.metadata().await.map(|metadata| metadata.len()).unwrap_or_default();
+    match open_with_length(store.file(sha256)).await {
+        Ok((file, length)) => {
             let headers = [
                 (header::CONTENT_TYPE, "application/wasm".to_owned()),
                 (header::CONTENT_LENGTH, length.to_string()),
