@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::pod::{self, PodProblem};
 use crate::cluster::Cluster;
-use crate::exit::Failure;
+use crate::exit::{Exit, Failure};
 use crate::installation::live;
 use crate::tunnel::is_ready;
 
@@ -91,8 +91,16 @@ pub(super) async fn diagnose(cluster: &Cluster, wanted: &ServicePort) -> Result<
 
 /// The spec of the Service `key`, if that exists.
 async fn service_spec(cluster: &Cluster, key: &ObjectKey) -> Result<Option<ServiceSpec>, Failure> {
-    let found = live::object(cluster, ObjectKind::Service, key).await?;
-    Ok(found.and_then(|found| read::<Service>(&found).ok()?.spec))
+    let Some(found) = live::object(cluster, ObjectKind::Service, key).await? else {
+        return Ok(None);
+    };
+    let service: Service = read(&found).map_err(|error| {
+        Failure::new(
+            Exit::Undetermined,
+            format!("the plugin can't parse Service {key}: {error}"),
+        )
+    })?;
+    Ok(service.spec)
 }
 
 /// `app=web,tier=front`.
@@ -128,11 +136,12 @@ async fn diagnose_missing_pods(
         Ok(None) => None,
         Err(failure) => Some(failure),
     };
-    if !ended_pods.is_empty() {
-        return unready_pods(key, &Vec::from_iter(ended_pods));
-    }
 
-    let mut diagnosis = unmatched_selector(key, selector);
+    let mut diagnosis = if ended_pods.is_empty() {
+        unmatched_selector(key, selector)
+    } else {
+        unready_pods(key, &Vec::from_iter(ended_pods))?
+    };
     if let Some(failure) = failure {
         let text = format!(
             "unknown whether one is scaled to zero, because {}",

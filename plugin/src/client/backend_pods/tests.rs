@@ -281,3 +281,25 @@ async fn unavailable_service_keeps_its_cause_and_gets_the_pod_as_evidence() {
     );
     assert_eq!(found.fix.len(), 2);
 }
+
+#[tokio::test]
+async fn forbidden_workloads_are_named_beside_a_pod_that_has_ended() {
+    let found = of_rule(Scene {
+        deployments: None,
+        ..scene(vec![pod("a", json!({"phase": "Succeeded"}))])
+    })
+    .await;
+    assert!(found.cause.starts_with("pod a has ended"), "{found:?}");
+    let why = "you may not list deployments in namespace shop";
+    assert!(found.evidence[0].text.ends_with(why), "{found:?}");
+}
+
+#[tokio::test]
+async fn service_that_cannot_be_parsed_is_named_in_the_finding() {
+    let found = of_rule(Scene {
+        target_port: json!(["http"]),
+        ..scene(Vec::new())
+    })
+    .await;
+    assert!(found.cause.contains("can't parse Service shop/web"), "{found:?}");
+}
