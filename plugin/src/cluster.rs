@@ -46,24 +46,23 @@ impl Cluster {
     /// # Errors
     /// When there is no kubeconfig, or it can't be used.
     pub async fn connect(connection: &ConnectionFlags) -> Result<Self, Failure> {
-        let mut config = configuration(connection, &KubeconfigLocations::of_process()).await?;
+        let mut config = configuration(connection, &KubeconfigLocations::from_environment()).await?;
         let plugin = credentials::resolve(&mut config.auth_info)?;
-        let mut once = config.clone();
-        once.default_retry = false;
-        let (client, without_retries) = (client(config.clone(), plugin.clone())?, client(once, plugin)?);
-        let ConnectionFlags {
-            request_timeout,
-            agent_token,
-            ..
-        } = connection;
-        let namespace = config.default_namespace.clone();
-        let request_timeout = (!request_timeout.is_zero()).then_some(*request_timeout);
+
+        let mut config_without_retries = config.clone();
+        config_without_retries.default_retry = false;
+
+        let request_timeout = if connection.request_timeout.is_zero() {
+            None
+        } else {
+            Some(connection.request_timeout)
+        };
         Ok(Self {
-            client,
-            without_retries,
-            agent_token: agent_token.clone(),
+            client: build_client(config.clone(), plugin.clone())?,
+            without_retries: build_client(config_without_retries, plugin)?,
+            agent_token: connection.agent_token.clone(),
+            namespace: config.default_namespace.clone(),
             config,
-            namespace,
             request_timeout,
         })
     }
@@ -120,29 +119,41 @@ impl Cluster {
 }
 
 /// A client that takes its token from `plugin`, if there is one, and otherwise its credentials from `config`.
-fn client(mut config: Config, plugin: Option<ExecConfig>) -> Result<Client, Failure> {
+fn build_client(mut config: Config, plugin: Option<ExecConfig>) -> Result<Client, Failure> {
     if plugin.is_some() {
         config.auth_info.token = None;
     }
     let authorize = MapRequestLayer::new(move |mut request: Request<Body>| {
-        let token = plugin
-            .as_ref()
-            .and_then(|plugin| credentials::current(plugin).ok()?.token);
-        if let Some(mut value) = token.and_then(|token| HeaderValue::from_str(&format!("Bearer {token}")).ok()) {
-            value.set_sensitive(true);
-            request.headers_mut().insert(AUTHORIZATION, value);
+        if let Some(plugin) = &plugin
+            && let Some(header) = authorization_header(plugin)
+        {
+            request.headers_mut().insert(AUTHORIZATION, header);
         }
         request
     });
-    let builder = ClientBuilder::try_from(config).map_err(|error| match error_chain(&error) {
-        why if why.contains("UnsupportedCertVersion") => {
-            unusable("its client certificate is an X.509 version 1 certificate, and only version 3 is supported")
-                .hint("use a token instead: --token \"$(kubectl create token SERVICE_ACCOUNT)\"")
-                .hint("or have a new certificate issued through a CertificateSigningRequest")
-        }
-        why => unusable(&why),
-    })?;
+
+    let builder = ClientBuilder::try_from(config).map_err(|error| client_build_error(&error))?;
     Ok(builder.with_layer(&authorize).build())
+}
+
+/// The `Authorization` header with the current token of a credential plugin.
+fn authorization_header(plugin: &ExecConfig) -> Option<HeaderValue> {
+    let token = credentials::current(plugin).ok()?.token?;
+    // The API server couldn't accept a token that isn't valid in a header either.
+    let mut header = HeaderValue::from_str(&format!("Bearer {token}")).ok()?;
+    header.set_sensitive(true);
+    Some(header)
+}
+
+/// The failure for a configuration that kube can't build a client from.
+fn client_build_error(error: &kube::Error) -> Failure {
+    let why = error_chain(error);
+    if !why.contains("UnsupportedCertVersion") {
+        return unusable(&why);
+    }
+    unusable("its client certificate is an X.509 version 1 certificate, and only version 3 is supported")
+        .hint("use a token instead: --token \"$(kubectl create token SERVICE_ACCOUNT)\"")
+        .hint("or have a new certificate issued through a CertificateSigningRequest")
 }
 
 /// The proxy that `HTTPS_PROXY`, `HTTP_PROXY` and `NO_PROXY` select for `url`.
@@ -167,7 +178,7 @@ pub fn proxy_for(url: &Uri) -> Result<Option<Uri>, Failure> {
 
 /// Whether a cluster is configured: by flags, by a kubeconfig in a default location, or by running in a pod.
 pub fn is_configured(connection: &ConnectionFlags) -> bool {
-    connection.names_a_cluster() || KubeconfigLocations::of_process().has_any()
+    connection.names_a_cluster() || KubeconfigLocations::from_environment().has_any()
 }
 
 /// Runs `work`, which talks to a cluster, on a new runtime.
@@ -237,7 +248,7 @@ struct KubeconfigLocations {
 }
 
 impl KubeconfigLocations {
-    fn of_process() -> Self {
+    fn from_environment() -> Self {
         let home = std::env::home_dir().map(|home| home.join(".kube").join("config"));
         Self {
             variable: std::env::var_os("KUBECONFIG").filter(|list| !list.is_empty()),
@@ -259,7 +270,7 @@ impl KubeconfigLocations {
     }
 }
 
-/// The configuration of the client.
+/// The configuration of the client: that of the kubeconfig or of the pod, with the flags applied.
 async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocations) -> Result<Config, Failure> {
     let ConnectionFlags {
         kubeconfig,
@@ -272,84 +283,96 @@ async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocation
         as_group,
         request_timeout: _,
     } = connection;
-    let files = kubeconfig
-        .as_ref()
-        .map_or_else(|| places.files(), |path| vec![path.clone()]);
-    let mut config = if files.is_empty() {
-        if !places.in_pod {
-            return Err(no_kubeconfig_error(places));
-        }
-        Config::incluster().map_err(|error| unusable(&error.to_string()))?
-    } else {
-        let read = read(&files)?;
+
+    let files = match kubeconfig {
+        Some(path) => vec![path.clone()],
+        None => places.files(),
+    };
+    let mut config = if !files.is_empty() {
         let options = KubeConfigOptions {
             context: context.clone(),
             cluster: cluster.clone(),
             user: user.clone(),
         };
-        let known: Vec<String> = read.contexts.iter().map(|context| context.name.clone()).collect();
-        let named = proxy_url(&read, &options);
-        let mut config = Config::from_custom_kubeconfig(read, &options)
-            .await
-            .map_err(|error| kubeconfig_error(&error, &known))?;
-        // kube matches `NO_PROXY` against the proxy's URL instead of the server's.
-        config.proxy_url = match named {
-            Some(url) => Some(
-                url.parse()
-                    .map_err(|error| unusable(&format!("proxy-url is not a URL: {error}")))?,
-            ),
-            None => proxy_for(&config.cluster_url)?,
-        };
-        config
+        configuration_from_files(&files, &options).await?
+    } else if places.in_pod {
+        Config::incluster().map_err(|error| unusable(&error.to_string()))?
+    } else {
+        return Err(no_kubeconfig_error(places));
     };
+
     if let Some(token) = token {
-        let AuthInfo {
-            impersonate,
-            impersonate_groups,
-            ..
-        } = config.auth_info;
-        config.auth_info = AuthInfo::default();
-        config.auth_info.token = Some(token.clone().into());
-        (config.auth_info.impersonate, config.auth_info.impersonate_groups) = (impersonate, impersonate_groups);
+        replace_credentials(&mut config.auth_info, token);
     }
     if let Some(as_user) = as_user {
         config.auth_info.impersonate = Some(as_user.clone());
-        config.auth_info.impersonate_groups = (!as_group.is_empty()).then(|| as_group.clone());
+        config.auth_info.impersonate_groups = if as_group.is_empty() {
+            None
+        } else {
+            Some(as_group.clone())
+        };
     }
     config.connect_timeout = Some(CONNECT_TIMEOUT);
     Ok(config)
 }
 
+/// The configuration that `options` select in the kubeconfig `files`.
+async fn configuration_from_files(files: &[PathBuf], options: &KubeConfigOptions) -> Result<Config, Failure> {
+    let kubeconfig = read_and_merge(files)?;
+    let context_names: Vec<String> = kubeconfig.contexts.iter().map(|context| context.name.clone()).collect();
+    let configured_proxy = proxy_url(&kubeconfig, options);
+    let mut config = Config::from_custom_kubeconfig(kubeconfig, options)
+        .await
+        .map_err(|error| kubeconfig_error(&error, &context_names))?;
+
+    // The proxy is chosen here, because kube matches `NO_PROXY` against the proxy's URL instead of the server's.
+    config.proxy_url = match configured_proxy {
+        Some(url) => {
+            let url = url.parse::<Uri>();
+            Some(url.map_err(|error| unusable(&format!("proxy-url is not a URL: {error}")))?)
+        }
+        None => proxy_for(&config.cluster_url)?,
+    };
+    Ok(config)
+}
+
+/// Replaces all credentials of `user` with `token`. Its impersonation settings are kept.
+fn replace_credentials(user: &mut AuthInfo, token: &str) {
+    let replaced = std::mem::take(user);
+    user.token = Some(token.to_owned().into());
+    user.impersonate = replaced.impersonate;
+    user.impersonate_groups = replaced.impersonate_groups;
+}
+
 /// The `proxy-url` of the cluster that `options` select.
 fn proxy_url(kubeconfig: &Kubeconfig, options: &KubeConfigOptions) -> Option<String> {
-    let of_context = || {
-        let name = options.context.as_ref().or(kubeconfig.current_context.as_ref())?;
-        Some(
-            &kubeconfig
-                .contexts
-                .iter()
-                .find(|context| context.name == *name)?
-                .context
-                .as_ref()?
-                .cluster,
-        )
-    };
-    let name = options.cluster.as_ref().or_else(of_context)?;
-    let cluster = kubeconfig
-        .clusters
+    let name = selected_cluster_name(kubeconfig, options)?;
+    let entry = kubeconfig.clusters.iter().find(|cluster| cluster.name == name)?;
+    let url = entry.cluster.as_ref()?.proxy_url.clone();
+    url.filter(|url| !url.is_empty())
+}
+
+/// The cluster that `--cluster` names, or else that of the selected context.
+fn selected_cluster_name<'a>(kubeconfig: &'a Kubeconfig, options: &'a KubeConfigOptions) -> Option<&'a str> {
+    if let Some(name) = &options.cluster {
+        return Some(name);
+    }
+    let context_name = options.context.as_ref().or(kubeconfig.current_context.as_ref())?;
+    let entry = kubeconfig
+        .contexts
         .iter()
-        .find(|cluster| cluster.name == *name)?
-        .cluster
-        .as_ref()?;
-    cluster.proxy_url.clone().filter(|url| !url.is_empty())
+        .find(|context| context.name == *context_name)?;
+    Some(&entry.context.as_ref()?.cluster)
 }
 
 /// Merges the files into one kubeconfig. The first file to set a value wins.
-fn read(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
-    files.iter().try_fold(Kubeconfig::default(), |merged, path| {
+fn read_and_merge(files: &[PathBuf]) -> Result<Kubeconfig, Failure> {
+    let mut merged = Kubeconfig::default();
+    for path in files {
         let next = Kubeconfig::read_from(path).map_err(|error| unreadable(path, &error))?;
-        merged.merge(next).map_err(|error| unreadable(path, &error))
-    })
+        merged = merged.merge(next).map_err(|error| unreadable(path, &error))?;
+    }
+    Ok(merged)
 }
 
 fn unreadable(path: &Path, error: &KubeconfigError) -> Failure {
@@ -377,17 +400,18 @@ fn no_kubeconfig_error(places: &KubeconfigLocations) -> Failure {
         .hint("or read manifests without a cluster: -f manifests/")
 }
 
-fn kubeconfig_error(error: &KubeconfigError, known: &[String]) -> Failure {
-    let contexts = || match known {
-        [] => "the kubeconfig has no contexts".to_owned(),
-        known => format!("available contexts: {}", known.join(", ")),
+fn kubeconfig_error(error: &KubeconfigError, context_names: &[String]) -> Failure {
+    let available_contexts = if context_names.is_empty() {
+        "the kubeconfig has no contexts".to_owned()
+    } else {
+        format!("available contexts: {}", context_names.join(", "))
     };
     match error {
         KubeconfigError::CurrentContextNotSet => Failure::usage("the kubeconfig has no current context")
-            .hint(contexts())
+            .hint(available_contexts)
             .hint("choose: --context"),
         KubeconfigError::LoadContext(name) => {
-            Failure::usage(format!("the kubeconfig has no context `{name}`")).hint(contexts())
+            Failure::usage(format!("the kubeconfig has no context `{name}`")).hint(available_contexts)
         }
         KubeconfigError::LoadClusterOfContext(name) => {
             Failure::usage(format!("the kubeconfig has no cluster `{name}`"))

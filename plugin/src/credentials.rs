@@ -19,8 +19,14 @@ use crate::exit::{Exit, Failure};
 /// Credentials are used at least this long, whatever expiry they name.
 const SHORTEST_USE: Duration = Duration::from_secs(10);
 
-/// The credentials of each plugin that has run, with the time to renew them at.
-static CACHE: Mutex<BTreeMap<String, (Credentials, Option<SystemTime>)>> = Mutex::new(BTreeMap::new());
+/// The credentials of each plugin that has run, by [`cache_key`].
+static CACHE: Mutex<BTreeMap<String, CachedCredentials>> = Mutex::new(BTreeMap::new());
+
+struct CachedCredentials {
+    credentials: Credentials,
+    /// When the plugin has to run again; `None` if the credentials don't expire.
+    renew_at: Option<SystemTime>,
+}
 
 /// The `status` of an ExecCredential.
 #[derive(Clone, Deserialize)]
@@ -35,11 +41,15 @@ pub(crate) struct Credentials {
 /// Replaces the exec plugin of `user` with its credentials. Returns the plugin if they are a token, which may have to be
 /// renewed.
 pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure> {
-    let has_other =
-        user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some() || user.username.is_some();
-    let Some(plugin) = user.exec.take().filter(|_| !has_other) else {
+    let Some(plugin) = user.exec.take() else {
         return Ok(None);
     };
+    let has_other_credentials =
+        user.token.is_some() || user.token_file.is_some() || user.auth_provider.is_some() || user.username.is_some();
+    if has_other_credentials {
+        return Ok(None);
+    }
+
     let Credentials {
         token,
         client_certificate_data,
@@ -47,7 +57,8 @@ pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure
         expiration_timestamp: _,
     } = current(&plugin)?;
     if let (Some(certificate), Some(key)) = (client_certificate_data, client_key_data) {
-        (user.client_certificate, user.client_key) = (None, None);
+        user.client_certificate = None;
+        user.client_key = None;
         user.client_certificate_data = Some(STANDARD.encode(certificate));
         user.client_key_data = Some(STANDARD.encode(key).into());
     }
@@ -57,63 +68,86 @@ pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure
 
 /// The plugin's cached credentials, or new ones if those have expired.
 pub(crate) fn current(plugin: &ExecConfig) -> Result<Credentials, Failure> {
-    let key = json!([plugin, plugin.cluster]).to_string();
+    let key = cache_key(plugin);
     let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some((credentials, _)) = cache
-        .get(&key)
-        .filter(|(_, end)| end.is_none_or(|end| SystemTime::now() < end))
+    if let Some(cached) = cache.get(&key)
+        && cached.renew_at.is_none_or(|renew_at| SystemTime::now() < renew_at)
     {
-        return Ok(credentials.clone());
+        return Ok(cached.credentials.clone());
     }
-    let credentials = run(plugin).map_err(|why| {
-        let command = plugin.command.as_deref().unwrap_or_default();
-        let failure = Failure::new(
-            Exit::BadInput,
-            format!("the kubeconfig's credential plugin `{command}` {why}"),
-        );
-        plugin
-            .install_hint
-            .iter()
-            .fold(failure, |failure, hint| failure.hint(hint.trim()))
-    })?;
-    let end = credentials.expiration_timestamp.as_ref().map(|Time(time)| {
-        let named = UNIX_EPOCH + Duration::from_secs(time.as_second().try_into().unwrap_or_default());
-        named.max(SystemTime::now() + SHORTEST_USE)
-    });
-    cache.insert(key, (credentials.clone(), end));
+
+    let credentials = run(plugin).map_err(|why| plugin_error(plugin, &why))?;
+    let cached = CachedCredentials {
+        credentials: credentials.clone(),
+        renew_at: credentials.expiration_timestamp.as_ref().map(renewal_time),
+    };
+    cache.insert(key, cached);
     Ok(credentials)
 }
 
+/// Identifies a plugin together with its arguments and its cluster.
+fn cache_key(plugin: &ExecConfig) -> String {
+    json!([plugin, plugin.cluster]).to_string()
+}
+
+/// When to renew credentials that expire at `expiry`.
+fn renewal_time(Time(expiry): &Time) -> SystemTime {
+    // A time before 1970 has passed, like 0.
+    let seconds = u64::try_from(expiry.as_second()).unwrap_or_default();
+    let expiry = UNIX_EPOCH + Duration::from_secs(seconds);
+    expiry.max(SystemTime::now() + SHORTEST_USE)
+}
+
+fn plugin_error(plugin: &ExecConfig, why: &str) -> Failure {
+    let command = plugin.command.as_deref().unwrap_or_default();
+    let message = format!("the kubeconfig's credential plugin `{command}` {why}");
+    let failure = Failure::new(Exit::BadInput, message);
+    match &plugin.install_hint {
+        Some(hint) => failure.hint(hint.trim()),
+        None => failure,
+    }
+}
+
+/// Runs the plugin, and reads the credentials that it prints.
 fn run(plugin: &ExecConfig) -> Result<Credentials, String> {
     #[derive(Deserialize)]
     struct ExecCredential {
         status: Credentials,
     }
-    let interactive = plugin.interactive_mode != Some(ExecInteractiveMode::Never) && std::io::stdin().is_terminal();
-    let spec = match plugin.cluster.as_ref().filter(|_| plugin.provide_cluster_info) {
-        Some(cluster) => json!({"interactive": interactive, "cluster": cluster}),
-        None => json!({"interactive": interactive}),
-    };
-    let info = json!({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec});
-    let output = Command::new(plugin.command.as_deref().unwrap_or_default())
-        .args(plugin.args.iter().flatten())
-        .envs(
-            plugin
-                .env
-                .iter()
-                .flatten()
-                .filter_map(|variable| variable.get("name").zip(variable.get("value"))),
-        )
-        .env("KUBERNETES_EXEC_INFO", info.to_string())
-        .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
-        .stderr(Stdio::inherit())
+
+    let output = plugin_command(plugin)
         .output()
         .map_err(|error| format!("can't be started: {error}"))?;
     if !output.status.success() {
         return Err(format!("failed with {}", output.status));
     }
-    // The parser's message could quote a secret.
-    let read = gateway_shared::yaml::file::<ExecCredential>(&String::from_utf8_lossy(&output.stdout));
-    read.map(|credential| credential.status)
-        .map_err(|_| "printed no valid ExecCredential".to_owned())
+
+    match gateway_shared::yaml::file::<ExecCredential>(&String::from_utf8_lossy(&output.stdout)) {
+        Ok(credential) => Ok(credential.status),
+        // The parser's message could quote a secret.
+        Err(_) => Err("printed no valid ExecCredential".to_owned()),
+    }
+}
+
+/// The command that runs the plugin, with the arguments and the environment that kubectl gives it.
+fn plugin_command(plugin: &ExecConfig) -> Command {
+    let interactive = plugin.interactive_mode != Some(ExecInteractiveMode::Never) && std::io::stdin().is_terminal();
+    let spec = match &plugin.cluster {
+        Some(cluster) if plugin.provide_cluster_info => json!({"interactive": interactive, "cluster": cluster}),
+        _ => json!({"interactive": interactive}),
+    };
+    let info = json!({"apiVersion": plugin.api_version, "kind": "ExecCredential", "spec": spec});
+
+    let mut command = Command::new(plugin.command.as_deref().unwrap_or_default());
+    command.args(plugin.args.iter().flatten());
+    for variable in plugin.env.iter().flatten() {
+        if let (Some(name), Some(value)) = (variable.get("name"), variable.get("value")) {
+            command.env(name, value);
+        }
+    }
+    command
+        .env("KUBERNETES_EXEC_INFO", info.to_string())
+        .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
+        .stderr(Stdio::inherit());
+    command
 }

@@ -9,7 +9,7 @@
 
 use std::convert::Infallible;
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::Mutex;
+use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -38,7 +38,7 @@ const PAGES: &str = "/dashboard";
 /// The maximum size of a forwarded form, in bytes.
 const FORM_LIMIT: usize = 64 << 10;
 
-/// The header in which a browser reports who initiated a request. It must be the user, or one of these pages.
+/// The header in which a browser reports what initiated a request. It must be the user, or one of these pages.
 const SEC_FETCH_SITE: HeaderName = HeaderName::from_static("sec-fetch-site");
 
 /// A reverse proxy from one browser to one agent.
@@ -60,37 +60,42 @@ impl<'a> DashboardProxy<'a> {
     /// # Errors
     /// When the port is taken, or the agent can't be reached or has no dashboard.
     pub async fn open(client: &'a QueryClient<'a>, port: u16) -> Result<Self, Failure> {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port)).await;
-        let taken = |error| {
+        let listen_error = |error| {
             Failure::new(Exit::Undetermined, format!("can't listen on port {port}: {error}"))
                 .hint("choose another port, or omit --port to use a free one")
         };
-        let listener = listener.map_err(taken)?;
-        let port = listener.local_addr().map_err(taken)?.port();
-        let one_time_token = Mutex::new(Some(secret()?));
+        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, port))
+            .await
+            .map_err(listen_error)?;
+        let port = listener.local_addr().map_err(listen_error)?.port();
+
         let proxy = Self {
             client,
             listener,
             port,
             secret: secret()?,
-            one_time_token,
+            one_time_token: Mutex::new(Some(secret()?)),
             agent: Mutex::new(None),
         };
-        let first = Request::get(format!("{PAGES}/style.css"))
-            .body(Body::empty())
-            .map_err(request_build_error)?;
-        let response = proxy.forward(&first.into_parts().0, &[]).await?;
-        if response
-            .headers()
-            .get(CONTENT_TYPE)
-            .is_none_or(|kind| kind != "text/css")
-        {
-            return Err(
-                Failure::new(Exit::Undetermined, format!("{} has no dashboard", client.location()))
-                    .hint("the agent may be older than the plugin: check with `kubectl gateway version`"),
-            );
-        }
+        proxy.require_dashboard().await?;
         Ok(proxy)
+    }
+
+    /// Fails unless the agent serves the dashboard's style sheet.
+    async fn require_dashboard(&self) -> Result<(), Failure> {
+        let request = Request::get(format!("{PAGES}/style.css"))
+            .body(())
+            .map_err(request_build_error)?;
+        let (head, ()) = request.into_parts();
+        let response = self.forward(&head, &[]).await?;
+
+        let content_type = response.headers().get(CONTENT_TYPE);
+        if content_type.is_some_and(|content_type| content_type == "text/css") {
+            return Ok(());
+        }
+        let message = format!("{} has no dashboard", self.client.location());
+        Err(Failure::new(Exit::Undetermined, message)
+            .hint("the agent may be older than the plugin: check with `kubectl gateway version`"))
     }
 
     /// The address of the first page.
@@ -100,14 +105,8 @@ impl<'a> DashboardProxy<'a> {
 
     /// A one-time URL that redirects to the first page.
     pub fn one_time_address(&self) -> String {
-        let once = self
-            .one_time_token
-            .lock()
-            .map(|once| once.clone())
-            .ok()
-            .flatten()
-            .unwrap_or_default();
-        format!("http://127.0.0.1:{}/{once}", self.port)
+        let token = lock(&self.one_time_token).clone().unwrap_or_default();
+        format!("http://127.0.0.1:{}/{token}", self.port)
     }
 
     /// Serves the browser until the process ends.
@@ -116,41 +115,59 @@ impl<'a> DashboardProxy<'a> {
     /// Never: failed connections are ignored.
     pub async fn serve(&self) -> CommandResult {
         let connections = futures::stream::unfold((), |()| async { Some((self.listener.accept().await, ())) });
-        let serve = |accepted: std::io::Result<(TcpStream, SocketAddr)>| async move {
-            let Ok((stream, _)) = accepted else { return };
-            let service = service_fn(|request| async move { Ok::<_, Infallible>(self.handle(request).await) });
-            // A dropped connection is for the browser to handle.
-            let _ = http1::Builder::new()
-                .serve_connection(TokioIo::new(stream), service)
-                .await;
-        };
-        connections.for_each_concurrent(None, serve).await;
+        connections
+            .for_each_concurrent(None, |accepted| self.serve_connection(accepted))
+            .await;
         Ok(Exit::Success)
     }
 
+    /// Serves one connection. If it fails, the browser shows the error or connects again.
+    async fn serve_connection(&self, accepted: std::io::Result<(TcpStream, SocketAddr)>) {
+        let Ok((stream, _)) = accepted else { return };
+        let service = service_fn(|request| async move { Ok::<_, Infallible>(self.handle(request).await) });
+        let _ = http1::Builder::new()
+            .serve_connection(TokioIo::new(stream), service)
+            .await;
+    }
+
+    /// Checks that a request comes from the user's browser, and then forwards it.
     async fn handle(&self, request: Request<Incoming>) -> Response<Body> {
-        let (mut head, body) = request.into_parts();
+        let (head, body) = request.into_parts();
         if !has_loopback_host(&head.headers) || !is_same_origin(&head.headers) {
             return text_response(StatusCode::FORBIDDEN, "Cross-site requests are not allowed.");
         }
+
         let path = head.uri.path().trim_start_matches('/').to_owned();
         let (key, page) = path.split_once('/').unwrap_or((&path, ""));
-        if self
-            .one_time_token
-            .lock()
-            .is_ok_and(|mut once| once.take_if(|once| constant_time_eq(once, key)).is_some())
-        {
-            let mut response = text_response(StatusCode::SEE_OTHER, "");
-            if let Ok(to) = HeaderValue::from_str(&format!("/{}/", self.secret)) {
-                response.headers_mut().insert(LOCATION, to);
-            }
-            return response;
+        if self.redeem_one_time_token(key) {
+            return self.redirect_to_first_page();
         }
         if !constant_time_eq(&self.secret, key) {
             let words = "This URL is invalid or has expired: its command has exited, or it was a one-time URL.\nUse the URL \
                  that `kubectl gateway dashboard` prints.";
             return text_response(StatusCode::FORBIDDEN, words);
         }
+
+        self.serve_page(page, head, body).await
+    }
+
+    /// Whether `key` is the one-time token. If so, the token is used up.
+    fn redeem_one_time_token(&self, key: &str) -> bool {
+        let redeemed = lock(&self.one_time_token).take_if(|token| constant_time_eq(token, key));
+        redeemed.is_some()
+    }
+
+    fn redirect_to_first_page(&self) -> Response<Body> {
+        let mut response = text_response(StatusCode::SEE_OTHER, "");
+        // The secret is in Base64, which is always valid in a header.
+        if let Ok(location) = HeaderValue::from_str(&format!("/{}/", self.secret)) {
+            response.headers_mut().insert(LOCATION, location);
+        }
+        response
+    }
+
+    /// Answers an authenticated request with the agent's `page`.
+    async fn serve_page(&self, page: &str, mut head: Parts, body: Incoming) -> Response<Body> {
         if ![Method::GET, Method::HEAD, Method::POST].contains(&head.method) {
             return text_response(StatusCode::METHOD_NOT_ALLOWED, "The dashboard is read-only.");
         }
@@ -162,6 +179,7 @@ impl<'a> DashboardProxy<'a> {
             return text_response(StatusCode::PAYLOAD_TOO_LARGE, "The request body is too large.");
         };
         head.uri = uri;
+
         match self.forward(&head, &form.to_bytes()).await {
             Ok(response) => response,
             Err(Failure::Message { message, .. }) => text_response(StatusCode::BAD_GATEWAY, &message),
@@ -171,28 +189,29 @@ impl<'a> DashboardProxy<'a> {
 
     /// Requests a page from the agent, reconnecting if the last connection has closed or its credentials have expired.
     async fn forward(&self, head: &Parts, form: &[u8]) -> Result<Response<Body>, Failure> {
-        let known = self.agent.lock().ok().and_then(|known| known.clone());
-        if let Some((channel, identity)) = known
+        let last_connection = lock(&self.agent).clone();
+        if let Some((channel, identity)) = last_connection
             && let Ok(response) = channel.oneshot(upstream_request(head, &identity, form)?).await
             && response.status() != StatusCode::UNAUTHORIZED
         {
             return Ok(response);
         }
+
         let (channel, identity) = self.client.agent()?.channel().await?;
         let identity = identity.into_headers();
-        if let Ok(mut known) = self.agent.lock() {
-            *known = Some((channel.clone(), identity.clone()));
-        }
-        channel
-            .oneshot(upstream_request(head, &identity, form)?)
-            .await
-            .map_err(|error| {
-                Failure::new(
-                    Exit::Undetermined,
-                    format!("{} doesn't respond: {}", self.client.location(), error_chain(&error)),
-                )
-            })
+        *lock(&self.agent) = Some((channel.clone(), identity.clone()));
+
+        let response = channel.oneshot(upstream_request(head, &identity, form)?).await;
+        response.map_err(|error| {
+            let message = format!("{} doesn't respond: {}", self.client.location(), error_chain(&error));
+            Failure::new(Exit::Undetermined, message)
+        })
     }
+}
+
+/// Locks `mutex`. Its value is only ever replaced as a whole, so it is intact even after a panic.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The request to the agent: only the browser's method, URI and form, plus the user's credentials.
@@ -219,10 +238,9 @@ fn request_build_error(error: hyper::http::Error) -> Failure {
 
 /// Whether `Host` is a loopback name, rather than another name that resolves to this machine (DNS rebinding).
 fn has_loopback_host(headers: &HeaderMap) -> bool {
-    let host = headers
-        .get(HOST)
-        .and_then(|host| host.to_str().ok())
-        .unwrap_or_default();
+    let Some(Ok(host)) = headers.get(HOST).map(HeaderValue::to_str) else {
+        return false;
+    };
     let name = host.rsplit_once(':').map_or(host, |(name, _)| name);
     ["127.0.0.1", "localhost"].contains(&name)
 }
@@ -236,7 +254,14 @@ fn is_same_origin(headers: &HeaderMap) -> bool {
 
 /// Compares two secrets in constant time.
 fn constant_time_eq(secret: &str, given: &str) -> bool {
-    secret.len() == given.len() && secret.bytes().zip(given.bytes()).fold(0, |all, (a, b)| all | (a ^ b)) == 0
+    if secret.len() != given.len() {
+        return false;
+    }
+    let mut differing_bits = 0;
+    for (secret_byte, given_byte) in secret.bytes().zip(given.bytes()) {
+        differing_bits |= secret_byte ^ given_byte;
+    }
+    differing_bits == 0
 }
 
 /// A random token.

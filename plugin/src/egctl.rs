@@ -30,53 +30,77 @@ const fn flag(long: &'static str, short: Option<char>, has_value: bool, ours: Op
     }
 }
 
-/// The commands below `egctl experimental`: their name, ours, and their flags.
-const COMMANDS: &[(&str, &str, &[Flag])] = &[
-    (
-        "status",
-        "status",
-        &[
+impl Flag {
+    /// Whether `word` is the long or the short name of this flag.
+    fn has_name(&self, word: &str) -> bool {
+        let is_long_name = word.strip_prefix("--") == Some(self.long);
+        let is_short_name = self.short.is_some_and(|short| word == format!("-{short}"));
+        is_long_name || is_short_name
+    }
+}
+
+/// An `egctl` command that has an equivalent here.
+struct Command {
+    egctl_name: &'static str,
+    our_name: &'static str,
+    flags: &'static [Flag],
+}
+
+/// The commands below `egctl experimental`.
+const EXPERIMENTAL_COMMANDS: &[Command] = &[
+    Command {
+        egctl_name: "status",
+        our_name: "status",
+        flags: &[
             flag("quiet", Some('q'), false, None),
             flag("verbose", Some('v'), false, Some("--output=wide")),
         ],
-    ),
-    (
-        "translate",
-        "translate",
-        &[
+    },
+    Command {
+        egctl_name: "translate",
+        our_name: "translate",
+        flags: &[
             flag("file", Some('f'), true, Some("--filename")),
             flag("namespace", Some('n'), true, None),
             flag("add-missing-resources", None, false, None),
             flag("dns-domain", None, true, None),
         ],
-    ),
-    (
-        "collect",
-        "bundle",
-        &[
+    },
+    Command {
+        egctl_name: "collect",
+        our_name: "bundle",
+        flags: &[
             flag("envoy-system-namespace", None, true, Some("--control-plane-namespace")),
             flag("envoy-proxy-namespaces", None, true, None),
             flag("sds", None, false, None),
         ],
-    ),
-    (
-        "validate",
-        "analyze",
-        &[flag("file", Some('f'), true, Some("--filename"))],
-    ),
-    ("install", "install", &[]),
-    ("uninstall", "uninstall", &[]),
+    },
+    Command {
+        egctl_name: "validate",
+        our_name: "analyze",
+        flags: &[flag("file", Some('f'), true, Some("--filename"))],
+    },
+    Command {
+        egctl_name: "install",
+        our_name: "install",
+        flags: &[],
+    },
+    Command {
+        egctl_name: "uninstall",
+        our_name: "uninstall",
+        flags: &[],
+    },
 ];
 
 /// `egctl config envoy-proxy`. Its `--namespace` selects pods, whereas ours selects Gateways.
-const CONFIG: (&str, &str, &[Flag]) = (
-    "config",
-    "config",
-    &[
+const CONFIG: Command = Command {
+    egctl_name: "config",
+    our_name: "config",
+    flags: &[
         flag("labels", Some('l'), true, Some("--selector")),
         flag("namespace", Some('n'), true, None),
     ],
-);
+};
 
 /// The aliases for several types in `egctl x status`.
 const TYPES: [(&str, &str); 3] = [
@@ -90,73 +114,88 @@ const TYPES: [(&str, &str); 3] = [
 
 /// Converts an `egctl` command line to ours. Any other is returned unchanged.
 pub fn convert(words: Vec<OsString>) -> ConvertedArgs {
-    let text = |index: usize| words.get(index).and_then(|word| word.to_str());
-    let is_experimental = matches!(text(1), Some("x" | "experimental"));
-    let known = COMMANDS
-        .iter()
-        .find(|(theirs, ..)| is_experimental && text(2) == Some(theirs));
-    let is_config = matches!(
-        (text(1), text(2)),
-        (Some("config" | "c"), Some("envoy-proxy" | "proxy"))
-    );
-    let has_format = (0..words.len())
-        .filter_map(text)
-        .any(|word| word.starts_with("-o") || word.starts_with("--output"));
-    let Some((theirs, ours, flags)) = known.or(is_config.then_some(&CONFIG)) else {
+    let Some(command) = find_command(&words) else {
         return ConvertedArgs {
             words,
             notes: Vec::new(),
         };
     };
+    let has_format = words
+        .iter()
+        .filter_map(|word| word.to_str())
+        .any(|word| word.starts_with("-o") || word.starts_with("--output"));
+
+    // The program's name stays, and the two words of egctl's command become one.
     let mut words = words.into_iter();
-    let mut translated = ConvertedArgs {
-        words: words.by_ref().take(1).collect(),
-        notes: Vec::new(),
-    };
-    translated.words.push((*ours).into());
-    let mut words = words.skip(2);
-    while let Some(word) = words.next() {
-        let Some(text) = word.to_str() else {
-            translated.words.push(word);
-            continue;
-        };
-        let (name, value) = text
-            .split_once('=')
-            .map_or((text, None), |(name, value)| (name, Some(value)));
-        let is_it = |flag: &&Flag| {
-            name.strip_prefix("--") == Some(flag.long)
-                || flag
-                    .short
-                    .is_some_and(|short| name.strip_prefix('-') == Some(short.encode_utf8(&mut [0; 4])))
-        };
-        match flags.iter().find(is_it) {
-            Some(Flag { has_value, ours, .. }) => {
-                let value = value
-                    .map(OsString::from)
-                    .or_else(|| has_value.then(|| words.next()).flatten());
-                match ours {
-                    Some(ours) => translated.words.extend([OsString::from(ours)].into_iter().chain(value)),
-                    None => translated
-                        .notes
-                        .push(format!("the egctl flag {name} has no effect here")),
-                }
-            }
-            None => translated.words.extend(argument(theirs, text)),
-        }
+    let mut converted = ConvertedArgs::default();
+    converted.words.extend(words.next());
+    converted.words.push(command.our_name.into());
+    convert_arguments(command, words.skip(2), &mut converted);
+
+    // `egctl config` prints JSON by default.
+    if command.egctl_name == CONFIG.egctl_name && !has_format {
+        converted.words.push("--output=json".into());
     }
-    translated
-        .words
-        .extend((is_config && !has_format).then(|| "--output=json".into()));
-    translated
+    converted
 }
 
-/// Converts an argument that isn't one of the mapped flags, expanding type aliases.
-fn argument(command: &str, word: &str) -> Option<OsString> {
-    let several = TYPES
-        .iter()
-        .find(|(theirs, _)| command == "status" && word.eq_ignore_ascii_case(theirs));
-    let word = several.map_or(word, |(_, types)| types);
-    (!word.is_empty()).then(|| word.into())
+/// The `egctl` command that the two words after the program's name select.
+fn find_command(words: &[OsString]) -> Option<&'static Command> {
+    let [_program, group, name, ..] = words else {
+        return None;
+    };
+    match (group.to_str()?, name.to_str()?) {
+        ("x" | "experimental", name) => EXPERIMENTAL_COMMANDS.iter().find(|command| command.egctl_name == name),
+        ("config" | "c", "envoy-proxy" | "proxy") => Some(&CONFIG),
+        _ => None,
+    }
+}
+
+/// Adds the arguments of `command` to `converted`, with its flags renamed or left out.
+fn convert_arguments(command: &Command, mut words: impl Iterator<Item = OsString>, converted: &mut ConvertedArgs) {
+    while let Some(word) = words.next() {
+        let Some(text) = word.to_str() else {
+            converted.words.push(word);
+            continue;
+        };
+        let (name, inline_value) = match text.split_once('=') {
+            Some((name, value)) => (name, Some(value)),
+            None => (text, None),
+        };
+        let Some(flag) = command.flags.iter().find(|flag| flag.has_name(name)) else {
+            converted.words.extend(expand_type_alias(command, text));
+            continue;
+        };
+
+        let value = match inline_value {
+            Some(value) => Some(OsString::from(value)),
+            None if flag.has_value => words.next(),
+            None => None,
+        };
+        match flag.ours {
+            Some(our_flag) => {
+                converted.words.push(our_flag.into());
+                converted.words.extend(value);
+            }
+            None => converted
+                .notes
+                .push(format!("the egctl flag {name} has no effect here")),
+        }
+    }
+}
+
+/// `word`, or the types that it is an alias for. `None` for `all`, which needs no argument here.
+fn expand_type_alias(command: &Command, word: &str) -> Option<OsString> {
+    let alias = TYPES.iter().find(|(alias, _)| word.eq_ignore_ascii_case(alias));
+    let expanded = match alias {
+        Some((_, types)) if command.egctl_name == "status" => *types,
+        _ => word,
+    };
+    if expanded.is_empty() {
+        None
+    } else {
+        Some(expanded.into())
+    }
 }
 
 #[cfg(test)]

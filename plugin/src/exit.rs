@@ -25,7 +25,7 @@ pub enum Exit {
 impl Exit {
     /// The exit code for an object in this state. Files lack the state that only an agent has, so an unknown state
     /// matters only if the answer `is_live`.
-    pub const fn of(state: ObjectState, is_live: bool) -> Self {
+    pub const fn for_state(state: ObjectState, is_live: bool) -> Self {
         match state {
             ObjectState::Broken => Self::Problem,
             ObjectState::Unknown if is_live => Self::Undetermined,

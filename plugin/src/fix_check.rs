@@ -16,12 +16,12 @@ pub(crate) struct PlannedFix<'r> {
 
 impl PlannedFix<'_> {
     /// The objects whose requests the fix is meant to change. A Route that it edits is one of them.
-    pub(crate) fn own(&self) -> Vec<ReportedObject> {
-        let mut own = self.objects.clone();
+    pub(crate) fn affected_objects(&self) -> Vec<ReportedObject> {
+        let mut affected = self.objects.clone();
         if let Some(Action::Patch(patch)) = &self.fix.action
             && patch.kind.ends_with("Route")
         {
-            own.push(ReportedObject {
+            affected.push(ReportedObject {
                 kind: patch.kind.clone(),
                 namespace: patch.namespace.clone(),
                 name: patch.name.clone(),
@@ -29,7 +29,7 @@ impl PlannedFix<'_> {
                 origin: None,
             });
         }
-        own
+        affected
     }
 }
 

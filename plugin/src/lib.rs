@@ -18,6 +18,7 @@ pub mod dashboard_proxy;
 pub mod egctl;
 pub mod exit;
 mod fix_check;
+mod fix_review;
 pub mod input;
 pub mod installation;
 pub mod offline;
@@ -66,12 +67,16 @@ pub fn run(
     };
     let style = Style::resolve(cli.color, environment);
     let mut printer = Printer::new(out, err, style);
-    notes.iter().for_each(|note| printer.warning(note));
+    for note in &notes {
+        printer.warning(note);
+    }
+
     let mut reader = input::Reader::new(stdin);
     let result = commands::dispatch(cli, program, &mut reader, &mut printer);
     for warning in &reader.warnings {
         printer.warning(warning);
     }
+
     match result {
         Ok(exit) => exit,
         Err(Failure::BrokenPipe) => Exit::Success,
@@ -89,20 +94,11 @@ pub fn run(
 
 /// Prints the argument parser's output: help and version on stdout, usage errors on stderr.
 fn print_usage(error: clap::Error, words: &[OsString], program: &'static str, printer: &mut Printer<'_>) -> Exit {
-    let error = if words.iter().all(|word| is_printable(&word.to_string_lossy())) {
-        error
-    } else {
-        // The parser quotes arguments between its own colours and line breaks, so it gets them escaped.
-        let escaped = words
-            .iter()
-            .map(|word| one_line(&word.to_string_lossy()).into_owned().into())
-            .collect();
-        let Err(again) = args::parse(escaped, program) else {
-            printer.error("an argument contains a control character", &[]);
-            return Exit::Usage;
-        };
-        again
+    let Some(error) = with_escaped_arguments(error, words, program) else {
+        printer.error("an argument contains a control character", &[]);
+        return Exit::Usage;
     };
+
     let rendered = error.render();
     let text = if printer.style.color {
         with_own_colors(&rendered.ansi().to_string())
@@ -110,11 +106,26 @@ fn print_usage(error: clap::Error, words: &[OsString], program: &'static str, pr
         rendered.to_string()
     };
     if error.use_stderr() {
-        text.lines().for_each(|line| printer.note(line));
+        for line in text.lines() {
+            printer.note(line);
+        }
         Exit::Usage
     } else {
         // Write errors are ignored, since there is nowhere left to report them.
         let _ = printer.data(&text);
         Exit::Success
     }
+}
+
+/// `error` without control characters in the arguments that it quotes. The parser puts those between its own colors and
+/// line breaks, so the command line is escaped and parsed again. `None` if it then has no error.
+fn with_escaped_arguments(error: clap::Error, words: &[OsString], program: &'static str) -> Option<clap::Error> {
+    if words.iter().all(|word| is_printable(&word.to_string_lossy())) {
+        return Some(error);
+    }
+    let escaped = words
+        .iter()
+        .map(|word| one_line(&word.to_string_lossy()).into_owned().into())
+        .collect();
+    args::parse(escaped, program).err()
 }

@@ -4,7 +4,7 @@
 //! The tunnel uses the API server's proxy for the agent's Service, which is open to every user who may query the agent,
 //! and falls back to a port-forward to its pods. Kubernetes lists a replica as ready for some seconds after it dies or
 //! hangs, so the first attempt that completes the TLS handshake is used. The agent's certificate is verified against the
-//! CA in the ConfigMap [`CA_CONFIG_MAP`].
+//! CA in the ConfigMap [`AUTHORITY_CONFIG_MAP`].
 //! Only then does the user authenticate: with the kubeconfig's client certificate, whose key stays here,
 //! or with its token.
 
@@ -33,7 +33,7 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
 use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
-use tonic::metadata::{MetadataMap, MetadataValue};
+use tonic::metadata::{AsciiMetadataValue, MetadataMap};
 use tower::{Layer as _, ServiceExt as _};
 
 use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
@@ -43,12 +43,10 @@ use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR};
 
 /// The agent's Service, its port, and the name in its certificate.
 const SERVICE: &str = "envoy-gateway";
-/// The name of the API's port in the Service, and its number in the pod.
-const PORT: (&str, u16) = (API_PORT_NAME, 19010);
+/// The API's port in the pod.
+const POD_PORT: u16 = 19010;
 /// The protocol the agent upgrades an HTTP connection to.
 const PROTOCOL: &str = "gateway-agent";
-/// The ConfigMap with the agent's CA certificate, and the data key it is under.
-const CA_CONFIG_MAP: (&str, &str) = (AUTHORITY_CONFIG_MAP, AUTHORITY_KEY);
 
 /// How long the Service proxy is tried alone.
 const HEAD_START: Duration = Duration::from_millis(1500);
@@ -90,17 +88,19 @@ type Attempt<T = Tunnel> = Result<T, AttemptError>;
 /// When there is no agent, it can't be reached, or the peer isn't the agent.
 pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, MetadataMap), Failure> {
     let ca_pem = read_ca(cluster, namespace).await?;
-    let certificate = if cluster.agent_token.is_some() {
-        None
-    } else {
-        client_certificate(&cluster.config)?
-    };
     let mut config = cluster.config.clone();
-    if let Some(token) = &cluster.agent_token {
-        let user = &mut config.auth_info;
-        (user.token, user.auth_provider, user.username) = (Some(token.clone().into()), None, None);
-    }
+    let certificate = match &cluster.agent_token {
+        // This token replaces all credentials of the kubeconfig.
+        Some(token) => {
+            config.auth_info.token = Some(token.clone().into());
+            config.auth_info.auth_provider = None;
+            config.auth_info.username = None;
+            None
+        }
+        None => client_certificate(&config)?,
+    };
     let identity = identity(&config, certificate.is_some()).await?;
+
     let tunnel = connect(cluster, namespace, &connector(&ca_pem, certificate)?).await?;
     Ok((tunnel, identity))
 }
@@ -108,44 +108,60 @@ pub async fn open(cluster: &Cluster, namespace: &str) -> Result<(Tunnel, Metadat
 /// A connection to the agent through the Service proxy or, if that fails or is slow, through a port-forward.
 async fn connect(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Result<Tunnel, Failure> {
     // Both ways end before `--request-timeout` does, so that their causes can be reported.
-    let limit = cluster
-        .request_timeout
-        .map_or(LONGEST_ATTEMPT, |limit| limit.mul_f32(0.7));
+    let limit = match cluster.request_timeout {
+        Some(request_timeout) => request_timeout.mul_f32(0.7),
+        None => LONGEST_ATTEMPT,
+    };
     let head_start = HEAD_START.min(limit / 4);
-    let (failed, has_failed) = oneshot::channel::<()>();
+
+    // Nothing is sent on this channel. It closes when the Service proxy has been tried.
+    let (trying_proxy, proxy_was_tried) = oneshot::channel::<()>();
     let mut proxy = pin!(async {
-        let _failed = failed;
-        let attempt = || async { encrypt(by_proxy(cluster, namespace).await?, tls).await };
-        timeout(limit, repeat(attempt, head_start, ATTEMPT_INTERVAL))
-            .await
-            .unwrap_or_else(|_| {
-                Err(AttemptError::Lost(format!(
-                    "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
-                 reaching port {}",
-                    PORT.1
-                )))
-            })
+        let _trying_proxy = trying_proxy;
+        by_proxy_with_retries(cluster, namespace, tls, head_start, limit).await
     });
     let mut forward = pin!(async {
-        let forward = async {
-            drop(timeout(head_start, has_failed).await);
+        let after_head_start = async {
+            // The port-forward starts when the channel closes or the time is up, so both results are alike.
+            drop(timeout(head_start, proxy_was_tried).await);
             by_port_forward(cluster, namespace, tls).await
         };
-        timeout(limit, forward)
+        timeout(limit, after_head_start)
             .await
             .unwrap_or_else(|_| Err(AttemptError::Lost("no response".to_owned())))
     });
-    let by_proxy_and_forward = tokio::select! {
-        first = &mut proxy => match tunnel_or_cause(first)? {
+
+    // If the way that ends first has no tunnel, the other one is awaited.
+    tokio::select! {
+        attempt = &mut proxy => match tunnel_or_cause(attempt)? {
             Ok(tunnel) => Ok(tunnel),
-            Err(first) => tunnel_or_cause(forward.await)?.map_err(|second| (first, second)),
+            Err(proxy_cause) => tunnel_or_cause(forward.await)?
+                .map_err(|forward_cause| unreachable(namespace, &proxy_cause, &forward_cause)),
         },
-        second = &mut forward => match tunnel_or_cause(second)? {
+        attempt = &mut forward => match tunnel_or_cause(attempt)? {
             Ok(tunnel) => Ok(tunnel),
-            Err(second) => tunnel_or_cause(proxy.await)?.map_err(|first| (first, second)),
+            Err(forward_cause) => tunnel_or_cause(proxy.await)?
+                .map_err(|proxy_cause| unreachable(namespace, &proxy_cause, &forward_cause)),
         },
-    };
-    by_proxy_and_forward.map_err(|(first, second)| unreachable(namespace, &first, &second))
+    }
+}
+
+/// Tries the Service proxy until a replica completes the TLS handshake, for at most `limit`.
+async fn by_proxy_with_retries(
+    cluster: &Cluster,
+    namespace: &str,
+    tls: &TlsConnector,
+    head_start: Duration,
+    limit: Duration,
+) -> Attempt {
+    let attempt = || async { encrypt(by_proxy(cluster, namespace).await?, tls).await };
+    match timeout(limit, repeat(attempt, head_start, ATTEMPT_INTERVAL)).await {
+        Ok(result) => result,
+        Err(_) => Err(AttemptError::Lost(format!(
+            "no response; the agent may hang, or a firewall or NetworkPolicy may block the API server from \
+             reaching port {POD_PORT}"
+        ))),
+    }
 }
 
 /// The tunnel, or why there is none. Fails if another way isn't worth trying.
@@ -168,10 +184,11 @@ async fn repeat<T, A: Future<Output = Attempt<T>>>(
     let mut pause = head_start;
     for _ in 1..MAX_ATTEMPTS {
         match timeout(pause, running.next()).await {
-            Ok(Some(Err(AttemptError::Lost(_))) | None) => {}
+            Err(_still_running) => pause = interval,
+            Ok(None | Some(Err(AttemptError::Lost(_)))) => {}
+            // A new attempt would be refused too, but a running one may still succeed.
             Ok(Some(Err(refusal @ AttemptError::Refused(_)))) => return first_success(running, refusal).await,
-            Ok(Some(result)) => return result,
-            Err(_) => pause = interval,
+            Ok(Some(success_or_untrusted)) => return success_or_untrusted,
         }
         running.push(attempt());
     }
@@ -199,31 +216,30 @@ fn lost(error: impl std::error::Error) -> AttemptError {
 /// The CA that signed the agent's certificate.
 async fn read_ca(cluster: &Cluster, namespace: &str) -> Result<String, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(cluster.client.clone(), namespace);
-    let what = format!("read the ConfigMap {} in namespace {namespace}", CA_CONFIG_MAP.0);
-    match maps.get_opt(CA_CONFIG_MAP.0).await {
-        Ok(Some(map)) => map.data.unwrap_or_default().remove(CA_CONFIG_MAP.1).ok_or_else(|| {
-            Failure::new(
-                Exit::Undetermined,
-                format!(
-                    "the ConfigMap {namespace}/{} has no {}",
-                    CA_CONFIG_MAP.0, CA_CONFIG_MAP.1
-                ),
-            )
-            .hint("recreate it: kubectl gateway upgrade")
-        }),
-        Ok(None) => Err(Failure::new(
-            Exit::Undetermined,
-            format!("no agent is installed in namespace {namespace}"),
-        )
-        .hint("install it: kubectl gateway install")
-        .hint("or pass its namespace: --control-plane-namespace NAMESPACE")
-        .hint("or read manifests without an agent: -f manifests/")),
-        // With impersonation, the refusal may be of the impersonation itself, so the hint about the agent's Role is
-        // left out.
-        Err(error @ kube::Error::Api(_)) if cluster.config.auth_info.impersonate.is_none() => {
-            Err(with_rbac_hint(failure_from_kube_error(&what, &error), namespace))
-        }
-        Err(error) => Err(failure_from_kube_error(&what, &error)),
+    let found = maps.get_opt(AUTHORITY_CONFIG_MAP).await;
+    let Some(map) = found.map_err(|error| unreadable_ca_error(cluster, namespace, &error))? else {
+        let message = format!("no agent is installed in namespace {namespace}");
+        return Err(Failure::new(Exit::Undetermined, message)
+            .hint("install it: kubectl gateway install")
+            .hint("or pass its namespace: --control-plane-namespace NAMESPACE")
+            .hint("or read manifests without an agent: -f manifests/"));
+    };
+
+    map.data.unwrap_or_default().remove(AUTHORITY_KEY).ok_or_else(|| {
+        let message = format!("the ConfigMap {namespace}/{AUTHORITY_CONFIG_MAP} has no {AUTHORITY_KEY}");
+        Failure::new(Exit::Undetermined, message).hint("recreate it: kubectl gateway upgrade")
+    })
+}
+
+fn unreadable_ca_error(cluster: &Cluster, namespace: &str, error: &kube::Error) -> Failure {
+    let what = format!("read the ConfigMap {AUTHORITY_CONFIG_MAP} in namespace {namespace}");
+    let failure = failure_from_kube_error(&what, error);
+    // With impersonation, the refusal may be of the impersonation itself, so the hint about the agent's Role is
+    // left out.
+    if matches!(error, kube::Error::Api(_)) && cluster.config.auth_info.impersonate.is_none() {
+        with_rbac_hint(failure, namespace)
+    } else {
+        failure
     }
 }
 
@@ -236,58 +252,76 @@ fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
 
 /// A tunnel through the API server's proxy of the Service.
 async fn by_proxy(cluster: &Cluster, namespace: &str) -> Attempt<Box<dyn Bidirectional>> {
-    let url = format!(
-        "/api/v1/namespaces/{namespace}/services/{SERVICE}:{}/proxy/tunnel",
-        PORT.0
-    );
+    let url = format!("/api/v1/namespaces/{namespace}/services/{SERVICE}:{API_PORT_NAME}/proxy/tunnel");
     let request = Request::get(url)
         .header(CONNECTION, "Upgrade")
         .header(UPGRADE, PROTOCOL)
         .body(Body::empty())
         .map_err(|error| AttemptError::Refused(error.to_string()))?;
-    let answer = cluster.without_retries.send(request).await.map_err(lost)?;
-    let status = answer.status();
-    if status != StatusCode::SWITCHING_PROTOCOLS {
-        let text = answer.into_body().collect_bytes().await.unwrap_or_default();
-        let body: Option<serde_json::Value> = serde_json::from_slice(&text).ok();
-        let message = body.as_ref().and_then(|body| body.get("message")?.as_str());
-        let why = message.map_or_else(|| format!("status {status}"), str::to_owned);
-        // The API server has the same status for a Service without endpoints as for an endpoint that refuses.
-        let is_of_replica = status.is_server_error() && !why.starts_with("no endpoints available");
-        return Err(if is_of_replica {
-            AttemptError::Lost(why)
-        } else {
-            AttemptError::Refused(why)
-        });
+    let response = cluster.without_retries.send(request).await.map_err(lost)?;
+    if response.status() != StatusCode::SWITCHING_PROTOCOLS {
+        return Err(proxy_error(response).await);
     }
-    let upgraded = hyper::upgrade::on(answer).await.map_err(lost)?;
+    let upgraded = hyper::upgrade::on(response).await.map_err(lost)?;
     Ok(Box::new(TokioIo::new(upgraded)))
+}
+
+/// The error for a response of the Service proxy that isn't an upgrade.
+async fn proxy_error(response: Response<Body>) -> AttemptError {
+    let status = response.status();
+    let why = match status_message(response.into_body()).await {
+        Some(message) => message,
+        None => format!("status {status}"),
+    };
+
+    // The API server has the same status for a Service without endpoints as for an endpoint that refuses.
+    let is_of_one_replica = status.is_server_error() && !why.starts_with("no endpoints available");
+    if is_of_one_replica {
+        AttemptError::Lost(why)
+    } else {
+        AttemptError::Refused(why)
+    }
+}
+
+/// The message of the Kubernetes Status in `body`. `None` if the body can't be read or is something else.
+async fn status_message(body: Body) -> Option<String> {
+    let bytes = body.collect_bytes().await.ok()?;
+    let status: serde_json::Value = serde_json::from_slice(&bytes).ok()?;
+    Some(status.get("message")?.as_str()?.to_owned())
 }
 
 /// A tunnel through a forwarded port of the first ready pod that responds.
 async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Attempt {
-    let found: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR)
+    let pods: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR)
         .await
         .map_err(lost)?;
-    let pods: &Api<Pod> = &Api::namespaced(cluster.client.clone(), namespace);
-    let ready = found
-        .iter()
-        .filter(|pod| is_ready(pod))
-        .filter_map(|pod| pod.metadata.name.as_deref());
-    let attempts = ready.map(|name| async move {
-        let stream = pods
-            .portforward(name, &[PORT.1])
-            .await
-            .map_err(lost)?
-            .take_stream(PORT.1);
-        let stream = stream.ok_or_else(|| AttemptError::Lost("the port wasn't forwarded".to_owned()))?;
-        encrypt(Box::new(stream), tls).await
-    });
-    let none_is_ready = match found.len() {
+    let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
+
+    let attempts = FuturesUnordered::new();
+    for pod in &pods {
+        if is_ready(pod)
+            && let Some(name) = &pod.metadata.name
+        {
+            attempts.push(forward_to_pod(&api, name, tls));
+        }
+    }
+
+    let none_is_ready = match pods.len() {
         0 => "the agent has no pods".to_owned(),
-        some => format!("none of its {some} pods is ready"),
+        count => format!("none of its {count} pods is ready"),
     };
-    first_success(attempts.collect(), AttemptError::Refused(none_is_ready)).await
+    first_success(attempts, AttemptError::Refused(none_is_ready)).await
+}
+
+/// A tunnel through a forwarded port of the pod `name`.
+async fn forward_to_pod(api: &Api<Pod>, name: &str, tls: &TlsConnector) -> Attempt {
+    let stream = api
+        .portforward(name, &[POD_PORT])
+        .await
+        .map_err(lost)?
+        .take_stream(POD_PORT);
+    let stream = stream.ok_or_else(|| AttemptError::Lost("the port wasn't forwarded".to_owned()))?;
+    encrypt(Box::new(stream), tls).await
 }
 
 /// Whether a pod is ready and not being deleted.
@@ -316,39 +350,43 @@ fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failur
 
 /// The client certificate of the kubeconfig, if it has one (or its exec plugin gives one).
 fn client_certificate(config: &Config) -> Result<Option<Arc<dyn ResolvesClientCert>>, Failure> {
-    let made = config.rustls_client_config().map_err(|error| {
-        Failure::new(
-            Exit::BadInput,
-            format!(
-                "the credentials of the kubeconfig can't be used: {}",
-                error_chain(&error)
-            ),
-        )
+    let tls = config.rustls_client_config().map_err(|error| {
+        let message = format!(
+            "the credentials of the kubeconfig can't be used: {}",
+            error_chain(&error)
+        );
+        Failure::new(Exit::BadInput, message)
     })?;
-    Ok(Some(made.client_auth_cert_resolver).filter(|resolver| resolver.has_certs()))
+    let resolver = tls.client_auth_cert_resolver;
+    Ok(resolver.has_certs().then_some(resolver))
 }
 
 /// The caller's identity: the token, unless there is a client certificate, and the impersonation headers.
 async fn identity(config: &Config, has_certificate: bool) -> Result<MetadataMap, Failure> {
     let mut metadata = MetadataMap::new();
-    let unreadable = |what: &str| Failure::new(Exit::BadInput, format!("{what} can't be sent: it is not plain text"));
-    if !has_certificate && let Some(token) = authorization(config).await? {
-        let token = token
-            .to_str()
-            .ok()
-            .and_then(|token| token.parse::<MetadataValue<_>>().ok());
-        let mut value = token.ok_or_else(|| unreadable("the token"))?;
+    if !has_certificate && let Some(header) = authorization(config).await? {
+        let token = header.to_str().map_err(|_| not_plain_text("the token"))?;
+        let mut value = metadata_value(token, "the token")?;
         value.set_sensitive(true);
         metadata.insert("authorization", value);
     }
-    let plain = |text: &String| -> Result<MetadataValue<_>, Failure> { text.parse().map_err(|_| unreadable(text)) };
+
     if let Some(user) = &config.auth_info.impersonate {
-        metadata.insert("impersonate-user", plain(user)?);
+        metadata.insert("impersonate-user", metadata_value(user, user)?);
         for group in config.auth_info.impersonate_groups.iter().flatten() {
-            metadata.append("impersonate-group", plain(group)?);
+            metadata.append("impersonate-group", metadata_value(group, group)?);
         }
     }
     Ok(metadata)
+}
+
+/// `text` as a value of gRPC metadata. An error message calls it `what`.
+fn metadata_value(text: &str, what: &str) -> Result<AsciiMetadataValue, Failure> {
+    text.parse().map_err(|_| not_plain_text(what))
+}
+
+fn not_plain_text(what: &str) -> Failure {
+    Failure::new(Exit::BadInput, format!("{what} can't be sent: it is not plain text"))
 }
 
 /// The kubeconfig's bearer token, whether inline, from a file or from an exec plugin.
@@ -362,12 +400,15 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
     let Some(layer) = config.auth_layer().map_err(|error| failed(error_chain(&error)))? else {
         return Ok(None);
     };
-    let read = tower::service_fn(|request: Request<Body>| {
+    // kube reveals the header only by adding it to a request. This service sends nothing, and responds with the header.
+    let echo_header = tower::service_fn(|request: Request<Body>| {
         let header = request.headers().get(AUTHORIZATION).cloned();
         std::future::ready(Ok::<_, tower::BoxError>(Response::new(header)))
     });
-    let answer = layer.layer(read).oneshot(Request::new(Body::empty())).await;
-    let header = answer.map_err(|error| failed(error.to_string()))?.into_body();
+    let response = layer.layer(echo_header).oneshot(Request::new(Body::empty())).await;
+    let header = response.map_err(|error| failed(error.to_string()))?.into_body();
+
+    // A password is never sent to the agent.
     Ok(header.filter(|header| header.to_str().is_ok_and(|header| header.starts_with("Bearer "))))
 }
 
@@ -383,8 +424,10 @@ fn untrusted(why: &str) -> Failure {
 /// The TLS settings that trust only the agent's CA.
 fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> Result<TlsConnector, Failure> {
     let mut roots = RootCertStore::empty();
-    let known = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).filter_map(Result::ok);
-    roots.add_parsable_certificates(known);
+    // An invalid CA certificate isn't trusted, so the handshake fails and reports it.
+    let ca_certificates = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).filter_map(Result::ok);
+    roots.add_parsable_certificates(ca_certificates);
+
     let builder = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_protocol_versions(&[&TLS13])
         .map_err(|error| untrusted(&error.to_string()))?
@@ -401,10 +444,9 @@ fn connector(ca_pem: &str, certificate: Option<Arc<dyn ResolvesClientCert>>) -> 
 async fn encrypt(stream: Box<dyn Bidirectional>, tls: &TlsConnector) -> Attempt {
     let name = ServerName::try_from(SERVICE).map_err(|error| AttemptError::Untrusted(error.to_string()))?;
     tls.connect(name, stream).await.map_err(|error| {
-        if error
-            .get_ref()
-            .is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>())
-        {
+        let cause = error.get_ref();
+        let is_tls_error = cause.is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>());
+        if is_tls_error {
             AttemptError::Untrusted(error.to_string())
         } else {
             AttemptError::Lost(format!(

@@ -37,7 +37,7 @@ pub struct Convert {
     pub recursive: bool,
 
     /// Namespace of the objects in files that have none [default: default]
-    #[arg(short, long, value_name = "NAMESPACE", value_parser = name)]
+    #[arg(short, long, value_name = "NAMESPACE", value_parser = parse_name)]
     pub namespace: Option<String>,
 
     /// Accepted for compatibility with kubectl. All namespaces are always read, because they share hosts
@@ -49,23 +49,23 @@ pub struct Convert {
     pub ingress_class: Option<String>,
 
     /// ConfigMap of the controller [default: the one with its name and labels]
-    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = key)]
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub controller_config: Option<ObjectKey>,
 
     /// Secret of the controller's --default-ssl-certificate, for the hosts without a certificate of their own
-    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = key)]
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub default_certificate: Option<ObjectKey>,
 
     /// Namespace of the new Gateways
-    #[arg(long, value_name = "NAMESPACE", default_value = "default", value_parser = name)]
+    #[arg(long, value_name = "NAMESPACE", default_value = "default", value_parser = parse_name)]
     pub gateway_namespace: String,
 
     /// Existing GatewayClass to use [default: add the GatewayClass `ingress`]
-    #[arg(long, value_name = "NAME", value_parser = name)]
+    #[arg(long, value_name = "NAME", value_parser = parse_name)]
     pub gateway_class: Option<String>,
 
     /// Serve this Ingress even without a protection that can't be converted, instead of returning 500. Can be repeated
-    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = key)]
+    #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub allow_unprotected: Vec<ObjectKey>,
 
     /// Write the derived requests to this file, for `trace --cases`
@@ -112,14 +112,16 @@ impl GatewayAddress {
             Some(rest) => rest.split_once(']').ok_or(FORM)?,
             None => text.split_at(text.find(':').unwrap_or(text.len())),
         };
-        let ports: Vec<u16> = ports
-            .split(':')
-            .skip(1)
-            .map(str::parse)
-            .collect::<Result<_, _>>()
-            .map_err(|_| FORM)?;
-        let (http, https) = match ports.as_slice() {
-            _ if host.is_empty() || host.contains('/') => return Err(FORM),
+        if host.is_empty() || host.contains('/') {
+            return Err(FORM);
+        }
+
+        // Each port follows a colon.
+        let mut numbers: Vec<u16> = Vec::new();
+        for port in ports.split(':').skip(1) {
+            numbers.push(port.parse().map_err(|_| FORM)?);
+        }
+        let (http, https) = match numbers.as_slice() {
             [] => (80, 443),
             [http] => (*http, 443),
             [http, https] => (*http, *https),
@@ -133,19 +135,17 @@ impl GatewayAddress {
     }
 }
 
-fn name(text: &str) -> Result<String, &'static str> {
-    let is_valid = !text.is_empty()
-        && text
-            .chars()
-            .all(|it| it.is_ascii_lowercase() || it.is_ascii_digit() || "-.".contains(it));
-    is_valid
-        .then(|| text.to_owned())
-        .ok_or("a name has only lowercase letters, digits, - and .")
+fn parse_name(text: &str) -> Result<String, &'static str> {
+    let is_allowed = |character: char| matches!(character, 'a'..='z' | '0'..='9' | '-' | '.');
+    if text.is_empty() || !text.chars().all(is_allowed) {
+        return Err("a name has only lowercase letters, digits, - and .");
+    }
+    Ok(text.to_owned())
 }
 
-fn key(text: &str) -> Result<ObjectKey, &'static str> {
-    let (namespace, object) = text.split_once('/').ok_or("use NAMESPACE/NAME")?;
-    Ok(ObjectKey::new(&name(namespace)?, &name(object)?))
+fn parse_key(text: &str) -> Result<ObjectKey, &'static str> {
+    let (namespace, name) = text.split_once('/').ok_or("use NAMESPACE/NAME")?;
+    Ok(ObjectKey::new(&parse_name(namespace)?, &parse_name(name)?))
 }
 
 #[cfg(test)]
@@ -154,7 +154,7 @@ mod tests {
 
     #[test]
     fn gateway_address_takes_up_to_two_ports() {
-        let parsed = |text| GatewayAddress::parse(text).map(|it| (it.host, it.http, it.https));
+        let parsed = |text| GatewayAddress::parse(text).map(|address| (address.host, address.http, address.https));
         assert_eq!(parsed("lb.example.com"), Ok(("lb.example.com".to_owned(), 80, 443)));
         assert_eq!(parsed("[::1]:8080:8443"), Ok(("::1".to_owned(), 8080, 8443)));
         for wrong in ["", "::1", "http://lb", "lb:1:2:3", "[::1"] {

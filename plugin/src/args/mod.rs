@@ -174,17 +174,17 @@ pub fn command(program: &'static str) -> clap::Command {
     with_program_name(Cli::command(), program, program.to_owned())
 }
 
-/// Gives `command` and what is below it the name `path` in usage, and `program` in examples.
+/// Gives `command` and its subcommands the name `path` in usage, and `program` in examples.
 fn with_program_name(command: clap::Command, program: &str, path: String) -> clap::Command {
     let examples = command
         .get_before_help()
         .map(|text| text.to_string().replace(NAME, program));
-    let below: Vec<String> = command.get_subcommands().map(|sub| sub.get_name().to_owned()).collect();
+    let subcommands: Vec<String> = command.get_subcommands().map(|sub| sub.get_name().to_owned()).collect();
     let mut command = command.bin_name(path.clone()).help_template(HELP);
     if let Some(examples) = examples {
         command = command.before_help(examples);
     }
-    for name in below {
+    for name in subcommands {
         let path = format!("{path} {name}");
         command = command.mut_subcommand(name, |sub| with_program_name(sub, program, path));
     }

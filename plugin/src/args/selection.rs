@@ -35,28 +35,28 @@ pub struct ScopeFlags {
 }
 
 impl ScopeFlags {
-    /// The selected namespace; `None` for all. `here` is the context's namespace, which files don't have.
-    pub fn namespace_or(&self, here: Option<&str>) -> Option<String> {
-        self.namespace
-            .as_deref()
-            .or(here)
-            .filter(|_| !self.all_namespaces)
-            .map(str::to_owned)
+    /// The selected namespace; `None` for all. With files, there is no `context_namespace`.
+    pub fn namespace_or(&self, context_namespace: Option<&str>) -> Option<String> {
+        if self.all_namespaces {
+            return None;
+        }
+        self.namespace.as_deref().or(context_namespace).map(str::to_owned)
     }
 
     /// The Gateways to query, as `namespace/name`; an empty part matches all. Gateways are often in another namespace
-    /// than the user's, so the context's namespace `here` applies only to a `named` Gateway.
-    pub fn gateways(&self, named: Option<&str>, here: &str) -> String {
-        match named.map(|name| name.trim_start_matches("gateway/")) {
-            Some(key) if key.contains('/') => key.to_owned(),
-            name => {
-                format!(
-                    "{}/{}",
-                    self.namespace_or(name.and(Some(here))).unwrap_or_default(),
-                    name.unwrap_or_default()
-                )
-            }
+    /// than the user's, so `context_namespace` applies only if a `gateway` is named.
+    pub fn gateways(&self, gateway: Option<&str>, context_namespace: &str) -> String {
+        let Some(gateway) = gateway else {
+            let namespace = self.namespace_or(None).unwrap_or_default();
+            return format!("{namespace}/");
+        };
+
+        let name = gateway.trim_start_matches("gateway/");
+        if name.contains('/') {
+            return name.to_owned();
         }
+        let namespace = self.namespace_or(Some(context_namespace)).unwrap_or_default();
+        format!("{namespace}/{name}")
     }
 }
 
@@ -74,9 +74,9 @@ pub struct ObjectArgument {
 /// # Errors
 /// What can't be read, and what could be written instead.
 pub fn targets(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
-    read(words, |word, name| {
+    parse_targets(words, |word, name| {
         Ok(ObjectArgument {
-            kind: kind(word)?,
+            kind: parse_kind(word)?,
             name: name.map(str::to_owned),
         })
     })
@@ -87,55 +87,69 @@ pub fn targets(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
 /// # Errors
 /// What can't be read, and what could be written instead.
 pub fn targets_with_extension_kinds(words: &[String]) -> Result<Vec<ObjectArgument>, String> {
-    read(words, |word, name| {
+    parse_targets(words, |word, name| {
         let (kind, name) = parse_type_and_name(word, name);
         Ok(ObjectArgument { kind, name })
     })
 }
 
-fn read(
-    words: &[String],
-    target: impl Fn(&str, Option<&str>) -> Result<ObjectArgument, String>,
-) -> Result<Vec<ObjectArgument>, String> {
-    let mut targets = Vec::new();
-    let Some((first, rest)) = words.split_first() else {
-        return Ok(targets);
-    };
-    if first.contains('/') {
-        for word in words.iter().flat_map(|word| word.split(',')) {
-            let Some((kind, name)) = word.split_once('/') else {
-                return Err(format!("`{word}` has no name; specify every object as TYPE/NAME"));
-            };
-            if name.is_empty() || name.contains('/') {
-                return Err(format!("`{word}` is not TYPE/NAME; use -n for the namespace"));
-            }
-            targets.push(target(kind, Some(name))?);
-        }
-        return Ok(targets);
+/// Makes a target from a type as the user wrote it, and a name.
+type MakeTarget = fn(&str, Option<&str>) -> Result<ObjectArgument, String>;
+
+fn parse_targets(words: &[String], make_target: MakeTarget) -> Result<Vec<ObjectArgument>, String> {
+    match words {
+        [] => Ok(Vec::new()),
+        [first, ..] if first.contains('/') => parse_type_name_pairs(words, make_target),
+        [types, names @ ..] => parse_types_then_names(types, names, make_target),
     }
-    for kind in first.split(',') {
-        let names = rest
-            .iter()
-            .flat_map(|word| word.split(','))
-            .filter(|name| !name.is_empty());
-        let before = targets.len();
-        for name in names {
+}
+
+/// Parses `TYPE/NAME TYPE/NAME,TYPE/NAME`.
+fn parse_type_name_pairs(words: &[String], make_target: MakeTarget) -> Result<Vec<ObjectArgument>, String> {
+    let mut targets = Vec::new();
+    for word in words.iter().flat_map(|word| word.split(',')) {
+        let Some((kind, name)) = word.split_once('/') else {
+            return Err(format!("`{word}` has no name; specify every object as TYPE/NAME"));
+        };
+        if name.is_empty() || name.contains('/') {
+            return Err(format!("`{word}` is not TYPE/NAME; use -n for the namespace"));
+        }
+        targets.push(make_target(kind, Some(name))?);
+    }
+    Ok(targets)
+}
+
+/// Parses `TYPE,TYPE NAME NAME,NAME`. Each name applies to each type, and there may be none.
+fn parse_types_then_names(
+    types: &str,
+    names: &[String],
+    make_target: MakeTarget,
+) -> Result<Vec<ObjectArgument>, String> {
+    let names: Vec<&str> = names
+        .iter()
+        .flat_map(|word| word.split(','))
+        .filter(|name| !name.is_empty())
+        .collect();
+
+    let mut targets = Vec::new();
+    for kind in types.split(',') {
+        if names.is_empty() {
+            targets.push(make_target(kind, None)?);
+        }
+        for &name in &names {
             if name.contains('/') {
                 return Err(format!(
-                    "`{name}` must be a name without a type, because it follows `{first}`"
+                    "`{name}` must be a name without a type, because it follows `{types}`"
                 ));
             }
-            targets.push(target(kind, Some(name))?);
-        }
-        if targets.len() == before {
-            targets.push(target(kind, None)?);
+            targets.push(make_target(kind, Some(name))?);
         }
     }
     Ok(targets)
 }
 
 /// The kind that `word` means.
-fn kind(word: &str) -> Result<ExplainKind, String> {
+fn parse_kind(word: &str) -> Result<ExplainKind, String> {
     ExplainKind::parse(word).ok_or_else(|| {
         let known: Vec<String> = ExplainKind::all().map(|kind| kind.kind().to_lowercase()).collect();
         format!("unknown resource type `{word}`; use one of {}", known.join(", "))

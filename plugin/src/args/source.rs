@@ -48,7 +48,7 @@ pub struct FileFlags {
 #[command(next_help_heading = "Repository options")]
 pub struct TreeFlags {
     /// Value of a variable, such as `${DOMAIN}` of Flux. It takes precedence over the files. Can be repeated
-    #[arg(long, value_name = "NAME=VALUE", value_parser = variable)]
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub var: Vec<(String, String)>,
 
     /// Paths to skip, as a pattern of .gitignore. Can be repeated
@@ -56,7 +56,7 @@ pub struct TreeFlags {
     pub exclude: Vec<String>,
 
     /// Directory with copies of remote charts, as `helm pull` writes them. Can be repeated
-    #[arg(long, value_name = "DIR", value_parser = directory)]
+    #[arg(long, value_name = "DIR", value_parser = parse_directory)]
     pub chart_dir: Vec<PathBuf>,
 
     /// Download remote charts and remote bases of kustomizations
@@ -90,18 +90,20 @@ impl From<&TreeFlags> for KustomizeFlags {
     }
 }
 
-fn variable(text: &str) -> Result<(String, String), String> {
-    let (name, value) = text
-        .split_once('=')
-        .filter(|(name, _)| !name.is_empty())
-        .ok_or("use NAME=VALUE")?;
-    Ok((name.to_owned(), value.to_owned()))
+fn parse_variable(text: &str) -> Result<(String, String), String> {
+    match text.split_once('=') {
+        Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
+        _ => Err("use NAME=VALUE".to_owned()),
+    }
 }
 
-fn directory(text: &str) -> Result<PathBuf, &'static str> {
-    Some(PathBuf::from(text))
-        .filter(|path| path.is_dir())
-        .ok_or("it is no directory")
+fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(text);
+    if path.is_dir() {
+        Ok(path)
+    } else {
+        Err("it is no directory")
+    }
 }
 
 impl FileFlags {
