@@ -2,15 +2,15 @@
 
 use std::collections::BTreeSet;
 use std::ops::ControlFlow;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
 use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::{Sample, Traffic};
+use gateway_shared::inspect::traffic::{Sample, Traffic, UnresponsiveProxy};
 use gateway_shared::install::SECRETS;
 use gateway_shared::proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, ResourcesRequest,
@@ -30,6 +30,7 @@ use serde_json::{Value, json};
 use super::inspect::logs::{self, LogEvent};
 use crate::args::bundle::Bundle;
 use crate::args::connection::ConnectionFlags;
+use crate::args::source::AgentFlags;
 use crate::bundle::archive::{self, BundleFiles};
 use crate::bundle::contents::{BundleContents, RedactedBundle, pretty_json};
 use crate::bundle::{
@@ -65,115 +66,105 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
         with_proxies,
         files,
         agent,
-        build,
+        build: _,
     } = args;
     if agent.from.is_some() {
         return Err(Failure::usage(
             "`bundle` creates a support bundle and can't read one: remove --from",
         ));
     }
-    if let Some(path) = output.as_ref().filter(|path| path.exists()) {
+    if let Some(path) = output
+        && path.exists()
+    {
         return Err(Failure::usage(format!("{} already exists", path.display())).hint("choose another file: -o FILE"));
     }
     let at = offline::now().ok_or_else(|| Failure::new(Exit::Undetermined, "can't read the system clock"))?;
-    let client = QueryClient::new(agent)?;
-    let client = if files.is_empty() {
-        client.or_cluster(agent, None, printer)?
-    } else {
-        client
-    };
+    let mut client = QueryClient::new(agent)?;
+    if files.is_empty() {
+        client = client.or_cluster(agent, None, printer)?;
+    }
+
     let mut contents = BundleContents::default();
     if client.direct().is_none() {
         printer.note("querying the agent");
     }
     collect_from_agent(&client, &mut contents);
-    if *with_proxies && client.direct().is_some() {
-        contents.record_missing("the proxies' logs and bootstraps", "they need a running agent");
-    } else if *with_proxies {
-        printer.note("reading the proxies' logs and bootstraps");
-        collect_from_proxies(&client, &agent.connection, &mut contents);
+    if *with_proxies {
+        collect_from_proxies(&client, &agent.connection, &mut contents, printer);
     }
-    let mut namespace = agent.control_plane_namespace.clone();
-    match client.location() {
-        AgentLocation::Cluster { namespace } if files.is_empty() => {
-            printer.note("reading the cluster's objects");
-            cluster::block_on(async {
-                collect_from_cluster(&Cluster::connect(&agent.connection).await?, namespace, &mut contents).await;
-                Ok(())
-            })?;
-        }
-        _ => {
-            if contents.documents.contains_key(VERSION) {
-                let configuration = client.agent().and_then(RunningAgent::configuration);
-                contents.configuration = configuration
-                    .map_err(|why| contents.record_missing("the agent's configuration", why.to_string()))
-                    .ok();
-            }
-            let read = if files.is_empty() {
-                None
-            } else {
-                let manifests = tree::manifests::read(files, build, reader)?;
-                Some(offline::read(manifests, files, reader, printer)?)
-            };
-            let of_files = read.as_ref().map(|read| &read.configuration);
-            contents.configuration = contents
-                .configuration
-                .take()
-                .or_else(|| of_files.map(|it| it.settings.with_extras(&it.file)));
-            let stated = contents
-                .configuration
-                .as_ref()
-                .and_then(|it| it.get("x-namespace")?.as_str());
-            if let Some(stated) = stated.filter(|stated| *stated != DEFAULT_CONTROLLER_NAMESPACE) {
-                stated.clone_into(&mut namespace);
-            }
-            match read {
-                Some(read) => collect_from_files(read, &namespace, &mut contents),
-                None => contents.record_missing(
-                    "objects",
-                    "a standalone agent reads them from files; pass those with -f",
-                ),
-            }
-        }
+    let control_plane_namespace = collect_objects(args, &client, &mut contents, reader, printer)?;
+
+    let redacted = contents.redacted(&control_plane_namespace, at);
+    if redacted.texts.is_empty() {
+        return Err(nothing_collected_error(&redacted.missing));
     }
-    let RedactedBundle {
-        mut texts,
-        missing,
-        altered,
-    } = contents.redacted(&namespace, at);
-    if texts.is_empty() {
-        let failure = Failure::new(
-            Exit::Undetermined,
-            "no data could be collected, so no bundle was written",
-        );
-        return Err(missing
-            .iter()
-            .fold(failure, |failure, it| failure.hint(format!("{}: {}", it.what, it.why))));
+    warn_about_gaps(&redacted, printer);
+
+    let path = output.clone().unwrap_or_else(|| default_path(at));
+    let texts = with_metadata(redacted, at, client.namespace(), control_plane_namespace);
+    let modified = u64::try_from(at.unix_seconds()).unwrap_or_default();
+    archive::write(&path, &texts, modified)?;
+    print_result(&path, printer)?;
+    Ok(Exit::Success)
+}
+
+fn nothing_collected_error(missing: &[UnreadItem]) -> Failure {
+    let mut failure = Failure::new(
+        Exit::Undetermined,
+        "no data could be collected, so no bundle was written",
+    );
+    for UnreadItem { what, why } in missing {
+        failure = failure.hint(format!("{what}: {why}"));
     }
-    let path = output
-        .clone()
-        .unwrap_or_else(|| PathBuf::from(format!("gateway-bundle-{}.tar.gz", at.to_string().replace(':', "-"))));
-    missing
-        .iter()
-        .for_each(|UnreadItem { what, why }| printer.warning(&format!("not in the bundle: {what}: {why}")));
-    for object in &altered {
+    failure
+}
+
+/// Warns about what the bundle lacks, and about the objects that it can't reproduce.
+fn warn_about_gaps(bundle: &RedactedBundle, printer: &mut Printer<'_>) {
+    for UnreadItem { what, why } in &bundle.missing {
+        printer.warning(&format!("not in the bundle: {what}: {why}"));
+    }
+    for object in &bundle.altered {
         printer.warning(&format!(
             "redaction changes the status of {object}; only `status` and `explain` are exact for it"
         ));
     }
-    let about = Recording {
+}
+
+fn default_path(at: Timestamp) -> PathBuf {
+    let time = at.to_string().replace(':', "-");
+    PathBuf::from(format!("gateway-bundle-{time}.tar.gz"))
+}
+
+/// The files of `bundle`, and the one that describes them. `namespace` is the user's default namespace.
+fn with_metadata(
+    bundle: RedactedBundle,
+    at: Timestamp,
+    namespace: &str,
+    control_plane_namespace: String,
+) -> BundleFiles {
+    let RedactedBundle {
+        mut texts,
+        missing,
+        altered,
+    } = bundle;
+    let metadata = Recording {
         api_version: API_VERSION.to_owned(),
         kind: "Recording".to_owned(),
         at,
         program: env!("CARGO_PKG_VERSION").to_owned(),
-        namespace: client.namespace().to_owned(),
-        control_plane_namespace: namespace,
+        namespace: namespace.to_owned(),
+        control_plane_namespace,
         files: texts.keys().cloned().collect(),
         missing,
         altered,
     };
-    texts.insert(METADATA.to_owned(), pretty_json(&about));
-    archive::write(&path, &texts, u64::try_from(at.unix_seconds()).unwrap_or_default())?;
+    texts.insert(METADATA.to_owned(), pretty_json(&metadata));
+    texts
+}
+
+/// Prints the bundle's `path`, and what to do with it.
+fn print_result(path: &Path, printer: &mut Printer<'_>) -> Result<(), Failure> {
     printer.data(&format_line!("{}", path.display()))?;
     printer.note(
         "Values were redacted. Names, labels, hostnames, paths and addresses are not redacted: review the bundle \
@@ -181,26 +172,98 @@ pub fn run(args: &Bundle, reader: &mut Reader<'_>, printer: &mut Printer<'_>) ->
     );
     let query = ShellCommand::new("kubectl gateway status -A").option("--from", &path.to_string_lossy());
     printer.note(&format!("Query the bundle: {query}"));
-    Ok(Exit::Success)
+    Ok(())
+}
+
+/// Records the objects and the configuration, from the cluster or from `-f`. Returns the control plane's namespace.
+fn collect_objects(
+    args: &Bundle,
+    client: &QueryClient<'_>,
+    contents: &mut BundleContents,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<String, Failure> {
+    let Bundle {
+        files, agent, build, ..
+    } = args;
+    if let AgentLocation::Cluster { namespace } = client.location()
+        && files.is_empty()
+    {
+        printer.note("reading the cluster's objects");
+        cluster::block_on(async {
+            let cluster = Cluster::connect(&agent.connection).await?;
+            collect_from_cluster(&cluster, namespace, contents).await;
+            Ok(())
+        })?;
+        return Ok(agent.control_plane_namespace.clone());
+    }
+
+    collect_agent_configuration(client, contents);
+    if files.is_empty() {
+        contents.record_missing(
+            "objects",
+            "a standalone agent reads them from files; pass those with -f",
+        );
+        return Ok(control_plane_namespace(contents, agent));
+    }
+
+    let manifests = tree::manifests::read(files, build, reader)?;
+    let input = offline::read(manifests, files, reader, printer)?;
+    if contents.configuration.is_none() {
+        let configuration = &input.configuration;
+        contents.configuration = Some(configuration.settings.with_extras(&configuration.file));
+    }
+    let namespace = control_plane_namespace(contents, agent);
+    collect_from_files(input, &namespace, contents);
+    Ok(namespace)
+}
+
+/// Records the configuration that the agent runs with, if the agent has responded before.
+fn collect_agent_configuration(client: &QueryClient<'_>, contents: &mut BundleContents) {
+    if !contents.documents.contains_key(VERSION) {
+        return;
+    }
+    match client.agent().and_then(RunningAgent::configuration) {
+        Ok(configuration) => contents.configuration = Some(configuration),
+        Err(failure) => contents.record_missing("the agent's configuration", failure.to_string()),
+    }
+}
+
+/// The namespace that the recorded configuration sets, or else that of `--control-plane-namespace`.
+fn control_plane_namespace(contents: &BundleContents, agent: &AgentFlags) -> String {
+    if let Some(configuration) = &contents.configuration
+        && let Some(namespace) = configuration.get("x-namespace").and_then(Value::as_str)
+        && namespace != DEFAULT_CONTROLLER_NAMESPACE
+    {
+        return namespace.to_owned();
+    }
+    agent.control_plane_namespace.clone()
 }
 
 /// Records the objects in files, without the Secrets and ConfigMaps that nothing refers to.
-fn collect_from_files(read: ParsedInput, namespace: &str, contents: &mut BundleContents) {
-    let mut found: Vec<AnyObject> = read.objects.found.into_iter().map(|found| found.object).collect();
-    let manifest = |object: &AnyObject| Some((object.row(), object.manifest().ok()?));
-    contents.objects = found
-        .iter()
-        .filter(|it| !it.row().has(Capability::ReadByReference))
-        .filter_map(manifest)
-        .collect();
-    for kind in ObjectKind::with(Capability::ReadByReference) {
-        let wanted = referenced_keys(kind, namespace, contents);
-        found.retain(|object| object.row() != kind || wanted.contains(&object.key()));
-        contents
-            .objects
-            .extend(found.iter().filter(|object| object.row() == kind).filter_map(manifest));
+fn collect_from_files(input: ParsedInput, namespace: &str, contents: &mut BundleContents) {
+    let mut objects: Vec<AnyObject> = input.objects.found.into_iter().map(|found| found.object).collect();
+    for object in &objects {
+        if !object.row().has(Capability::ReadByReference) {
+            add_manifest(object, contents);
+        }
     }
-    contents.from_files = Some(found.into_iter().collect());
+
+    for kind in ObjectKind::with(Capability::ReadByReference) {
+        let referenced = referenced_keys(kind, namespace, contents);
+        objects.retain(|object| object.row() != kind || referenced.contains(&object.key()));
+        for object in objects.iter().filter(|object| object.row() == kind) {
+            add_manifest(object, contents);
+        }
+    }
+    contents.from_files = Some(objects.into_iter().collect());
+}
+
+fn add_manifest(object: &AnyObject, contents: &mut BundleContents) {
+    // A decoded object can always be encoded. If one were left out, the bundle would list it as altered.
+    if let Ok(manifest) = object.manifest() {
+        contents.objects.push((object.row(), manifest));
+    }
 }
 
 /// The Secrets or ConfigMaps that belong in the bundle of a control plane in `namespace`.
@@ -222,7 +285,7 @@ fn referenced_keys(kind: ObjectKind, namespace: &str, contents: &BundleContents)
 fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
     match client.version() {
         Ok(VersionResponse { version, api_version }) => {
-            contents.add_document(VERSION, Ok(&json!({"version": version, "apiVersion": api_version})));
+            contents.add_document(VERSION, Ok(json!({"version": version, "apiVersion": api_version})));
         }
         Err(failure) => contents.record_missing("data from the agent", failure.to_string()),
     }
@@ -230,82 +293,101 @@ fn collect_from_agent(client: &QueryClient<'_>, contents: &mut BundleContents) {
     if !contents.documents.contains_key(VERSION) && client.direct().is_none() {
         return;
     }
+
     let status = client.status(StatusRequest::default());
-    if let Ok(StatusList { items, hidden, .. }) = &status {
-        hidden
-            .iter()
-            .for_each(|what| contents.record_missing(what.clone(), "you may not read them"));
-        let questions = super::explain::questions_for_rows(items, true).into_iter();
-        // One unknown type fails the whole request, so extension resources are requested one by one.
-        let (others, ours): (Vec<ExplainQuery>, Vec<_>) = questions.partition(|question| question.kind == EXTENSION);
-        let mut reports = Vec::new();
-        for some in ours.chunks(EXPLAIN_BATCH_SIZE).chain(others.chunks(1)) {
-            match client.explain(some) {
-                Ok(more) => reports.extend(more),
-                Err(failure) => {
-                    contents.record_missing(format!("explanations of {} objects", some.len()), failure.to_string())
-                }
-            }
-        }
-        contents.add_document(REPORTS, Ok(&reports));
+    if let Ok(list) = &status {
+        collect_reports(client, list, contents);
     }
-    contents.add_document(STATUS, status.as_ref().map_err(Failure::clone));
-    let graph = client.graph(GraphRequest::default());
-    contents.add_document(GRAPH, graph.as_ref().map_err(Failure::clone));
+    contents.add_document(STATUS, status);
+    contents.add_document(GRAPH, client.graph(GraphRequest::default()));
     if client.direct().is_some() {
         return;
     }
-    let proxies = client.proxies(ProxiesRequest::default());
-    contents.add_document(PROXIES, proxies.as_ref().map_err(Failure::clone));
+
+    contents.add_document(PROXIES, client.proxies(ProxiesRequest::default()));
     for (file, held) in [(SERVED_RESOURCES, false), (LOADED_RESOURCES, true)] {
-        let list = client
-            .resources(ResourcesRequest {
-                held,
-                ..ResourcesRequest::default()
-            })
-            .map(without_values);
-        contents.add_document(file, list.as_ref().map_err(Failure::clone));
+        let request = ResourcesRequest {
+            held,
+            ..ResourcesRequest::default()
+        };
+        contents.add_document(file, client.resources(request).map(without_values));
     }
-    let levels = client.log_levels(LogLevelsRequest::default());
-    contents.add_document(LEVELS, levels.as_ref().map_err(Failure::clone));
-    let traffic = sample_traffic(client);
-    contents.add_document(TRAFFIC, traffic.as_ref().map_err(Failure::clone));
+    contents.add_document(LEVELS, client.log_levels(LogLevelsRequest::default()));
+    contents.add_document(TRAFFIC, sample_traffic(client));
+}
+
+/// Records the `explain` report of each object in `list`.
+fn collect_reports(client: &QueryClient<'_>, list: &StatusList, contents: &mut BundleContents) {
+    for what in &list.hidden {
+        contents.record_missing(what.clone(), "you may not read them");
+    }
+
+    // One unknown type fails the whole request, so extension resources are requested one by one.
+    let questions = super::explain::questions_for_rows(&list.items, true);
+    let (extensions, built_in): (Vec<ExplainQuery>, Vec<ExplainQuery>) =
+        questions.into_iter().partition(|question| question.kind == EXTENSION);
+    let batches = built_in.chunks(EXPLAIN_BATCH_SIZE).chain(extensions.chunks(1));
+
+    let mut reports = Vec::new();
+    for batch in batches {
+        match client.explain(batch) {
+            Ok(batch_reports) => reports.extend(batch_reports),
+            Err(failure) => {
+                contents.record_missing(format!("explanations of {} objects", batch.len()), failure.to_string());
+            }
+        }
+    }
+    contents.add_document(REPORTS, Ok(reports));
 }
 
 /// Records the bootstraps and logs of the proxies.
-fn collect_from_proxies(client: &QueryClient<'_>, connection: &ConnectionFlags, contents: &mut BundleContents) {
-    let bootstraps = client
-        .bootstraps(BootstrapRequest::default())
-        .map(|(by_proxy, silent)| {
-            silent
-                .into_iter()
-                .for_each(|it| contents.record_missing(format!("the bootstrap of {}", it.proxy), it.why));
-            by_proxy
-        });
-    contents.bootstraps = bootstraps
-        .map_err(|failure| contents.record_missing(BOOTSTRAPS, failure.to_string()))
-        .ok();
-    let mut logs: BundleFiles = BundleFiles::new();
+fn collect_from_proxies(
+    client: &QueryClient<'_>,
+    connection: &ConnectionFlags,
+    contents: &mut BundleContents,
+    printer: &mut Printer<'_>,
+) {
+    if client.direct().is_some() {
+        contents.record_missing("the proxies' logs and bootstraps", "they need a running agent");
+        return;
+    }
+    printer.note("reading the proxies' logs and bootstraps");
+    collect_bootstraps(client, contents);
+    collect_proxy_logs(client, connection, contents);
+}
+
+fn collect_bootstraps(client: &QueryClient<'_>, contents: &mut BundleContents) {
+    match client.bootstraps(BootstrapRequest::default()) {
+        Ok((by_proxy, unresponsive)) => {
+            for UnresponsiveProxy { proxy, why } in unresponsive {
+                contents.record_missing(format!("the bootstrap of {proxy}"), why);
+            }
+            contents.bootstraps = Some(by_proxy);
+        }
+        Err(failure) => contents.record_missing(BOOTSTRAPS, failure.to_string()),
+    }
+}
+
+fn collect_proxy_logs(client: &QueryClient<'_>, connection: &ConnectionFlags, contents: &mut BundleContents) {
     let request = LogsRequest {
         target: None,
         tail: LOG_LINES.unsigned_abs(),
         follow: false,
     };
-    let read = logs::read(client, connection, request, None, |logged| {
-        match logged {
-            LogEvent::Lines(LogLines { proxy, lines }) => logs
-                .entry(proxy)
-                .or_default()
-                .extend(lines.into_iter().map(|line| line + "\n")),
+    let result = logs::read(client, connection, request, None, |event| {
+        match event {
+            LogEvent::Lines(LogLines { proxy, lines }) => {
+                let log = contents.proxy_logs.entry(proxy).or_default();
+                log.extend(lines.into_iter().map(|line| line + "\n"));
+            }
             LogEvent::Unread(why) => contents.record_missing("a proxy's log", why),
             LogEvent::Sources(_) => {}
         }
         Ok(())
     });
-    if let Err(failure) = read {
+    if let Err(failure) = result {
         contents.record_missing("the proxies' logs", failure.to_string());
     }
-    contents.proxy_logs = logs;
 }
 
 /// Redacts the values of fields that differ, since some hold credentials.
@@ -320,22 +402,18 @@ fn without_values(mut list: ResourceList) -> ResourceList {
     list
 }
 
-/// Samples the current traffic.
+/// The traffic between two consecutive samples.
 fn sample_traffic(client: &QueryClient<'_>) -> Result<Traffic, Failure> {
     let mut first: Option<Sample> = None;
     let mut traffic = None;
-    client
-        .agent()?
-        .traffic(None, TRAFFIC_SAMPLE_PERIOD, |sample| match &first {
-            Some(first) => {
-                traffic = Some(Traffic::between(first, &sample));
-                Ok(ControlFlow::Break(()))
-            }
-            None => {
-                first = Some(sample);
-                Ok(ControlFlow::Continue(()))
-            }
-        })?;
+    client.agent()?.traffic(None, TRAFFIC_SAMPLE_PERIOD, |sample| {
+        let Some(first_sample) = &first else {
+            first = Some(sample);
+            return Ok(ControlFlow::Continue(()));
+        };
+        traffic = Some(Traffic::between(first_sample, &sample));
+        Ok(ControlFlow::Break(()))
+    })?;
     traffic.ok_or_else(|| {
         Failure::new(
             Exit::Undetermined,
@@ -347,44 +425,58 @@ fn sample_traffic(client: &QueryClient<'_>) -> Result<Traffic, Failure> {
 /// Records data from the API server: objects, the configuration, and the state of the control plane.
 async fn collect_from_cluster(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
     // Stop early if the API server is unreachable, or every request would wait for its timeout.
-    match cluster
-        .request("get the version", cluster.client.apiserver_version())
-        .await
-    {
-        Ok(info) => contents.add_document("kubernetes.json", Ok(&json!({"version": info.git_version}))),
+    let version = cluster.client.apiserver_version();
+    match cluster.request("get the version", version).await {
+        Ok(info) => contents.add_document("kubernetes.json", Ok(json!({"version": info.git_version}))),
         Err(failure) => return contents.record_missing("the cluster's objects", failure.to_string()),
     }
-    let configuration = cluster_objects::configuration(cluster, namespace).await;
-    let configuration = configuration
-        .map_err(|why| contents.record_missing("the configuration", why.to_string()))
-        .ok()
-        .flatten();
-    contents.configuration = configuration.as_ref().map(|it| it.settings.with_extras(&it.file));
-    let mut wanted = configuration
-        .as_ref()
-        .map(ReadScope::by_configuration)
-        .unwrap_or_default()
-        .with_own_secrets(namespace);
-    wanted.namespaces.insert(cluster.namespace.clone());
-    let ClusterObjects { objects, unread, .. } = ClusterObjects::read(cluster, wanted).await;
+
+    let mut scope = ReadScope::default();
+    match cluster_objects::configuration(cluster, namespace).await {
+        Ok(Some(configuration)) => {
+            contents.configuration = Some(configuration.settings.with_extras(&configuration.file));
+            scope = ReadScope::by_configuration(&configuration);
+        }
+        Ok(None) => {}
+        Err(failure) => contents.record_missing("the configuration", failure.to_string()),
+    }
+
+    let mut scope = scope.with_own_secrets(namespace);
+    scope.namespaces.insert(cluster.namespace.clone());
+    let ClusterObjects { objects, unread, .. } = ClusterObjects::read(cluster, scope).await;
     contents.objects = objects;
     contents.missing.extend(unread.missing());
-    collect_from_control_plane(cluster, namespace, contents).await;
+
+    collect_events(cluster, namespace, contents).await;
+    collect_agent_pods(cluster, namespace, contents).await;
 }
 
-/// Records the status and logs of the agent pods, and the events in their namespace.
-async fn collect_from_control_plane(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
+/// Records the events in the control plane's namespace.
+async fn collect_events(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
     let events = live::list_typed::<Event>(&cluster.client, namespace, "");
     match cluster.request("list events", events).await {
         Ok(events) => {
-            let summaries = events.iter().map(|event| {
-                json!({"object": event.involved_object.name, "kind": event.involved_object.kind, "type": event.type_,
-                       "reason": event.reason, "message": event.message, "last": event.last_timestamp, "count": event.count})
-            });
-            contents.add_document("control-plane/events.json", Ok(&summaries.collect::<Vec<_>>()));
+            let summaries: Vec<Value> = events.iter().map(event_summary).collect();
+            contents.add_document("control-plane/events.json", Ok(summaries));
         }
         Err(failure) => contents.record_missing("control plane events", failure.to_string()),
     }
+}
+
+fn event_summary(event: &Event) -> Value {
+    json!({
+        "object": event.involved_object.name,
+        "kind": event.involved_object.kind,
+        "type": event.type_,
+        "reason": event.reason,
+        "message": event.message,
+        "last": event.last_timestamp,
+        "count": event.count,
+    })
+}
+
+/// Records the status and the logs of the agent's pods.
+async fn collect_agent_pods(cluster: &Cluster, namespace: &str, contents: &mut BundleContents) {
     let pods = live::list_typed::<Pod>(&cluster.client, namespace, CONTROL_PLANE_SELECTOR);
     let pods = match cluster.request("list pods", pods).await {
         Ok(pods) => pods,
@@ -394,16 +486,19 @@ async fn collect_from_control_plane(cluster: &Cluster, namespace: &str, contents
         .iter()
         .map(|pod| json!({"name": pod.metadata.name, "status": pod.status}))
         .collect();
-    contents.add_document("control-plane/pods.json", Ok(&summaries));
+    contents.add_document("control-plane/pods.json", Ok(summaries));
+
     let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
+    let params = LogParams {
+        tail_lines: Some(LOG_LINES),
+        timestamps: true,
+        ..LogParams::default()
+    };
     for name in pods.iter().filter_map(|pod| pod.metadata.name.as_deref()) {
-        let params = LogParams {
-            tail_lines: Some(LOG_LINES),
-            timestamps: true,
-            ..LogParams::default()
-        };
         match cluster.request("read a log", api.logs(name, &params)).await {
-            Ok(log) => drop(contents.agent_logs.insert(name.to_owned(), log)),
+            Ok(log) => {
+                contents.agent_logs.insert(name.to_owned(), log);
+            }
             Err(failure) => contents.record_missing(format!("the log of {name}"), failure.to_string()),
         }
     }

@@ -37,10 +37,10 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         object,
         scope,
         all,
-        fix,
-        yes,
+        fix: _,
+        yes: _,
         files,
-        fail_on,
+        fail_on: _,
         agent,
         output,
         tree,
@@ -52,116 +52,181 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     }
     let targets = targets_with_extension_kinds(object).map_err(Failure::usage)?;
     let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
-    let default = client.as_ref().map_or("", QueryClient::namespace);
-    // With -A or -l the objects have to be found first.
-    let is_searched = scope.all_namespaces || !scope.selector.is_empty();
-    let named = (!is_searched)
-        .then(|| questions(targets, scope.namespace.as_deref().unwrap_or(default), *all))
-        .transpose()?;
-    if let Some(client) = client {
-        let searched = || {
-            questions_for_matches(
-                &status::objects(object, scope, &client)?,
-                &status::filter(object, scope, Some(&client))?,
-                *all,
-            )
-        };
-        let questions = named.map_or_else(searched, Ok)?;
-        let mut reports = client.explain(&questions)?;
-        client.add_pod_causes(&agent.connection, &mut reports);
-        let at_least = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
-        let files = files_of(&reports);
-        match fix {
-            Some(FixMode::Apply) if files.is_empty() => {
-                let unfixed = reports
-                    .iter()
-                    .filter(|report| report.source.is_some() && report.fix().is_none());
-                let at_least = unfixed
-                    .map(|report| exit(report, true, *fail_on))
-                    .fold(at_least, Exit::and);
-                return Ok(fix::apply_to_cluster(&reports, &client, &agent.connection, *yes, printer)?.max(at_least));
-            }
-            Some(FixMode::Apply) => {
-                let files = reader.all(&files).map_err(|failure| {
-                    failure.hint(
-                        "the file is on the agent's host: run the command there, or use --fix to print the change \
-                         and make it by hand",
-                    )
-                })?;
-                return fix::apply_to_files(&reports, &client, files, printer);
-            }
-            Some(FixMode::Print) => {
-                let flags = (!files.is_empty()).then_some(agent);
-                // For files, the printed command is `--fix=apply`, which makes the check.
-                let check = |fix: &PlannedFix<'_>| match flags {
-                    Some(_) => Ok(Vec::new()),
-                    None => LiveCheck::new(&client)
-                        .in_cluster(fix, &agent.connection)
-                        .map(|it| it.reachable),
-                };
-                fix::print(&reports, *output, flags, check, printer)?;
-            }
-            None => print(&reports, *output, printer)?,
-        }
-        return Ok(reports
-            .iter()
-            .map(|report| exit(report, true, *fail_on))
-            .fold(at_least, Exit::and));
+
+    let selection = if scope.all_namespaces || !scope.selector.is_empty() {
+        Selection::Search
+    } else {
+        let default_namespace = client.as_ref().map_or("", QueryClient::namespace);
+        let namespace = scope.namespace.as_deref().unwrap_or(default_namespace);
+        Selection::Named(questions(targets, namespace, *all)?)
+    };
+
+    match client {
+        Some(client) => explain_live(args, selection, &client, reader, printer),
+        None => explain_files(args, &selection, reader, printer),
     }
-    let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
-    let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
-    let questions = |cluster: &TranslatedCluster| {
-        let searched = || {
-            let filter = status::filter(object, scope, None)?;
-            let filter = filter
-                .resolve_extension_kinds(&cluster.outcome.config.extension_kinds())
-                .map_err(Failure::usage)?;
-            questions_for_matches(
-                &reports::status::status(&cluster.context(), &filter).items,
-                &filter,
-                *all,
+}
+
+/// Which objects are explained.
+enum Selection {
+    /// Those that the arguments name.
+    Named(Vec<ExplainQuery>),
+    /// Those that a search with `-A` or `-l` finds.
+    Search,
+}
+
+/// Explains the objects of an agent, a support bundle or a cluster.
+fn explain_live(
+    args: &Explain,
+    selection: Selection,
+    client: &QueryClient<'_>,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let questions = match selection {
+        Selection::Named(questions) => questions,
+        Selection::Search => {
+            let rows = status::matching_rows(&args.object, &args.scope, client)?;
+            let filter = status::filter(&args.object, &args.scope, Some(client))?;
+            questions_for_matches(&rows, &filter, args.all)?
+        }
+    };
+    let mut reports = client.explain(&questions)?;
+    client.add_pod_causes(&args.agent.connection, &mut reports);
+    let exit_for_gaps = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
+
+    match args.fix {
+        Some(FixMode::Apply) => return apply_live_fixes(args, &reports, client, exit_for_gaps, reader, printer),
+        Some(FixMode::Print) => print_live_fixes(args, &reports, client, printer)?,
+        None => print(&reports, args.output, printer)?,
+    }
+    Ok(exit_for_reports(&reports, true, args.fail_on).and(exit_for_gaps))
+}
+
+/// Applies the fixes where the objects are: in the files of a standalone agent, or else in the cluster.
+fn apply_live_fixes(
+    args: &Explain,
+    reports: &[Report],
+    client: &QueryClient<'_>,
+    exit_for_gaps: Exit,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let paths = source_files(reports);
+    if !paths.is_empty() {
+        let files = reader.read_all(&paths).map_err(|failure| {
+            failure.hint(
+                "the file is on the agent's host: run the command there, or use --fix to print the change \
+                 and make it by hand",
             )
-        };
-        local::questions(&named.clone().map_or_else(searched, Ok)?, &cluster.outcome.config)
+        })?;
+        return fix::apply_to_files(reports, client, files, printer);
+    }
+
+    // A report that was made without an agent may lack a fix only because the object's state is unknown.
+    let unfixed = reports
+        .iter()
+        .filter(|report| report.source.is_some() && report.fix().is_none());
+    let at_least = exit_for_reports(unfixed, true, args.fail_on).and(exit_for_gaps);
+    let exit = fix::apply_to_cluster(reports, client, &args.agent.connection, args.yes, printer)?;
+    Ok(exit.max(at_least))
+}
+
+fn print_live_fixes(
+    args: &Explain,
+    reports: &[Report],
+    client: &QueryClient<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    if !source_files(reports).is_empty() {
+        // For files, the printed command is `--fix=apply`, which makes the check.
+        return fix::print(reports, args.output, Some(&args.agent), |_| Ok(Vec::new()), printer);
+    }
+    let check = |fix: &PlannedFix<'_>| {
+        let checked = LiveCheck::new(client).in_cluster(fix, &args.agent.connection)?;
+        Ok(checked.reachable)
     };
-    let has_object = |cluster: &TranslatedCluster| {
-        let exists = |it: &ExplainQuery| {
-            cluster
-                .outcome
-                .resources
-                .get(it.kind.kind(), &reports::resolve(&cluster.context(), it.kind, &it.key))
-                .is_some()
-        };
-        questions(cluster).is_ok_and(|all| all.iter().any(exists))
-    };
-    let is_text = matches!(output, Format::Table | Format::Wide) && fix.is_none();
-    let mut of_fixes = None;
-    let exit = input.for_each(&tree, is_text, has_object, printer, |cluster, printer| {
-        let context = cluster.context();
-        let mut reports: Vec<Report> = questions(cluster)?
-            .iter()
-            .map(|question| reports::explain(question, &context))
-            .collect();
-        let findings = reports
-            .iter_mut()
-            .flat_map(|report| &mut report.layers)
-            .flat_map(|layer| &mut layer.findings);
-        findings.for_each(|finding| cluster.cluster.locate(finding));
-        let mut fixer = TreeFixer::new(&input, &cluster.cluster, tree.piped.as_deref());
-        match fix {
+    fix::print(reports, args.output, None, check, printer)
+}
+
+/// Explains the objects in each cluster of the files that has any of them.
+fn explain_files(
+    args: &Explain,
+    selection: &Selection,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let input = TreeInput::new(
+        &args.files,
+        &args.tree,
+        args.scope.namespace.as_deref(),
+        reader,
+        printer,
+    )?;
+    let tree = input.read(reader)?.select(args.agent.connection.cluster.as_deref())?;
+    let is_text = matches!(args.output, Format::Table | Format::Wide) && args.fix.is_none();
+    let is_relevant = |cluster: &TranslatedCluster| has_selected_object(args, selection, cluster);
+
+    let mut exit_after_fixes = None;
+    let exit = input.run_per_cluster(&tree, is_text, is_relevant, printer, |translated, printer| {
+        let questions = questions_in_cluster(args, selection, translated)?;
+        let reports = reports_with_locations(&questions, translated);
+        let mut fixer = TreeFixer::new(&input, &translated.cluster, tree.piped.as_deref());
+        match args.fix {
             Some(FixMode::Apply) => {
                 let applied = fixer.apply(&fix::fixes(&reports, printer), printer)?;
-                of_fixes = Some(applied.and(fix::exit_for_unfixed(&reports)));
+                exit_after_fixes = Some(applied.and(fix::exit_for_unfixed(&reports)));
             }
-            Some(FixMode::Print) => fix::print(&reports, *output, None, |fix| fixer.check(fix), printer)?,
-            None => print(&reports, *output, printer)?,
+            Some(FixMode::Print) => fix::print(&reports, args.output, None, |fix| fixer.check(fix), printer)?,
+            None => print(&reports, args.output, printer)?,
         }
-        Ok(reports
-            .iter()
-            .map(|report| exit(report, false, *fail_on))
-            .fold(Exit::Success, Exit::and))
+        Ok(exit_for_reports(&reports, false, args.fail_on))
     })?;
-    Ok(of_fixes.unwrap_or(exit))
+    Ok(exit_after_fixes.unwrap_or(exit))
+}
+
+/// The questions for the selected objects in one cluster of the files.
+fn questions_in_cluster(
+    args: &Explain,
+    selection: &Selection,
+    cluster: &TranslatedCluster,
+) -> Result<Vec<ExplainQuery>, Failure> {
+    let config = &cluster.outcome.config;
+    match selection {
+        Selection::Named(questions) => local::questions(questions, config),
+        Selection::Search => {
+            let filter = status::filter(&args.object, &args.scope, None)?;
+            let filter = status::filter_for_cluster(&filter, cluster)?;
+            let rows = reports::status::status(&cluster.context(), &filter).items;
+            local::questions(&questions_for_matches(&rows, &filter, args.all)?, config)
+        }
+    }
+}
+
+fn has_selected_object(args: &Explain, selection: &Selection, cluster: &TranslatedCluster) -> bool {
+    // This fails if the cluster lacks the type or the object. If every cluster does, the command reports that.
+    let Ok(questions) = questions_in_cluster(args, selection, cluster) else {
+        return false;
+    };
+    let context = cluster.context();
+    questions.iter().any(|question| {
+        let key = reports::resolve(&context, question.kind, &question.key);
+        cluster.outcome.resources.get(question.kind.kind(), &key).is_some()
+    })
+}
+
+/// The reports for `questions`, in which each finding has the file and line of its field.
+fn reports_with_locations(questions: &[ExplainQuery], translated: &TranslatedCluster) -> Vec<Report> {
+    let context = translated.context();
+    let mut reports = Vec::new();
+    for question in questions {
+        let mut report = reports::explain(question, &context);
+        for finding in report.layers.iter_mut().flat_map(|layer| &mut layer.findings) {
+            translated.cluster.locate(finding);
+        }
+        reports.push(report);
+    }
+    reports
 }
 
 /// The questions for `targets`, each of which has to name one object. `namespace` is the default namespace.
@@ -170,75 +235,85 @@ pub(super) fn questions(
     namespace: &str,
     all: bool,
 ) -> Result<Vec<ExplainQuery>, Failure> {
-    let question = |ObjectArgument { kind, name }: ObjectArgument| {
-        let (word, typed) = as_typed(kind, name.as_deref());
-        let (Some(name), Some(_)) = (&name, typed) else {
-            let kind = word.to_lowercase();
-            return Err(
-                Failure::usage(format!("missing name for {kind}: use {kind}/NAME")).hint(format!(
-                    "list every {kind}: {}",
-                    ShellCommand::new("kubectl gateway status").argument(&kind)
-                )),
-            );
-        };
-        Ok(ExplainQuery {
-            kind,
-            key: kind.key(namespace, name),
-            all,
-        })
-    };
-    targets.into_iter().map(question).collect()
+    let mut questions = Vec::new();
+    for ObjectArgument { kind, name } in targets {
+        // The name of an extension resource includes its type, so it may be set although the user gave no name.
+        let (typed_kind, typed_name) = as_typed(kind, name.as_deref());
+        match &name {
+            Some(name) if typed_name.is_some() => questions.push(ExplainQuery {
+                kind,
+                key: kind.key(namespace, name),
+                all,
+            }),
+            _ => return Err(missing_name_error(&typed_kind.to_lowercase())),
+        }
+    }
+    Ok(questions)
+}
+
+fn missing_name_error(kind: &str) -> Failure {
+    let list = ShellCommand::new("kubectl gateway status").argument(kind);
+    Failure::usage(format!("missing name for {kind}: use {kind}/NAME")).hint(format!("list every {kind}: {list}"))
 }
 
 /// A question about each object of `rows`.
 pub(super) fn questions_for_rows(rows: &[StatusRow], all: bool) -> Vec<ExplainQuery> {
     let objects: BTreeSet<_> = rows.iter().map(|row| &row.object).collect();
-    let questions = objects.into_iter().map(|object| {
+    let mut questions = Vec::new();
+    for object in objects {
         let (kind, name) = parse_type_and_name(&object.kind, Some(&object.name));
-        ExplainQuery {
+        questions.push(ExplainQuery {
             kind,
             key: kind.key(&object.namespace, &name.unwrap_or_default()),
             all,
-        }
-    });
-    questions.collect()
+        });
+    }
+    questions
 }
 
 /// A question about each object that a search found. Fails if a named object is missing, or nothing was found.
 fn questions_for_matches(rows: &[StatusRow], filter: &Filter, all: bool) -> Result<Vec<ExplainQuery>, Failure> {
-    let missing = status::missing(filter, rows.iter().map(|row| &row.object))
-        .into_iter()
-        .next();
-    if let Some(what) = missing.or_else(|| rows.is_empty().then(|| "such object".to_owned())) {
-        return Err(Failure::new(Exit::Problem, format!("there is no {what}"))
-            .hint("list all objects: kubectl gateway status -A"));
+    let not_found = |what: &str| {
+        Failure::new(Exit::Problem, format!("there is no {what}")).hint("list all objects: kubectl gateway status -A")
+    };
+    let missing = status::missing_objects(filter, rows.iter().map(|row| &row.object));
+    if let Some(first) = missing.first() {
+        return Err(not_found(first));
+    }
+    if rows.is_empty() {
+        return Err(not_found("such object"));
     }
     Ok(questions_for_rows(rows, all))
 }
 
 /// The files that define the objects mentioned in `reports`, in the order in which they are applied.
-fn files_of(reports: &[Report]) -> Vec<PathBuf> {
-    let findings = reports
-        .iter()
-        .flat_map(|report| &report.layers)
-        .flat_map(|layer| &layer.findings);
-    let objects = reports
-        .iter()
-        .map(|report| &report.object)
-        .chain(findings.map(|finding| &finding.object));
-    let files = objects.filter_map(|object| Some(PathBuf::from(object.origin.as_ref()?.rsplit_once(':')?.0)));
-    files.collect::<BTreeSet<_>>().into_iter().collect()
+fn source_files(reports: &[Report]) -> Vec<PathBuf> {
+    let mut files = BTreeSet::new();
+    for report in reports {
+        files.extend(fix::source_file(&report.object).map(PathBuf::from));
+        for finding in report.layers.iter().flat_map(|layer| &layer.findings) {
+            files.extend(fix::source_file(&finding.object).map(PathBuf::from));
+        }
+    }
+    files.into_iter().collect()
+}
+
+/// The worst exit code of `reports`.
+fn exit_for_reports<'r>(reports: impl IntoIterator<Item = &'r Report>, live: bool, fail_on: FailOn) -> Exit {
+    let exits = reports.into_iter().map(|report| exit_for_report(report, live, fail_on));
+    exits.fold(Exit::Success, Exit::and)
 }
 
 /// The exit code for a report: that of its row in `status`. An object of another controller, or a policy without a
 /// target, doesn't fail a list, but here the user asked whether it serves.
-fn exit(report: &Report, live: bool, fail_on: FailOn) -> Exit {
-    match state_of(&report.layers, live).0 {
+fn exit_for_report(report: &Report, live: bool, fail_on: FailOn) -> Exit {
+    let (state, _) = state_of(&report.layers, live);
+    match state {
         ObjectState::Foreign => Exit::Problem,
         ObjectState::Warning if live && report.verdict == Verdict::Unknown && fail_on != FailOn::Warning => {
             Exit::Undetermined
         }
-        state => status::exit(state, live, fail_on),
+        state => status::exit_for_state(state, live, fail_on),
     }
 }
 

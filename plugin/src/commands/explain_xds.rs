@@ -1,6 +1,6 @@
 //! `explain xds NAME`: which object an Envoy resource was generated for.
 
-use gateway_shared::inspect::resources::{ResourceItem, ResourceList};
+use gateway_shared::inspect::resources::ResourceItem;
 use gateway_shared::xds::table::ResourceType;
 
 use super::inspect::snapshot::resources;
@@ -35,7 +35,10 @@ pub(super) fn run(
             .hint("list all xDS resources: kubectl gateway snapshot"));
     }
     match output {
-        Format::Table | Format::Wide => printer.data(&describe_origins(&list, name))?,
+        Format::Table | Format::Wide => {
+            let text: String = list.items.iter().map(|item| describe_origin(item, name)).collect();
+            printer.data(&text)?;
+        }
         Format::Json => printer.document(DocumentFormat::Json, &list)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.names(list.items.iter().filter_map(|item| item.object.as_ref()))?,
@@ -62,29 +65,30 @@ fn filter_by_name(mut item: ResourceItem, name: &str) -> Option<ResourceItem> {
     })
 }
 
-fn describe_origins(list: &ResourceList, name: &str) -> String {
-    let line = |ResourceItem {
-                    fleet,
-                    resource_type,
-                    name: of,
-                    object,
-                    ..
-                }: &ResourceItem| {
-        let place = if of == name { String::new() } else { format!("{of}, ") };
-        let what = format!("{resource_type} ({place}fleet {fleet})");
-        match object {
-            Some(object) => {
-                format_line!("{what}: generated from {object}")
-                    + &format_line!("  {} shows its status", object.explain_command())
-            }
-            None if resource_type == ResourceType::Secret.label()
-                && of.matches('/').count() == 1
-                && !of.ends_with("-ca") =>
-            {
-                format_line!("{what}: the certificate of Secret {of}")
-            }
-            None => format_line!("{what}: not generated from a single object"),
-        }
+/// Says what `item` was generated from. It is the resource called `name`, or has a part of that name.
+fn describe_origin(item: &ResourceItem, name: &str) -> String {
+    let ResourceItem {
+        fleet, resource_type, ..
+    } = item;
+    let what = if item.name == name {
+        format!("{resource_type} (fleet {fleet})")
+    } else {
+        format!("{resource_type} ({}, fleet {fleet})", item.name)
     };
-    list.items.iter().map(line).collect()
+
+    if let Some(object) = &item.object {
+        format_line!("{what}: generated from {object}")
+            + &format_line!("  {} shows its status", object.explain_command())
+    } else if is_certificate_of_secret(item) {
+        format_line!("{what}: the certificate of Secret {}", item.name)
+    } else {
+        format_line!("{what}: not generated from a single object")
+    }
+}
+
+/// Whether `item` is a certificate that is named `namespace/name` after its Kubernetes Secret.
+fn is_certificate_of_secret(item: &ResourceItem) -> bool {
+    item.resource_type == ResourceType::Secret.label()
+        && item.name.matches('/').count() == 1
+        && !item.name.ends_with("-ca")
 }

@@ -1,7 +1,6 @@
 //! The commands, one per file.
 
 pub mod bundle;
-mod cases;
 pub mod completion;
 pub mod convert;
 pub mod explain;
@@ -9,7 +8,6 @@ mod explain_xds;
 mod fix;
 pub mod inspect;
 pub mod installation;
-mod journey;
 pub mod preview;
 pub mod proxies;
 pub mod status;

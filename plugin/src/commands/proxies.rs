@@ -30,43 +30,67 @@ pub fn run(args: &Proxies, printer: &mut Printer<'_>) -> CommandResult {
         selector: scope.selector.clone(),
     };
     let list = client.proxies(request.clone())?;
+
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
     if list.items.is_empty() {
         if gateway.is_some() && !is_watching {
-            let gateway = request.gateway.trim_start_matches('/');
-            let explain = match gateway.split_once('/') {
-                Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name),
-                None => ShellCommand::explain("Gateway", "", gateway).words("-A"),
-            };
-            return Err(Failure::new(
-                Exit::Undetermined,
-                format!("no proxy is expected for Gateway {gateway}"),
-            )
-            .hint(format!("find out why: {explain}")));
+            return Err(no_proxy_error(&request.gateway));
         }
         printer.note("no Gateway was found, so there are no proxies");
     }
     print(&list, *output, printer)?;
-    if !is_watching {
-        return Ok(list.items.iter().map(exit).max().unwrap_or(Exit::Success));
+
+    if *is_watching {
+        let query = || client.proxies(request.clone());
+        return watch(
+            list,
+            query,
+            |before, now, printer| print_if_changed(before, now, *output, printer),
+            printer,
+        );
     }
-    let gist = |list: &ProxyList| -> Vec<_> {
-        let versions = |proxy: &ProxyRow| proxy.types.iter().map(|it| it.has.clone()).collect::<Vec<_>>();
-        list.items
-            .iter()
-            .map(|proxy| (proxy.name.clone(), proxy.state, proxy.why.is_empty(), versions(proxy)))
-            .collect()
+    Ok(list.items.iter().map(exit).max().unwrap_or(Exit::Success))
+}
+
+/// The failure for a Gateway without proxies. `gateway` is `namespace/name`, or `/name` for any namespace.
+fn no_proxy_error(gateway: &str) -> Failure {
+    let gateway = gateway.trim_start_matches('/');
+    let explain = match gateway.split_once('/') {
+        Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name),
+        None => ShellCommand::explain("Gateway", "", gateway).words("-A"),
     };
-    let show = |before: &_, now: &_, printer: &mut Printer<'_>| {
-        if gist(before) == gist(now) {
-            return Ok(());
-        }
-        printer.data(if *output == Format::Yaml { "---\n" } else { "\n" })?;
-        print(now, *output, printer)
-    };
-    watch(list, || client.proxies(request.clone()), show, printer)
+    Failure::new(
+        Exit::Undetermined,
+        format!("no proxy is expected for Gateway {gateway}"),
+    )
+    .hint(format!("find out why: {explain}"))
+}
+
+/// Prints the list `now` after a separator, unless its proxies are in the same states as `before`.
+fn print_if_changed(
+    before: &ProxyList,
+    now: &ProxyList,
+    output: Format,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    let mut pairs = before.items.iter().zip(&now.items);
+    if before.items.len() == now.items.len() && pairs.all(|(before, now)| has_same_state(before, now)) {
+        return Ok(());
+    }
+    printer.data(if output == Format::Yaml { "---\n" } else { "\n" })?;
+    print(now, output, printer)
+}
+
+/// Whether two rows show one proxy in the same state. Times are ignored, also those in the text of `why`.
+fn has_same_state(before: &ProxyRow, now: &ProxyRow) -> bool {
+    let versions_before = before.types.iter().map(|served| &served.has);
+    let versions_now = now.types.iter().map(|served| &served.has);
+    before.name == now.name
+        && before.state == now.state
+        && before.why.is_empty() == now.why.is_empty()
+        && versions_before.eq(versions_now)
 }
 
 fn print(list: &ProxyList, output: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
@@ -76,12 +100,9 @@ fn print(list: &ProxyList, output: Format, printer: &mut Printer<'_>) -> Result<
         Format::Json => printer.document(DocumentFormat::Json, list),
         Format::Yaml => printer.document(DocumentFormat::Yaml, list),
         Format::Name => {
-            let names = list.items.iter().filter(|proxy| !proxy.name.is_empty());
-            printer.data(
-                &names
-                    .map(|proxy| format_line!("pod/{}", proxy.name))
-                    .collect::<String>(),
-            )
+            let named = list.items.iter().filter(|proxy| !proxy.name.is_empty());
+            let names: String = named.map(|proxy| format_line!("pod/{}", proxy.name)).collect();
+            printer.data(&names)
         }
     }
 }

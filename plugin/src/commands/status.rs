@@ -26,67 +26,103 @@ use crate::tree::translation::{TranslatedCluster, TreeInput};
 /// # Errors
 /// When an argument is invalid, files can't be read, or the agent doesn't respond.
 pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let namespace = args.scope.namespace.as_deref();
+    match QueryClient::or_cluster_unless_files(&args.files, &args.agent, namespace, printer)? {
+        Some(client) => list_live(args, &client, printer),
+        None => list_files(args, reader, printer),
+    }
+}
+
+/// Lists the objects in each cluster of the files that has any of them.
+fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Status {
         object,
         scope,
-        watch: is_watching,
+        watch: _,
         files,
         fail_on,
         agent,
         output,
         tree,
     } = args;
-    let Some(client) = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)? else {
-        let filter = filter(object, scope, None)?;
-        let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
-        let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
-        let list = |cluster: &TranslatedCluster| {
-            let filter = filter
-                .clone()
-                .resolve_extension_kinds(&cluster.outcome.config.extension_kinds());
-            filter
-                .map(|filter| (status::status(&cluster.context(), &filter), filter))
-                .map_err(Failure::usage)
-        };
-        let has_rows = |cluster: &TranslatedCluster| list(cluster).is_ok_and(|(list, _)| !list.items.is_empty());
-        return input.for_each(
-            &tree,
-            matches!(output, Format::Table | Format::Wide),
-            has_rows,
-            printer,
-            |cluster, printer| {
-                let (list, filter) = list(cluster)?;
-                show(None, &list, &filter, *output, printer)?;
-                Ok(exit_of_list(&list, &filter, false, *fail_on, printer))
-            },
-        );
-    };
-    let filter = filter(object, scope, Some(&client))?;
-    let request = request(&filter, scope);
-    let style = printer.style;
-    let wide = *output == Format::Wide;
-    // The rows already printed from the partial response.
-    let mut shown: Option<Vec<StatusRow>> = None;
-    let mut meanwhile = |early: StatusList| {
-        if !early.items.is_empty() && printer.data(&early_rows(&early, &style, wide)).is_ok() {
-            shown = Some(early.items.into_iter().filter(StatusRow::is_final).collect());
-        }
-    };
-    let list = match output {
-        Format::Table | Format::Wide => client.status_with_partial(request.clone(), &mut meanwhile)?,
-        Format::Json | Format::Yaml | Format::Name => client.status(request.clone())?,
-    };
+    let filter = filter(object, scope, None)?;
+    let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+    let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
+
+    let is_text = matches!(output, Format::Table | Format::Wide);
+    let is_relevant = |cluster: &TranslatedCluster| has_rows(&filter, cluster);
+    input.run_per_cluster(&tree, is_text, is_relevant, printer, |cluster, printer| {
+        let filter = filter_for_cluster(&filter, cluster)?;
+        let list = status::status(&cluster.context(), &filter);
+        show(None, &list, &filter, *output, printer)?;
+        Ok(exit_for_list(&list, &filter, false, *fail_on, printer))
+    })
+}
+
+fn has_rows(filter: &Filter, cluster: &TranslatedCluster) -> bool {
+    match filter_for_cluster(filter, cluster) {
+        Ok(filter) => !status::status(&cluster.context(), &filter).items.is_empty(),
+        // The cluster lacks the type. If every cluster does, the command reports that.
+        Err(_) => false,
+    }
+}
+
+/// `filter`, with its types resolved among those of the extension servers of `cluster`.
+pub(super) fn filter_for_cluster(filter: &Filter, cluster: &TranslatedCluster) -> Result<Filter, Failure> {
+    let kinds = cluster.outcome.config.extension_kinds();
+    filter.clone().resolve_extension_kinds(&kinds).map_err(Failure::usage)
+}
+
+/// Lists the objects of an agent, a support bundle or a cluster.
+fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    let output = args.output;
+    let filter = filter(&args.object, &args.scope, Some(client))?;
+    let request = request(&filter, &args.scope);
+
+    let (list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
     let at_least = report_gaps(list.source.as_ref(), printer);
-    show(shown.as_deref(), &list, &filter, *output, printer)?;
-    if *is_watching {
-        let show = |before: &_, now: &_, printer: &mut Printer<'_>| print_changes(before, now, *output, printer);
-        let ask = || {
+    show(shown.as_deref(), &list, &filter, output, printer)?;
+
+    if args.watch {
+        let query = || {
             client.refresh();
             client.status(request.clone())
         };
-        return watch(list, ask, show, printer);
+        return watch(
+            list,
+            query,
+            |before, now, printer| print_changes(before, now, output, printer),
+            printer,
+        );
     }
-    Ok(exit_of_list(&list, &filter, true, *fail_on, printer).and(at_least))
+    Ok(exit_for_list(&list, &filter, true, args.fail_on, printer).and(at_least))
+}
+
+/// Gets the list. If slow proxies delay it, a table begins with the rows that are known without them. Returns those too.
+fn query_and_print_early_rows(
+    client: &QueryClient<'_>,
+    request: StatusRequest,
+    format: Format,
+    printer: &mut Printer<'_>,
+) -> Result<(StatusList, Option<Vec<StatusRow>>), Failure> {
+    if !matches!(format, Format::Table | Format::Wide) {
+        return Ok((client.status(request)?, None));
+    }
+
+    let style = printer.style;
+    let mut shown = None;
+    let mut print_early_rows = |early: StatusList| {
+        // After a write error, the whole table is printed again, which reports it.
+        if !early.items.is_empty()
+            && printer
+                .data(&early_rows(&early, &style, format == Format::Wide))
+                .is_ok()
+        {
+            shown = Some(early.items.into_iter().filter(StatusRow::is_final).collect());
+        }
+    };
+    let list = client.status_with_partial(request, &mut print_early_rows)?;
+    Ok((list, shown))
 }
 
 /// Prints `list`, and says on stderr what it lacks.
@@ -100,36 +136,40 @@ fn show(
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
-    if list.items.is_empty() && (list.source.is_none() || list.hidden.is_empty()) {
-        let place = filter
-            .namespace
-            .as_ref()
-            .map(|namespace| format!("in namespace {namespace}"));
-        printer.note(&format!("nothing found {}", place.as_deref().unwrap_or("anywhere")));
+    if list.items.is_empty() && !is_partly_read(list) {
+        match &filter.namespace {
+            Some(namespace) => printer.note(&format!("nothing found in namespace {namespace}")),
+            None => printer.note("nothing found anywhere"),
+        }
     }
     print(shown, list, format, printer)
 }
 
+/// Whether `list` was made without an agent, and without objects that the user may not read.
+fn is_partly_read(list: &StatusList) -> bool {
+    list.source.is_some() && !list.hidden.is_empty()
+}
+
 /// The exit code for `list`. Names on stderr the objects of `filter` that it lacks.
-fn exit_of_list(list: &StatusList, filter: &Filter, live: bool, fail_on: FailOn, printer: &mut Printer<'_>) -> Exit {
-    let missing = missing(filter, list.items.iter().map(|row| &row.object));
-    for missing in &missing {
-        printer.note(&not_found_message(
-            missing,
-            list.source.is_some() && !list.hidden.is_empty(),
-        ));
+fn exit_for_list(list: &StatusList, filter: &Filter, live: bool, fail_on: FailOn, printer: &mut Printer<'_>) -> Exit {
+    let missing = missing_objects(filter, list.items.iter().map(|row| &row.object));
+    for what in &missing {
+        printer.note(&not_found_message(what, is_partly_read(list)));
     }
-    let nothing = match (missing.is_empty(), list.hidden.is_empty()) {
-        // Objects that are hidden from the user don't affect the exit code.
-        (true, _) if !list.items.is_empty() => Exit::Success,
-        (_, false) => Exit::Undetermined,
-        (false, true) => Exit::Problem,
-        (true, true) => Exit::Success,
+
+    // Objects that are hidden from the user matter only if they may be the ones that were asked for.
+    let lacks_answer = list.items.is_empty() || !missing.is_empty();
+    let mut exit = if lacks_answer && !list.hidden.is_empty() {
+        Exit::Undetermined
+    } else if !missing.is_empty() {
+        Exit::Problem
+    } else {
+        Exit::Success
     };
-    list.items
-        .iter()
-        .map(|row| exit(row.state, live, fail_on))
-        .fold(nothing, Exit::and)
+    for row in &list.items {
+        exit = exit.and(exit_for_state(row.state, live, fail_on));
+    }
+    exit
 }
 
 /// Says that the object `what` isn't in an answer, which it may be missing from only because it `is_unread`.
@@ -169,7 +209,7 @@ fn request(filter: &Filter, scope: &ScopeFlags) -> StatusRequest {
 }
 
 /// The agent's status rows that match the arguments and flags.
-pub(super) fn objects(
+pub(super) fn matching_rows(
     words: &[String],
     scope: &ScopeFlags,
     client: &QueryClient<'_>,
@@ -179,14 +219,18 @@ pub(super) fn objects(
         at_once: true,
         ..request(&filter, scope)
     })?;
-    let is_short = list.items.is_empty() || !missing(&filter, list.items.iter().map(|row| &row.object)).is_empty();
-    match list.hidden.first().filter(|_| is_short && list.source.is_some()) {
-        Some(what) => Err(
-            Failure::new(Exit::Undetermined, not_found_message("matching object", true))
-                .hint(format!("not read: {what}")),
-        ),
-        None => Ok(list.items),
+
+    // Without an agent, a row may be missing only because its object couldn't be read.
+    let missing = missing_objects(&filter, list.items.iter().map(|row| &row.object));
+    let lacks_answer = list.items.is_empty() || !missing.is_empty();
+    if lacks_answer
+        && list.source.is_some()
+        && let Some(unread) = list.hidden.first()
+    {
+        let failure = Failure::new(Exit::Undetermined, not_found_message("matching object", true));
+        return Err(failure.hint(format!("not read: {unread}")));
     }
+    Ok(list.items)
 }
 
 /// The rows of the objects that `words` and `scope` select, with their live verdict.
@@ -195,9 +239,9 @@ pub(super) fn verdicts(
     scope: &ScopeFlags,
     client: &QueryClient<'_>,
 ) -> Result<Vec<StatusRow>, Failure> {
-    Ok(client
-        .status(request(&filter(words, scope, Some(client))?, scope))?
-        .items)
+    let filter = filter(words, scope, Some(client))?;
+    let list = client.status(request(&filter, scope))?;
+    Ok(list.items)
 }
 
 /// The objects that `filter` names, as API targets.
@@ -210,27 +254,37 @@ pub(super) fn api_targets(filter: &Filter) -> Vec<proto::Target> {
 }
 
 /// The objects that `filter` names and that aren't among `seen`, by kind and name.
-pub(super) fn missing<'s>(filter: &Filter, seen: impl Iterator<Item = &'s ReportedObject> + Clone) -> Vec<String> {
-    let is_there = |(kind, name): &&(ExplainKind, Option<String>)| {
-        let Some(name) = name else { return true };
-        seen.clone().any(|it| match *kind {
-            EXTENSION => query_matches(name, &it.kind, &it.name),
-            kind => it.kind == kind.kind() && it.name == *name,
-        })
-    };
-    let missing = filter.objects.iter().filter(|object| !is_there(object));
-    let named = missing.filter_map(|(kind, name)| match as_typed(*kind, name.as_deref()) {
-        (kind, Some(name)) => Some(format!("{kind} {name}")),
-        (_, None) => None,
-    });
-    named.collect()
+pub(super) fn missing_objects<'s>(
+    filter: &Filter,
+    seen: impl Iterator<Item = &'s ReportedObject> + Clone,
+) -> Vec<String> {
+    let mut missing = Vec::new();
+    for (kind, name) in &filter.objects {
+        let Some(name) = name else { continue };
+        if seen.clone().any(|object| is_named(object, *kind, name)) {
+            continue;
+        }
+        if let (typed_kind, Some(typed_name)) = as_typed(*kind, Some(name)) {
+            missing.push(format!("{typed_kind} {typed_name}"));
+        }
+    }
+    missing
+}
+
+/// Whether `object` is the one of `kind` that is called `name`. An extension resource has its type in `name`.
+fn is_named(object: &ReportedObject, kind: ExplainKind, name: &str) -> bool {
+    if kind == EXTENSION {
+        query_matches(name, &object.kind, &object.name)
+    } else {
+        object.kind == kind.kind() && object.name == name
+    }
 }
 
 /// The exit code for an object in this state, with `--fail-on`.
-pub(super) const fn exit(state: ObjectState, live: bool, fail_on: FailOn) -> Exit {
+pub(super) const fn exit_for_state(state: ObjectState, live: bool, fail_on: FailOn) -> Exit {
     match (state, fail_on) {
         (ObjectState::Warning, FailOn::Warning) => Exit::Problem,
-        _ => Exit::of(state, live),
+        _ => Exit::for_state(state, live),
     }
 }
 
@@ -248,14 +302,14 @@ fn print(
         (Format::Table | Format::Wide, Some(shown)) => printer.data(&remaining_rows(shown, list, &style, wide)),
         (Format::Json, _) => printer.document(DocumentFormat::Json, list),
         (Format::Yaml, None) => printer.document(DocumentFormat::Yaml, list),
-        (Format::Yaml, Some(_)) => printer
-            .data("---\n")
-            .and_then(|()| printer.document(DocumentFormat::Yaml, list)),
-        (Format::Name, _) => printer.names(
-            changed_rows(shown.unwrap_or_default(), list)
-                .into_iter()
-                .map(|row| &row.object),
-        ),
+        (Format::Yaml, Some(_)) => {
+            printer.data("---\n")?;
+            printer.document(DocumentFormat::Yaml, list)
+        }
+        (Format::Name, _) => {
+            let rows = changed_rows(shown.unwrap_or_default(), list);
+            printer.names(rows.into_iter().map(|row| &row.object))
+        }
     }
 }
 
@@ -266,15 +320,12 @@ fn print_changes(
     format: Format,
     printer: &mut Printer<'_>,
 ) -> Result<(), Failure> {
-    let objects = |list: &StatusList| {
-        list.items
-            .iter()
-            .map(|row| row.object.to_string())
-            .collect::<BTreeSet<_>>()
-    };
-    objects(before)
-        .difference(&objects(now))
-        .for_each(|object| printer.note(&format!("{object} was deleted")));
+    let objects =
+        |list: &StatusList| -> BTreeSet<String> { list.items.iter().map(|row| row.object.to_string()).collect() };
+    for object in objects(before).difference(&objects(now)) {
+        printer.note(&format!("{object} was deleted"));
+    }
+
     if before.items.len() == now.items.len() && changed_rows(&before.items, now).is_empty() {
         return Ok(());
     }

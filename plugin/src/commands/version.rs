@@ -41,20 +41,21 @@ struct Versions {
 pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
     let Version { client, agent, output } = args;
     let mut found = ComponentVersions::default();
+    let mut is_complete = true;
     // If no agent or cluster is configured, their absence isn't an error.
-    let is_meant = || {
-        agent.agent.is_some()
-            || agent.from.is_some()
-            || cluster::is_configured(&agent.connection)
-            || local_agent_is_running()
-    };
-    let is_complete = *client || !is_meant() || query_versions(agent, &mut found, printer);
+    if !*client && has_something_to_query(agent) {
+        is_complete = query_versions(agent, &mut found, printer);
+    }
+
     let problems = problems(env!("CARGO_PKG_VERSION"), &found);
-    let exit = match (problems.iter().all(|problem| problem.works), is_complete) {
-        (false, _) => Exit::Problem,
-        (true, false) => Exit::Undetermined,
-        (true, true) => Exit::Success,
+    let exit = if problems.iter().any(|problem| !problem.works) {
+        Exit::Problem
+    } else if is_complete {
+        Exit::Success
+    } else {
+        Exit::Undetermined
     };
+
     let versions = Versions {
         client: env!("CARGO_PKG_VERSION"),
         gateway_api: gateway_api::VERSION.trim_start_matches('v'),
@@ -71,37 +72,48 @@ pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
     Ok(exit)
 }
 
+fn has_something_to_query(agent: &AgentFlags) -> bool {
+    agent.agent.is_some()
+        || agent.from.is_some()
+        || cluster::is_configured(&agent.connection)
+        || local_agent_is_running()
+}
+
 /// Queries the agent and its cluster, printing a note for each query that fails. Returns whether all succeeded.
 fn query_versions(agent: &AgentFlags, found: &mut ComponentVersions, printer: &mut Printer<'_>) -> bool {
     let Some(client) = ok_or_note("agent", QueryClient::new(agent), printer) else {
         return false;
     };
-    let mut is_complete = true;
+
+    let mut has_unknown_crds = false;
     if matches!(client.location(), AgentLocation::Cluster { .. }) {
-        // The agent is reached through the API server.
+        // The agent is reached through the API server, so it isn't queried if this fails.
         let Some((kubernetes, definitions)) = ok_or_note("cluster", query_cluster(agent), printer) else {
             return false;
         };
         found.kubernetes = Some(kubernetes);
-        match definitions {
-            Some(definitions) => {
-                found.installed_gateway_api =
-                    Some(versions_of(&definitions, GATEWAY_API, |it| it.bundle_version.as_ref()));
-                found.definitions = Some(versions_of(&definitions, ENVOY_GATEWAY, |it| it.version.as_ref()));
-            }
-            None => {
-                printer.note("CRDs: unknown, because you may not list them");
-                is_complete = false;
-            }
+        if let Some(definitions) = definitions {
+            found.installed_gateway_api = Some(crd_versions(&definitions, GATEWAY_API, |crd| {
+                crd.bundle_version.as_ref()
+            }));
+            found.definitions = Some(crd_versions(&definitions, ENVOY_GATEWAY, |crd| crd.version.as_ref()));
+        } else {
+            printer.note("CRDs: unknown, because you may not list them");
+            has_unknown_crds = true;
         }
     }
+
     let Some(VersionResponse { version, api_version }) = ok_or_note("agent", client.version(), printer) else {
         return false;
     };
-    (found.agent, found.agent_api) = (Some(version), Some(api_version));
-    let proxies = ok_or_note("Envoy", client.proxies(ProxiesRequest::default()), printer);
-    found.proxies = proxies.map(|list| list.items.into_iter().filter_map(|proxy| proxy.envoy).collect());
-    is_complete && found.proxies.is_some()
+    found.agent = Some(version);
+    found.agent_api = Some(api_version);
+
+    let Some(proxies) = ok_or_note("Envoy", client.proxies(ProxiesRequest::default()), printer) else {
+        return false;
+    };
+    found.proxies = Some(proxies.items.into_iter().filter_map(|proxy| proxy.envoy).collect());
+    !has_unknown_crds
 }
 
 /// The version of the API server, and the CRDs if the user may list them.
@@ -119,26 +131,44 @@ fn query_cluster(agent: &AgentFlags) -> Result<(String, Option<BTreeMap<String, 
 }
 
 /// The versions that the CRDs of `group` declare.
-fn versions_of(
+fn crd_versions(
     definitions: &BTreeMap<String, InstalledCrd>,
     group: &str,
-    of: impl Fn(&InstalledCrd) -> Option<&String>,
+    declared_version: impl Fn(&InstalledCrd) -> Option<&String>,
 ) -> BTreeSet<String> {
-    let of_group = definitions
-        .iter()
-        .filter(|(name, _)| name.split_once('.').is_some_and(|(_, rest)| rest == group));
-    of_group
-        .filter_map(|(_, definition)| Some(of(definition)?.trim_start_matches('v').to_owned()))
-        .collect()
+    let mut versions = BTreeSet::new();
+    for (name, crd) in definitions {
+        if let Some((_plural, crd_group)) = name.split_once('.')
+            && crd_group == group
+            && let Some(version) = declared_version(crd)
+        {
+            versions.insert(version.trim_start_matches('v').to_owned());
+        }
+    }
+    versions
 }
 
 /// The value of `answer`, or `None` after printing why it failed.
 fn ok_or_note<T>(what: &str, answer: Result<T, Failure>, printer: &mut Printer<'_>) -> Option<T> {
-    answer
-        .map_err(|failure| printer.note(&format!("{what}: unknown, because {failure}")))
-        .ok()
+    match answer {
+        Ok(value) => Some(value),
+        Err(failure) => {
+            printer.note(&format!("{what}: unknown, because {failure}"));
+            None
+        }
+    }
 }
 
+/// The line for the `versions` of one component. Empty if none is known.
+fn component_line<'v>(component: &str, versions: impl IntoIterator<Item = &'v String>) -> String {
+    let versions: Vec<String> = versions.into_iter().map(|version| format!("v{version}")).collect();
+    if versions.is_empty() {
+        return String::new();
+    }
+    format_line!("{component:<16} {}", versions.join(", "))
+}
+
+/// The human-readable output.
 fn lines(versions: &Versions, style: &Style) -> String {
     let Versions {
         client,
@@ -156,24 +186,17 @@ fn lines(versions: &Versions, style: &Style) -> String {
         installed_gateway_api,
         definitions,
     } = found;
-    let one = |version: &Option<String>| version.iter().cloned().collect::<BTreeSet<_>>();
-    let several = |versions: &Option<BTreeSet<String>>| versions.clone().unwrap_or_default();
+
     let mut lines = format_line!("client           v{client}");
-    for (what, versions) in [
-        ("agent", one(agent)),
-        ("Envoy", several(proxies)),
-        ("Kubernetes", one(kubernetes)),
-        ("Gateway API", several(installed_gateway_api)),
-        ("CRDs", several(definitions)),
-    ] {
-        if !versions.is_empty() {
-            let versions: Vec<String> = versions.iter().map(|version| format!("v{version}")).collect();
-            lines.push_str(&format_line!("{what:<16} {}", versions.join(", ")));
-        }
-    }
+    lines.push_str(&component_line("agent", agent));
+    lines.push_str(&component_line("Envoy", proxies.iter().flatten()));
+    lines.push_str(&component_line("Kubernetes", kubernetes));
+    lines.push_str(&component_line("Gateway API", installed_gateway_api.iter().flatten()));
+    lines.push_str(&component_line("CRDs", definitions.iter().flatten()));
     lines.push_str(&format_line!(
         "compatible with  Envoy Gateway v{envoy_gateway}, Envoy v{envoy}, Gateway API v{gateway_api}"
     ));
+
     for VersionSkew { works, message, .. } in problems {
         let mark = if *works { Mark::Warning } else { Mark::No };
         lines.push_str(&format_line!("{} {message}", style.painted_sign(mark)));

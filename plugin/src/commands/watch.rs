@@ -16,18 +16,24 @@ pub(super) fn watch<T>(
     show: impl Fn(&T, &T, &mut Printer<'_>) -> Result<(), Failure>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let mut is_silent = false;
+    let mut is_disconnected = false;
     loop {
         std::thread::sleep(POLL_INTERVAL);
-        let answer = query();
-        match (&answer, std::mem::replace(&mut is_silent, answer.is_err())) {
-            (Err(failure), false) => printer.warning(&format!("{failure}; the output may be stale, retrying")),
-            (Ok(_), true) => printer.note("reconnected to the agent"),
-            _ => {}
-        }
-        if let Ok(answer) = answer {
-            show(&last, &answer, printer)?;
-            last = answer;
+        match query() {
+            Ok(answer) => {
+                if is_disconnected {
+                    printer.note("reconnected to the agent");
+                }
+                is_disconnected = false;
+                show(&last, &answer, printer)?;
+                last = answer;
+            }
+            Err(failure) => {
+                if !is_disconnected {
+                    printer.warning(&format!("{failure}; the output may be stale, retrying"));
+                }
+                is_disconnected = true;
+            }
         }
     }
 }

@@ -8,27 +8,33 @@ use crate::render::yaml::from_json;
 
 /// The text of the file.
 pub(super) fn file(expectations: &[Expectation]) -> Result<String, Failure> {
-    let case = |Expectation {
-                    request,
-                    status,
-                    backend,
-                    location,
-                }: &Expectation| {
-        let expect = without_nulls(json!({"status": status, "backend": backend, "location": location}));
-        let headers = Some(&request.headers).filter(|headers| !headers.is_empty());
-        without_nulls(json!({"request": request.url(), "headers": headers, "from": request.from, "expect": expect}))
-    };
-    let cases = from_json(&expectations.iter().map(case).collect())
+    let cases = from_json(&expectations.iter().map(trace_case).collect())
         .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the requests: {error}")))?;
     Ok(format!(
         "# What ingress-nginx does with these requests. Check the routes with `trace --cases`.\n{cases}"
     ))
 }
 
+/// One entry of the file.
+fn trace_case(expectation: &Expectation) -> Value {
+    let Expectation {
+        request,
+        status,
+        backend,
+        location,
+    } = expectation;
+    let expect = without_nulls(json!({"status": status, "backend": backend, "location": location}));
+    let headers = if request.headers.is_empty() {
+        None
+    } else {
+        Some(&request.headers)
+    };
+    without_nulls(json!({"request": request.url(), "headers": headers, "from": request.from, "expect": expect}))
+}
+
 fn without_nulls(mut object: Value) -> Value {
-    object
-        .as_object_mut()
-        .into_iter()
-        .for_each(|fields| fields.retain(|_, value| !value.is_null()));
+    if let Some(fields) = object.as_object_mut() {
+        fields.retain(|_, value| !value.is_null());
+    }
     object
 }

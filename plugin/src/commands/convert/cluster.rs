@@ -11,6 +11,8 @@ use crate::cluster::{Cluster, block_on};
 use crate::exit::{Exit, Failure};
 use crate::render::printer::Printer;
 
+/// Reads the input of a conversion. `config` is the controller's ConfigMap, if the user named it.
+///
 /// Only Secrets may be unreadable: without one of the other kinds, a protection could be missed.
 pub(super) fn read(
     connection: &ConnectionFlags,
@@ -20,42 +22,18 @@ pub(super) fn read(
     block_on(async {
         let cluster = Cluster::connect(connection).await?;
         let mut input = Input::default();
-        let all = ListParams::default();
-        for resource in [
-            ApiResource::erase::<Ingress>(&()),
-            ApiResource::erase::<IngressClass>(&()),
-            ApiResource::erase::<Service>(&()),
-        ] {
-            let listed = cluster
-                .request(
-                    &format!("list {}", resource.plural),
-                    cluster.objects(&resource, "").list(&all),
-                )
-                .await?;
-            listed
-                .items
-                .into_iter()
-                .try_for_each(|object| add(&mut input, &resource, object))?;
-        }
-        let config_maps = ApiResource::erase::<ConfigMap>(&());
-        let configs = match config {
-            Some(named) => vec![named.clone()],
-            None => {
-                let api = cluster.objects(&config_maps, "");
-                let listed = cluster.request("list configmaps", api.list_metadata(&all)).await;
-                let listed = listed
-                    .map_err(|it| it.hint("name the controller's ConfigMap: --controller-config NAMESPACE/NAME"))?;
-                let metadata = listed.items.into_iter().map(|it| it.metadata);
-                let key = |it: kube::api::ObjectMeta| {
-                    let (namespace, name) = it.namespace.zip(it.name)?;
-                    is_controller_config(&name, it.labels.as_ref()).then(|| ObjectKey::new(&namespace, &name))
-                };
-                metadata.filter_map(key).collect()
-            }
+        add_all(&cluster, &ApiResource::erase::<Ingress>(&()), &mut input).await?;
+        add_all(&cluster, &ApiResource::erase::<IngressClass>(&()), &mut input).await?;
+        add_all(&cluster, &ApiResource::erase::<Service>(&()), &mut input).await?;
+
+        let config_keys = match config {
+            Some(key) => vec![key.clone()],
+            None => find_controller_configs(&cluster).await?,
         };
-        for key in configs {
-            add_named(&cluster, &config_maps, &key, &mut input).await?;
+        for key in config_keys {
+            add_named(&cluster, &ApiResource::erase::<ConfigMap>(&()), &key, &mut input).await?;
         }
+
         for key in input.referenced_secrets() {
             match add_named(&cluster, &ApiResource::erase::<Secret>(&()), &key, &mut input).await {
                 Err(failure) if failure.is_forbidden() => printer.warning(&failure.short_reason()),
@@ -64,6 +42,37 @@ pub(super) fn read(
         }
         Ok(input)
     })
+}
+
+/// Adds the objects of `resource` in all namespaces.
+async fn add_all(cluster: &Cluster, resource: &ApiResource, input: &mut Input) -> Result<(), Failure> {
+    let api = cluster.objects(resource, "");
+    let what = format!("list {}", resource.plural);
+    let list = cluster.request(&what, api.list(&ListParams::default())).await?;
+    for object in list.items {
+        add(input, resource, object)?;
+    }
+    Ok(())
+}
+
+/// The ConfigMaps that have the name and labels of a controller's configuration.
+async fn find_controller_configs(cluster: &Cluster) -> Result<Vec<ObjectKey>, Failure> {
+    let api = cluster.objects(&ApiResource::erase::<ConfigMap>(&()), "");
+    let list = cluster
+        .request("list configmaps", api.list_metadata(&ListParams::default()))
+        .await
+        .map_err(|failure| failure.hint("name the controller's ConfigMap: --controller-config NAMESPACE/NAME"))?;
+
+    let mut keys = Vec::new();
+    for config_map in list.items {
+        let metadata = config_map.metadata;
+        if let (Some(namespace), Some(name)) = (&metadata.namespace, &metadata.name)
+            && is_controller_config(name, metadata.labels.as_ref())
+        {
+            keys.push(ObjectKey::new(namespace, name));
+        }
+    }
+    Ok(keys)
 }
 
 /// Adds the object `key`, if it exists.
@@ -77,7 +86,10 @@ async fn add_named(
     let found = cluster
         .request(&format!("get {} {key}", resource.kind), api.get_opt(&key.name))
         .await?;
-    found.into_iter().try_for_each(|object| add(input, resource, object))
+    match found {
+        Some(object) => add(input, resource, object),
+        None => Ok(()),
+    }
 }
 
 fn add(input: &mut Input, resource: &ApiResource, mut object: DynamicObject) -> Result<(), Failure> {

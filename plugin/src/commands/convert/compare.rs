@@ -11,7 +11,7 @@ use gateway_shared::convert::proof::requests::Probe;
 use gateway_shared::reports::report::API_VERSION;
 use http_body_util::Empty;
 use hyper::body::Bytes;
-use hyper::header::{HOST, LOCATION, USER_AGENT};
+use hyper::header::{HOST, HeaderValue, LOCATION, USER_AGENT};
 use hyper_util::rt::TokioIo;
 use kube::client::ConfigExt as _;
 use serde::Serialize;
@@ -58,6 +58,17 @@ struct Response {
     certificate: Option<Vec<u8>>,
 }
 
+/// A response, or why there is none.
+type Reply = Result<Response, String>;
+
+/// What the two gateways replied to one request.
+struct Replies<'r> {
+    request: &'r TestRequest,
+    old: Reply,
+    new: Reply,
+}
+
+/// Sends the requests of `probes` to the old and the new gateway at `addresses`, and prints the differences.
 pub(super) fn run(
     probes: &[Probe],
     proof: &Proof,
@@ -65,103 +76,143 @@ pub(super) fn run(
     args: &Convert,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let known: BTreeSet<&str> = proof
+    let requests = comparable_requests(probes, proof);
+    let replies = block_on(send_to_both(&requests, addresses, args.connection.request_timeout))?;
+    let comparison = compare(replies, &hosts_with_client_certificates(probes));
+    print(&comparison, args.output, printer)?;
+
+    if !comparison.differences.is_empty() {
+        Ok(Exit::Problem)
+    } else if !comparison.unanswered.is_empty() {
+        Ok(Exit::Undetermined)
+    } else {
+        Ok(Exit::Success)
+    }
+}
+
+/// The requests of `probes`, without those for which `proof` has a known difference.
+fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeSet<TestRequest> {
+    let known_differences: BTreeSet<&str> = proof
         .differences
         .iter()
-        .filter(|it| it.known.is_some())
-        .map(|it| it.request.as_str())
+        .filter(|difference| difference.known.is_some())
+        .map(|difference| difference.request.as_str())
         .collect();
-    // All requests come from this machine.
-    let here = |probe: &Probe| TestRequest {
-        from: None,
-        ..probe.request.clone()
-    };
-    let differing: BTreeSet<_> = probes
-        .iter()
-        .filter(|it| known.contains(it.request.to_string().as_str()))
-        .map(here)
-        .collect();
-    let requests: BTreeSet<TestRequest> = probes.iter().map(here).filter(|it| !differing.contains(it)).collect();
-    let needs_certificate = |it: &&Probe| matches!(&it.prediction.outcome, Outcome::Forward { protections, .. } if protections.client_certificate);
-    let verifying: BTreeSet<&str> = probes
-        .iter()
-        .filter(needs_certificate)
-        .map(|it| it.request.host.as_str())
-        .collect();
-    let tls = connector()?;
-    let limit = args.connection.request_timeout;
-    let [old, new] = addresses;
-    let results: Vec<_> = block_on(async {
-        for GatewayAddress { host, http, https: _ } in addresses {
-            let connected = within(limit, async {
-                TcpStream::connect((host.as_str(), *http))
-                    .await
-                    .map_err(|it| it.to_string())
-            })
-            .await;
-            connected.map_err(|why| {
-                Failure::new(
-                    Exit::Undetermined,
-                    format!("can't connect to port {http} of {host}: {why}"),
-                )
-            })?;
-        }
-        let both = async |request| {
-            (
-                request,
-                within(limit, send(old, request, &tls)).await,
-                within(limit, send(new, request, &tls)).await,
-            )
+
+    let mut requests = BTreeSet::new();
+    let mut known_to_differ = BTreeSet::new();
+    for probe in probes {
+        // All requests come from this machine, so probes that differ only in their client become one request.
+        let request = TestRequest {
+            from: None,
+            ..probe.request.clone()
         };
-        Ok(futures::stream::iter(&requests)
-            .map(&both)
-            .buffered(CONCURRENCY)
-            .collect()
-            .await)
-    })?;
+        if known_differences.contains(probe.request.to_string().as_str()) {
+            known_to_differ.insert(request);
+        } else {
+            requests.insert(request);
+        }
+    }
+    requests.retain(|request| !known_to_differ.contains(request));
+    requests
+}
+
+/// The hosts that require a client certificate.
+fn hosts_with_client_certificates(probes: &[Probe]) -> BTreeSet<&str> {
+    let mut hosts = BTreeSet::new();
+    for probe in probes {
+        if let Outcome::Forward { protections, .. } = &probe.prediction.outcome
+            && protections.client_certificate
+        {
+            hosts.insert(probe.request.host.as_str());
+        }
+    }
+    hosts
+}
+
+/// Sends each request to the old gateway and then to the new one. `limit` is the timeout of one request.
+async fn send_to_both<'r>(
+    requests: &'r BTreeSet<TestRequest>,
+    [old, new]: [&GatewayAddress; 2],
+    limit: Duration,
+) -> Result<Vec<Replies<'r>>, Failure> {
+    let tls = &connector()?;
+    require_reachable(old, limit).await?;
+    require_reachable(new, limit).await?;
+
+    let exchanges = futures::stream::iter(requests).map(|request| async move {
+        Replies {
+            request,
+            old: within(limit, send(old, request, tls)).await,
+            new: within(limit, send(new, request, tls)).await,
+        }
+    });
+    Ok(exchanges.buffered(CONCURRENCY).collect().await)
+}
+
+/// Fails unless the HTTP port of `address` accepts a connection.
+async fn require_reachable(address: &GatewayAddress, limit: Duration) -> Result<(), Failure> {
+    let GatewayAddress { host, http, https: _ } = address;
+    match within(limit, connect(host, *http)).await {
+        Ok(_) => Ok(()),
+        Err(why) => Err(Failure::new(
+            Exit::Undetermined,
+            format!("can't connect to port {http} of {host}: {why}"),
+        )),
+    }
+}
+
+fn compare(all_replies: Vec<Replies<'_>>, hosts_with_client_certificates: &BTreeSet<&str>) -> Comparison {
     let mut comparison = Comparison {
         api_version: API_VERSION,
         kind: "Comparison",
-        requests: requests.len(),
+        requests: all_replies.len(),
         differences: Vec::new(),
         unanswered: Vec::new(),
     };
-    for (request, old, new) in results {
-        // Without a client certificate, nginx responds and Envoy ends the handshake.
-        let is_refused =
-            |it: &Result<Response, String>| it.as_ref().map_or(true, |it| it.status == 400 || it.status == 302);
-        let list = match (&old, &new) {
-            (Ok(old), Ok(new)) if old == new => continue,
-            (_, Err(_)) if request.is_secure && verifying.contains(request.host.as_str()) && is_refused(&old) => {
-                continue;
-            }
-            (Err(_), Err(_)) => &mut comparison.unanswered,
-            _ => &mut comparison.differences,
-        };
-        let has_other_certificate = matches!((&old, &new), (Ok(old), Ok(new)) if old.certificate != new.certificate);
-        let new = describe(new)
-            + if has_other_certificate {
-                ", with another certificate"
-            } else {
-                ""
-            };
-        list.push(Difference {
-            request: request.to_string(),
-            old: describe(old),
-            new,
-        });
+    for replies in all_replies {
+        let request = replies.request;
+        let lacks_certificate = request.is_secure && hosts_with_client_certificates.contains(request.host.as_str());
+        if replies.are_equal() || (lacks_certificate && replies.both_refuse_the_client()) {
+            continue;
+        }
+
+        if replies.old.is_err() && replies.new.is_err() {
+            comparison.unanswered.push(replies.into_difference());
+        } else {
+            comparison.differences.push(replies.into_difference());
+        }
     }
-    print(&comparison, args.output, printer)?;
-    let unknown = if comparison.unanswered.is_empty() {
-        Exit::Success
-    } else {
-        Exit::Undetermined
-    };
-    Ok(if comparison.differences.is_empty() {
-        unknown
-    } else {
-        Exit::Problem
-    })
+    comparison
+}
+
+impl Replies<'_> {
+    fn are_equal(&self) -> bool {
+        matches!((&self.old, &self.new), (Ok(old), Ok(new)) if old == new)
+    }
+
+    /// Whether both gateways refuse a client without a certificate. nginx responds to it, and Envoy ends the handshake.
+    fn both_refuse_the_client(&self) -> bool {
+        let old_refuses = match &self.old {
+            Ok(response) => response.status == 400 || response.status == 302,
+            Err(_) => true,
+        };
+        old_refuses && self.new.is_err()
+    }
+
+    fn into_difference(self) -> Difference {
+        let has_other_certificate =
+            matches!((&self.old, &self.new), (Ok(old), Ok(new)) if old.certificate != new.certificate);
+        let mut new = describe(self.new);
+        if has_other_certificate {
+            new.push_str(", with another certificate");
+        }
+        Difference {
+            request: self.request.to_string(),
+            old: describe(self.old),
+            new,
+        }
+    }
 }
 
 fn print(comparison: &Comparison, format: DocumentFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {
@@ -176,14 +227,12 @@ fn print(comparison: &Comparison, format: DocumentFormat, printer: &mut Printer<
         unanswered,
     } = comparison;
     for Difference { request, old, new } in differences.iter().chain(unanswered) {
-        printer.data(
-            &[
-                format_line!("{request}"),
-                format_line!("  old  {old}"),
-                format_line!("  new  {new}"),
-            ]
-            .concat(),
-        )?;
+        let lines = [
+            format_line!("{request}"),
+            format_line!("  old  {old}"),
+            format_line!("  new  {new}"),
+        ];
+        printer.data(&lines.concat())?;
     }
     printer.data(&format_line!(
         "{requests} requests: {} differ, {} got no response from either gateway",
@@ -192,18 +241,12 @@ fn print(comparison: &Comparison, format: DocumentFormat, printer: &mut Printer<
     ))
 }
 
-fn describe(result: Result<Response, String>) -> String {
-    match result {
-        Ok(Response {
-            status,
-            location: Some(location),
-            certificate: _,
-        }) => format!("{status} to {location}"),
-        Ok(Response {
-            status,
-            location: None,
-            certificate: _,
-        }) => status.to_string(),
+fn describe(reply: Reply) -> String {
+    match reply {
+        Ok(response) => match response.location {
+            Some(location) => format!("{} to {location}", response.status),
+            None => response.status.to_string(),
+        },
         Err(why) => format!("no response: {why}"),
     }
 }
@@ -211,7 +254,8 @@ fn describe(result: Result<Response, String>) -> String {
 /// A client that accepts any certificate. It sends nothing secret, and the two certificates are compared instead.
 fn connector() -> Result<TlsConnector, Failure> {
     let mut config = kube::Config::new(hyper::Uri::default());
-    (config.accept_invalid_certs, config.root_cert) = (true, Some(Vec::new()));
+    config.accept_invalid_certs = true;
+    config.root_cert = Some(Vec::new());
     let config = config
         .rustls_client_config()
         .map_err(|error| Failure::new(Exit::Undetermined, error_chain(&error)))?;
@@ -227,64 +271,68 @@ async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, String>
         .unwrap_or_else(|_| Err(format!("timed out after {limit:?}")))
 }
 
-async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnector) -> Result<Response, String> {
-    let port = if request.is_secure { address.https } else { address.http };
-    let stream = TcpStream::connect((address.host.as_str(), port))
+async fn connect(host: &str, port: u16) -> Result<TcpStream, String> {
+    TcpStream::connect((host, port))
         .await
-        .map_err(|error| error.to_string())?;
+        .map_err(|error| error.to_string())
+}
+
+/// Sends `request` to the gateway at `address`, on a new connection.
+async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnector) -> Reply {
     if !request.is_secure {
+        let stream = connect(&address.host, address.http).await?;
         return exchange(Box::new(stream), request, None).await;
     }
+
+    let stream = connect(&address.host, address.https).await?;
     let name = ServerName::try_from(request.host.clone()).map_err(|error| error.to_string())?;
     let stream = tls.connect(name, stream).await.map_err(|error| error.to_string())?;
-    let certificate = stream
-        .get_ref()
-        .1
-        .peer_certificates()
-        .and_then(<[_]>::first)
-        .map(|it| it.to_vec());
+    let (_, session) = stream.get_ref();
+    let chain = session.peer_certificates().unwrap_or_default();
+    let certificate = chain.first().map(|certificate| certificate.to_vec());
     exchange(Box::new(stream), request, certificate).await
 }
 
-async fn exchange(
-    stream: Box<dyn Bidirectional>,
-    request: &TestRequest,
-    certificate: Option<Vec<u8>>,
-) -> Result<Response, String> {
+/// Sends `request` over `stream`, whose server presented `certificate`.
+async fn exchange(stream: Box<dyn Bidirectional>, request: &TestRequest, certificate: Option<Vec<u8>>) -> Reply {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
         .await
         .map_err(|error| error_chain(&error))?;
     tokio::spawn(connection);
-    let message = hyper::Request::get(&request.target)
+
+    let mut message = hyper::Request::get(&request.target)
         .header(HOST, &request.host)
         .header(USER_AGENT, "kubectl-gateway");
-    let message = request
-        .headers
-        .iter()
-        .fold(message, |message, (name, value)| message.header(name, value));
+    for (name, value) in &request.headers {
+        message = message.header(name, value);
+    }
     let message = message.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
     let response = sender
         .send_request(message)
         .await
         .map_err(|error| error_chain(&error))?;
-    let location = response.headers().get(LOCATION).map(|location| {
-        let location = String::from_utf8_lossy(location.as_bytes());
-        let origin = if location.starts_with('/') {
-            request.origin()
-        } else {
-            String::new()
-        };
-        let location = format!("{origin}{}", location.split('?').next().unwrap_or_default());
-        // `https://host` and `https://host/` are the same URL.
-        if location.matches('/').count() == 2 {
-            location + "/"
-        } else {
-            location
-        }
-    });
+
+    let location = response.headers().get(LOCATION);
     Ok(Response {
         status: response.status().as_u16(),
-        location,
+        location: location.map(|location| comparable_location(location, request)),
         certificate,
     })
+}
+
+/// The `Location` header of a response to `request` as an absolute URL without its query.
+fn comparable_location(header: &HeaderValue, request: &TestRequest) -> String {
+    let location = String::from_utf8_lossy(header.as_bytes());
+    let without_query = location.split('?').next().unwrap_or_default();
+    let mut url = if without_query.starts_with('/') {
+        format!("{}{without_query}", request.origin())
+    } else {
+        without_query.to_owned()
+    };
+
+    // `https://host` and `https://host/` are the same URL.
+    if url.matches('/').count() == 2 {
+        url.push('/');
+    }
+    url
 }

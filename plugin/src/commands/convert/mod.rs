@@ -4,6 +4,7 @@ mod cases;
 mod cluster;
 mod compare;
 
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::convert::conversion::convert;
 use gateway_shared::convert::input::{Input, SelectionError};
 use gateway_shared::convert::options::Options;
@@ -26,32 +27,12 @@ use crate::tree;
 /// # Errors
 /// When the input can't be read, or has nothing to convert.
 pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Convert {
-        ingress_class,
-        controller_config,
-        default_certificate,
-        gateway_namespace,
-        gateway_class,
-        allow_unprotected,
-        ..
-    } = args;
-    let options = Options {
-        ingress_class: ingress_class.clone(),
-        controller_config: controller_config.clone(),
-        gateway_namespace: gateway_namespace.clone(),
-        gateway_class: gateway_class.clone(),
-        default_certificate: default_certificate.clone(),
-        allow_unprotected: allow_unprotected.clone(),
-    };
-    let conversion = convert(&read(args, reader, printer)?, &options).map_err(failure)?;
-    if conversion.gateways.len() > 1 && (args.cases.is_some() || !args.compare.is_empty()) {
-        let names: Vec<&str> = conversion.gateways.iter().map(|gateway| &*gateway.name).collect();
-        let message = format!(
-            "--cases and --compare need one Ingress class, but there are several: {}",
-            names.join(", ")
-        );
-        return Err(Failure::usage(message).hint("choose one: --ingress-class NAME"));
+    let input = read_input(args, reader, printer)?;
+    let conversion = convert(&input, &options(args)).map_err(selection_failure)?;
+    if args.cases.is_some() || !args.compare.is_empty() {
+        require_one_class(&conversion.gateways)?;
     }
+
     let proof = prove(&conversion, &stand_in_certificate()?);
     if let Some(path) = &args.cases {
         std::fs::write(path, cases::file(&proof.expectations)?)
@@ -60,15 +41,16 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     if let [old, new] = args.compare.as_slice() {
         return compare::run(&conversion.probes, &proof, [old, new], args, printer);
     }
+
     let report = ConversionReport::new(&conversion, &proof);
     match args.output {
         DocumentFormat::Yaml => printer.manifests(&manifests(&conversion.manifests)?)?,
         DocumentFormat::Json => printer.document(DocumentFormat::Json, &report)?,
     }
     let style = printer.style;
-    summary(&report, args.all, &style)
-        .iter()
-        .for_each(|line| printer.note(line));
+    for line in summary(&report, args.all, &style) {
+        printer.note(&line);
+    }
     Ok(if report.needs_decision {
         Exit::Problem
     } else {
@@ -76,7 +58,32 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     })
 }
 
-fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Input, Failure> {
+fn options(args: &Convert) -> Options {
+    Options {
+        ingress_class: args.ingress_class.clone(),
+        controller_config: args.controller_config.clone(),
+        gateway_namespace: args.gateway_namespace.clone(),
+        gateway_class: args.gateway_class.clone(),
+        default_certificate: args.default_certificate.clone(),
+        allow_unprotected: args.allow_unprotected.clone(),
+    }
+}
+
+/// Fails if a conversion has several `gateways`. It has one for each Ingress class.
+fn require_one_class(gateways: &[ObjectKey]) -> Result<(), Failure> {
+    if gateways.len() <= 1 {
+        return Ok(());
+    }
+    let names: Vec<&str> = gateways.iter().map(|gateway| &*gateway.name).collect();
+    let message = format!(
+        "--cases and --compare need one Ingress class, but there are several: {}",
+        names.join(", ")
+    );
+    Err(Failure::usage(message).hint("choose one: --ingress-class NAME"))
+}
+
+/// Reads the Ingresses and what they depend on: from `-f` or `-k`, or else from the cluster.
+fn read_input(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Input, Failure> {
     let files = FileFlags {
         filename: args.filename.clone(),
         kustomize: args.kustomize.clone(),
@@ -89,6 +96,7 @@ fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> R
         }
         return cluster::read(&args.connection, args.controller_config.as_ref(), printer);
     }
+
     let mut input = Input::default();
     for file in tree::manifests::read(&files, &args.build, reader)? {
         let namespace = args.namespace.as_deref().unwrap_or("default");
@@ -99,7 +107,7 @@ fn read(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> R
     Ok(input)
 }
 
-fn failure(error: SelectionError) -> Failure {
+fn selection_failure(error: SelectionError) -> Failure {
     match error {
         SelectionError::NoIngresses(0) => Failure::new(Exit::BadInput, "there is no Ingress to convert"),
         SelectionError::NoIngresses(others) => Failure::new(

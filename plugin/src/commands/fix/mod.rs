@@ -5,11 +5,11 @@ mod objects;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::fix::{Action, Fix, Patch, edit};
-use gateway_shared::reports::report::{Report, Verdict};
+use gateway_shared::reports::report::{Report, ReportedObject, Verdict};
 use gateway_shared::reports::words::list;
-use serde_json::Value;
 
 use self::live::LiveCheck;
+use self::objects::string_at;
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::source::AgentFlags;
@@ -37,74 +37,111 @@ pub(super) fn print(
     for planned in self::fixes(reports, printer) {
         let mut fix = planned.fix.clone();
         if matches!(fix.action, Some(Action::Patch(_) | Action::Create(_))) {
-            match check(&planned) {
-                Ok(reachable) => print_reachable(&reachable, printer),
-                Err(FixRefusal::Unchecked(why)) => printer.note(&format!("the fix isn't checked, because {why}")),
-                Err(FixRefusal::Harmful(why)) => {
-                    printer.note(&format!(
-                        "no command is printed, because {why}. The fix was: {}",
-                        fix.text
-                    ));
-                    continue;
-                }
+            if !report_check(&fix, check(&planned), printer) {
+                continue;
             }
-        }
-        if let (Some(flags), Some(Action::Patch(_) | Action::Create(_)), Some(object)) =
-            (in_files, &fix.action, planned.objects.first())
-        {
-            let again = flags
-                .agent
-                .iter()
-                .fold(object.explain_command(), |it, agent| it.option("--agent", agent));
-            fix.action = Some(Action::Command(again.words("--fix=apply").into()));
+            if let (Some(flags), Some(object)) = (in_files, planned.objects.first()) {
+                fix.action = Some(apply_command(object, flags));
+            }
         }
         fixes.push(fix);
     }
+    if fixes.is_empty() {
+        return Ok(());
+    }
+
     match format {
-        _ if fixes.is_empty() => Ok(()),
         Format::Json => printer.documents(DocumentFormat::Json, &fixes),
         Format::Yaml => printer.documents(DocumentFormat::Yaml, &fixes),
-        Format::Table | Format::Wide | Format::Name => {
-            let script = |fix: &Fix| Some(format_line!("# {}", fix.text) + &fix.script()? + "\n");
-            printer.data(&fixes.iter().filter_map(script).collect::<String>())
+        Format::Table | Format::Wide | Format::Name => printer.data(&script(&fixes)),
+    }
+}
+
+/// Says on stderr what the check of `fix` found. Returns whether its command may be printed.
+fn report_check(fix: &Fix, result: CheckResult, printer: &mut Printer<'_>) -> bool {
+    match result {
+        Ok(reachable) => {
+            print_reachable(&reachable, printer);
+            true
+        }
+        Err(FixRefusal::Unchecked(why)) => {
+            printer.note(&format!("the fix isn't checked, because {why}"));
+            true
+        }
+        Err(FixRefusal::Harmful(why)) => {
+            printer.note(&format!(
+                "no command is printed, because {why}. The fix was: {}",
+                fix.text
+            ));
+            false
         }
     }
+}
+
+/// The command that applies the fix for `object` to the files of the agent that `flags` select.
+fn apply_command(object: &ReportedObject, flags: &AgentFlags) -> Action {
+    let mut command = object.explain_command();
+    if let Some(agent) = &flags.agent {
+        command = command.option("--agent", agent);
+    }
+    Action::Command(command.words("--fix=apply").into())
+}
+
+/// The commands of `fixes`, each after its description.
+fn script(fixes: &[Fix]) -> String {
+    let mut script = String::new();
+    for fix in fixes {
+        if let Some(command) = fix.script() {
+            script.push_str(&format_line!("# {}", fix.text));
+            script.push_str(&command);
+            script.push('\n');
+        }
+    }
+    script
 }
 
 /// The first fix of each report, each once. For a report that has none, prints what the user can do.
 pub(super) fn fixes<'r>(reports: &'r [Report], printer: &mut Printer<'_>) -> Vec<PlannedFix<'r>> {
     let mut fixes: Vec<PlannedFix<'r>> = Vec::new();
     for report in reports {
-        match report.fix() {
-            Some(fix) => match fixes.iter_mut().find(|planned| planned.fix.action == fix.action) {
-                Some(planned) => planned.objects.push(report.object.clone()),
-                None => fixes.push(PlannedFix {
-                    fix,
-                    objects: vec![report.object.clone()],
-                }),
-            },
-            None if report.has_findings() => {
-                printer.note(&format!(
-                    "{}: no automatic fix is available; run without --fix to see the findings",
-                    report.object
-                ));
-                let findings = report.layers.iter().flat_map(|layer| &layer.findings);
-                if let Some(worst) = findings.min_by_key(|finding| finding.severity) {
-                    for fix in &worst.fix {
-                        printer.note(&format!("  by hand: {}", fix.text));
-                    }
-                }
-            }
-            None if report.source.is_some() && report.verdict == Verdict::Unknown => {
-                printer.note(&format!(
-                    "{}: its state is unknown; run without --fix to see why",
-                    report.object
-                ));
-            }
-            None => printer.note(&format!("{}: nothing needs to be fixed", report.object)),
+        let Some(fix) = report.fix() else {
+            print_why_no_fix(report, printer);
+            continue;
+        };
+        match fixes.iter_mut().find(|planned| planned.fix.action == fix.action) {
+            Some(planned) => planned.objects.push(report.object.clone()),
+            None => fixes.push(PlannedFix {
+                fix,
+                objects: vec![report.object.clone()],
+            }),
         }
     }
     fixes
+}
+
+fn print_why_no_fix(report: &Report, printer: &mut Printer<'_>) {
+    let object = &report.object;
+    if report.has_findings() {
+        printer.note(&format!(
+            "{object}: no automatic fix is available; run without --fix to see the findings"
+        ));
+        let findings = report.layers.iter().flat_map(|layer| &layer.findings);
+        if let Some(worst) = findings.min_by_key(|finding| finding.severity) {
+            for fix in &worst.fix {
+                printer.note(&format!("  by hand: {}", fix.text));
+            }
+        }
+    } else if report.source.is_some() && report.verdict == Verdict::Unknown {
+        printer.note(&format!("{object}: its state is unknown; run without --fix to see why"));
+    } else {
+        printer.note(&format!("{object}: nothing needs to be fixed"));
+    }
+}
+
+/// The file that defines `object`, if it came from one.
+pub(super) fn source_file(object: &ReportedObject) -> Option<&str> {
+    let (file, _line) = object.origin.as_deref()?.rsplit_once(':')?;
+    Some(file)
 }
 
 /// The exit code: a problem if something is broken and has no fix.
@@ -131,25 +168,7 @@ pub(super) fn apply_to_files(
     let mut check = LiveCheck::new(client);
     for planned in fixes(reports, printer) {
         let fix = planned.fix;
-        let changed = match &fix.action {
-            Some(Action::Patch(patch)) => patch_file(&files, patch)?,
-            Some(Action::Create(manifest)) => {
-                let origin = planned
-                    .objects
-                    .first()
-                    .and_then(|it| it.origin.as_deref()?.rsplit_once(':'));
-                let index = files
-                    .iter()
-                    .position(|file| origin.is_some_and(|(name, _)| name == file.name))
-                    .unwrap_or(0);
-                let text = files
-                    .get(index)
-                    .map(|file| edit::with_object(&file.text, manifest).map(|text| (index, text)));
-                text.transpose().map_err(|why| manual_fix_error(fix, &why))?
-            }
-            Some(Action::Command(_)) | None => None,
-        };
-        let Some((index, text)) = changed else {
+        let Some(FileEdit { file, new_text }) = plan_edit(&mut files, &planned)? else {
             printer.note(&format!(
                 "the fix doesn't apply to these files, so make it by hand: {}",
                 fix.text
@@ -157,8 +176,7 @@ pub(super) fn apply_to_files(
             exit = Exit::Problem;
             continue;
         };
-        let Some(file) = files.get_mut(index) else { continue };
-        let checked = match check.in_file(&planned, file, &text) {
+        let checked = match check.in_file(&planned, file, &new_text) {
             Ok(checked) => checked,
             Err(refusal) => {
                 refusal.print(fix, printer);
@@ -166,34 +184,58 @@ pub(super) fn apply_to_files(
                 continue;
             }
         };
+
         if let Some(path) = &file.path {
-            std::fs::write(path, &text)
+            std::fs::write(path, &new_text)
                 .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", file.name)))?;
         }
+        file.text = new_text;
+
         printer.note(&format!("{}: {}", file.name, fix.text));
         print_reachable(&checked.reachable, printer);
         check.record(checked);
-        file.text = text;
     }
     Ok(exit)
 }
 
-/// The index of the file that holds the object that `patch` changes, and its patched text. The last such file wins.
-fn patch_file(files: &[SourceFile], patch: &Patch) -> Result<Option<(usize, String)>, Failure> {
-    for (index, file) in files.iter().enumerate().rev() {
-        let text = edit::patched(&file.text, patch).map_err(|why| {
+/// A file, and the text that a fix gives it.
+struct FileEdit<'f> {
+    file: &'f mut SourceFile,
+    new_text: String,
+}
+
+/// The edit that makes the `planned` fix, if it applies to one of `files`.
+fn plan_edit<'f>(files: &'f mut [SourceFile], planned: &PlannedFix<'_>) -> Result<Option<FileEdit<'f>>, Failure> {
+    match &planned.fix.action {
+        Some(Action::Patch(patch)) => plan_patch(files, patch),
+        Some(Action::Create(manifest)) => {
+            // The new object joins the object that needs it, or else goes into the first file.
+            let preferred = planned.objects.first().and_then(source_file);
+            let index = files.iter().position(|file| preferred == Some(file.name.as_str()));
+            let Some(file) = files.get_mut(index.unwrap_or(0)) else {
+                return Ok(None);
+            };
+            let new_text = edit::with_object(&file.text, manifest).map_err(|why| {
+                Failure::new(Exit::BadInput, why).hint(format!("fix it by hand: {}", planned.fix.text))
+            })?;
+            Ok(Some(FileEdit { file, new_text }))
+        }
+        Some(Action::Command(_)) | None => Ok(None),
+    }
+}
+
+/// The edit of the file that holds the object that `patch` changes. The last such file wins.
+fn plan_patch<'f>(files: &'f mut [SourceFile], patch: &Patch) -> Result<Option<FileEdit<'f>>, Failure> {
+    for file in files.iter_mut().rev() {
+        let patched = edit::patched(&file.text, patch).map_err(|why| {
             let message = format!("{}: {why}", file.name);
             Failure::new(Exit::BadInput, message).hint("print the change: --fix without `=apply`")
         })?;
-        if let Some(text) = text {
-            return Ok(Some((index, text)));
+        if let Some(new_text) = patched {
+            return Ok(Some(FileEdit { file, new_text }));
         }
     }
     Ok(None)
-}
-
-fn manual_fix_error(fix: &Fix, why: &str) -> Failure {
-    Failure::new(Exit::BadInput, why).hint(format!("fix it by hand: {}", fix.text))
 }
 
 /// Applies the fixes in the cluster, asking for confirmation of each.
@@ -225,35 +267,33 @@ pub(super) fn apply_to_cluster(
                 continue;
             }
         };
+
         print_reachable(&checked.reachable, printer);
         if !prompt::confirm("Apply this fix?", yes, false)? {
             exit = Exit::Problem;
             continue;
         }
+
         objects::write(connection, action, checked.generation)?;
         check.record(checked);
-        printer.note(&match action {
-            Action::Patch(patch) => {
-                let fields = list(
-                    patch.operations.iter().filter_map(|operation| operation.path.as_ref()),
-                    "and",
-                );
-                format!(
-                    "changed {fields} of {} {}",
-                    patch.kind,
-                    ObjectKey::new(&patch.namespace, &patch.name)
-                )
-            }
-            Action::Create(manifest) => {
-                let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-                format!(
-                    "created {} {}",
-                    text("/kind"),
-                    ObjectKey::new(text("/metadata/namespace"), text("/metadata/name"))
-                )
-            }
-            Action::Command(command) => format!("ran {command}"),
-        });
+        printer.note(&describe_applied(action));
     }
     Ok(exit)
+}
+
+/// Says what `action` has done.
+fn describe_applied(action: &Action) -> String {
+    match action {
+        Action::Patch(patch) => {
+            let paths = patch.operations.iter().filter_map(|operation| operation.path.as_ref());
+            let key = ObjectKey::new(&patch.namespace, &patch.name);
+            format!("changed {} of {} {key}", list(paths, "and"), patch.kind)
+        }
+        Action::Create(manifest) => {
+            let namespace = string_at(manifest, "/metadata/namespace");
+            let key = ObjectKey::new(namespace, string_at(manifest, "/metadata/name"));
+            format!("created {} {key}", string_at(manifest, "/kind"))
+        }
+        Action::Command(command) => format!("ran {command}"),
+    }
 }

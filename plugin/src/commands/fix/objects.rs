@@ -31,51 +31,63 @@ pub(super) fn write(connection: &ConnectionFlags, action: &Action, generation: O
     cluster::block_on(async {
         let cluster = Cluster::connect(connection).await?;
         match action {
-            Action::Patch(Patch {
-                api_version,
-                kind,
-                namespace,
-                name,
-                operations,
-            }) => {
-                let unchanged = generation.map(|it| json!({"op": "test", "path": "/metadata/generation", "value": it}));
-                let operations: Value = unchanged
-                    .into_iter()
-                    .chain(operations.iter().map(|it| json!(it)))
-                    .collect();
-                let patch = KubePatch::Json::<()>(serde_json::from_value(operations).map_err(unreadable)?);
-                let api = api(&cluster, api_version, kind, namespace).await?;
-                let what = format!("change {kind} {name}");
-                cluster
-                    .request(&what, api.patch(name, &PatchParams::default(), &patch))
-                    .await?;
-            }
-            Action::Create(manifest) => {
-                let text = |pointer: &str| manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-                let object: DynamicObject = serde_json::from_value(manifest.clone()).map_err(unreadable)?;
-                let api = api(
-                    &cluster,
-                    text("/apiVersion"),
-                    text("/kind"),
-                    text("/metadata/namespace"),
-                )
-                .await?;
-                let what = format!("create {} {}", text("/kind"), text("/metadata/name"));
-                cluster
-                    .request(&what, api.create(&PostParams::default(), &object))
-                    .await?;
-            }
-            Action::Command(_) => {}
+            Action::Patch(patch) => patch_object(&cluster, patch, generation).await,
+            Action::Create(manifest) => create_object(&cluster, manifest).await,
+            Action::Command(_) => Ok(()),
         }
-        Ok(())
     })
 }
 
+async fn patch_object(cluster: &Cluster, patch: &Patch, generation: Option<i64>) -> Result<(), Failure> {
+    let Patch {
+        api_version,
+        kind,
+        namespace,
+        name,
+        operations,
+    } = patch;
+    let mut json_patch = Vec::new();
+    if let Some(generation) = generation {
+        json_patch.push(json!({"op": "test", "path": "/metadata/generation", "value": generation}));
+    }
+    json_patch.extend(operations.iter().map(|operation| json!(operation)));
+    let json_patch = KubePatch::Json::<()>(serde_json::from_value(Value::Array(json_patch)).map_err(unreadable)?);
+
+    let api = api(cluster, api_version, kind, namespace).await?;
+    let what = format!("change {kind} {name}");
+    cluster
+        .request(&what, api.patch(name, &PatchParams::default(), &json_patch))
+        .await?;
+    Ok(())
+}
+
+async fn create_object(cluster: &Cluster, manifest: &Value) -> Result<(), Failure> {
+    let object: DynamicObject = serde_json::from_value(manifest.clone()).map_err(unreadable)?;
+    let api_version = string_at(manifest, "/apiVersion");
+    let kind = string_at(manifest, "/kind");
+    let namespace = string_at(manifest, "/metadata/namespace");
+
+    let api = api(cluster, api_version, kind, namespace).await?;
+    let what = format!("create {kind} {}", string_at(manifest, "/metadata/name"));
+    cluster
+        .request(&what, api.create(&PostParams::default(), &object))
+        .await?;
+    Ok(())
+}
+
+/// The string at the JSON `pointer` in `manifest`. Empty if there is none.
+pub(super) fn string_at<'m>(manifest: &'m Value, pointer: &str) -> &'m str {
+    manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Discovers the API for the objects of `kind` in `namespace`.
 async fn api(cluster: &Cluster, api_version: &str, kind: &str, namespace: &str) -> Result<Api<DynamicObject>, Failure> {
     let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
     let kind_of_object = GroupVersionKind::gvk(group, version, kind);
-    let known = kube::discovery::pinned_kind(&cluster.client, &kind_of_object);
-    let (resource, _) = cluster.request(&format!("discover the API for {kind}"), known).await?;
+    let discovery = kube::discovery::pinned_kind(&cluster.client, &kind_of_object);
+    let (resource, _) = cluster
+        .request(&format!("discover the API for {kind}"), discovery)
+        .await?;
     Ok(cluster.objects(&resource, namespace))
 }
 

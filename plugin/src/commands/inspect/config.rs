@@ -15,6 +15,7 @@ use crate::client::QueryClient;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::resources::{differences, fields, table};
 use crate::render::printer::Printer;
+use crate::render::style::Style;
 
 /// The types that proxies are served.
 const SERVED: [(ConfigResourceType, ResourceType); 5] = [
@@ -32,42 +33,24 @@ const SERVED: [(ConfigResourceType, ResourceType); 5] = [
 pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
     let Config {
         resource,
-        gateway: named,
+        gateway: gateway_or_proxy,
         scope,
         diff,
         agent,
         output,
     } = args;
     let client = QueryClient::new(agent)?;
-    let named = named.as_deref();
     if *resource == ConfigResourceType::Bootstrap {
-        if *diff {
-            return Err(
-                Failure::usage("--diff doesn't apply to the bootstrap, which is not served over xDS")
-                    .hint("use --diff with another resource type"),
-            );
-        }
-        let ask = |gateway, proxy| {
-            client.bootstraps(BootstrapRequest {
-                gateway,
-                proxy,
-                selector: scope.selector.clone(),
-            })
-        };
-        let (by_proxy, unknown) = query_gateway_or_proxy(&client, named, scope, ask)?;
-        return print_bootstraps(&by_proxy, &unknown, *output, printer);
+        return show_bootstraps(args, &client, printer);
     }
-    let types = || {
-        SERVED
-            .into_iter()
-            .filter(|(of, _)| [*of, ConfigResourceType::All].contains(resource))
-    };
-    let mut list = query_gateway_or_proxy(&client, named, scope, |gateway, proxy| {
-        let types = types().map(|(_, kind)| kind.label().to_owned()).collect();
+
+    let mut list = query_gateway_or_proxy(&client, gateway_or_proxy.as_deref(), scope, |gateway, proxy| {
         client.resources(ResourcesRequest {
             gateway,
             proxy,
-            types,
+            types: selected_types(*resource)
+                .map(|(_, kind)| kind.label().to_owned())
+                .collect(),
             held: true,
             selector: scope.selector.clone(),
         })
@@ -75,52 +58,81 @@ pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
     if *diff {
         list.items.retain(|item| item.state != Some(ResourceState::Current));
     }
+
     let style = printer.style;
     match output {
         Format::Table | Format::Wide if *diff => printer.data(&differences(&list, &style))?,
-        Format::Table | Format::Wide => {
-            let tables = types().map(|(of, kind)| {
-                let items = list
-                    .items
-                    .iter()
-                    .filter(|item| item.resource_type == kind.label())
-                    .cloned()
-                    .collect();
-                table(
-                    &ResourceList::new(items, list.unknown.clone()),
-                    of,
-                    &style,
-                    *output == Format::Wide,
-                )
-            });
-            printer.data(&tables.filter(|table| !table.is_empty()).collect::<Vec<_>>().join("\n"))?;
-        }
+        Format::Table | Format::Wide => printer.data(&tables(&list, *resource, &style, *output == Format::Wide))?,
         Format::Json => printer.document(DocumentFormat::Json, &list)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
-    list.hidden
-        .iter()
-        .for_each(|what| printer.note(&format!("not shown: {what}")));
+    print_notes(&list, *diff, printer);
+    Ok(exit(&list, *diff))
+}
+
+/// The entries of [`SERVED`] that the argument `resource` selects.
+fn selected_types(resource: ConfigResourceType) -> impl Iterator<Item = (ConfigResourceType, ResourceType)> {
+    SERVED
+        .into_iter()
+        .filter(move |(served, _)| resource == *served || resource == ConfigResourceType::All)
+}
+
+/// One table for each type that `resource` selects.
+fn tables(list: &ResourceList, resource: ConfigResourceType, style: &Style, wide: bool) -> String {
+    let mut tables = Vec::new();
+    for (served, kind) in selected_types(resource) {
+        let items = list.items.iter().filter(|item| item.resource_type == kind.label());
+        let of_kind = ResourceList::new(items.cloned().collect(), list.unknown.clone());
+        let text = table(&of_kind, served, style, wide);
+        if !text.is_empty() {
+            tables.push(text);
+        }
+    }
+    tables.join("\n")
+}
+
+/// Says on stderr what `list` lacks, or why it is empty.
+fn print_notes(list: &ResourceList, diff: bool, printer: &mut Printer<'_>) {
+    for what in &list.hidden {
+        printer.note(&format!("not shown: {what}"));
+    }
     if list.items.is_empty() && list.unknown.is_empty() {
-        printer.note(if *diff {
+        printer.note(if diff {
             "every proxy matches the snapshot"
         } else {
             "the proxies have no resources of this type"
         });
     }
-    Ok(exit(&list, *diff))
 }
 
 /// An unresponsive proxy isn't a failure if another one responds, except with `--diff`, where it might have
 /// differences.
 fn exit(list: &ResourceList, diff: bool) -> Exit {
-    match (list.items.is_empty(), list.unknown.is_empty()) {
-        (false, _) if diff => Exit::Problem,
-        (true, false) => Exit::Undetermined,
-        (_, false) if diff => Exit::Undetermined,
-        _ => Exit::Success,
+    let has_unresponsive_proxy = !list.unknown.is_empty();
+    if diff && !list.items.is_empty() {
+        Exit::Problem
+    } else if has_unresponsive_proxy && list.items.is_empty() {
+        Exit::Undetermined
+    } else {
+        Exit::Success
     }
+}
+
+fn show_bootstraps(args: &Config, client: &QueryClient<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    if args.diff {
+        let failure = Failure::usage("--diff doesn't apply to the bootstrap, which is not served over xDS");
+        return Err(failure.hint("use --diff with another resource type"));
+    }
+    let (by_proxy, unknown) =
+        query_gateway_or_proxy(client, args.gateway.as_deref(), &args.scope, |gateway, proxy| {
+            client.bootstraps(BootstrapRequest {
+                gateway,
+                proxy,
+                selector: args.scope.selector.clone(),
+            })
+        })?;
+    print_bootstraps(&by_proxy, &unknown, args.output, printer)
 }
 
 fn print_bootstraps(
@@ -138,16 +150,15 @@ fn print_bootstraps(
         }
         Format::Json => printer.document(DocumentFormat::Json, &by_proxy)?,
         Format::Yaml => printer.document(DocumentFormat::Yaml, &by_proxy)?,
-        Format::Name => printer.data(
-            &by_proxy
-                .keys()
-                .map(|proxy| format_line!("pod/{proxy}"))
-                .collect::<String>(),
-        )?,
+        Format::Name => {
+            let names: String = by_proxy.keys().map(|proxy| format_line!("pod/{proxy}")).collect();
+            printer.data(&names)?;
+        }
     }
-    unknown
-        .iter()
-        .for_each(|UnresponsiveProxy { proxy, why }| printer.note(&format!("unknown: {proxy}: {why}")));
+
+    for UnresponsiveProxy { proxy, why } in unknown {
+        printer.note(&format!("unknown: {proxy}: {why}"));
+    }
     Ok(if by_proxy.is_empty() && !unknown.is_empty() {
         Exit::Undetermined
     } else {

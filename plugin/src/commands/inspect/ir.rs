@@ -7,7 +7,7 @@ use gateway_shared::reports::escape;
 use gateway_shared::reports::facts::ExplainContext;
 use serde_json::Value;
 
-use super::fleets_of;
+use super::selected_fleets;
 use crate::args::inspect::ir::Ir;
 use crate::args::output::Format;
 use crate::client::QueryClient;
@@ -26,44 +26,46 @@ use crate::tree;
 /// When files can't be read, or the agent doesn't respond.
 pub fn run(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Ir {
-        gateway: named,
+        gateway,
         scope,
         show_secrets,
         files,
         agent,
         output,
-        build,
+        build: _,
     } = args;
-    let (mut document, exit) = if let Some(client) = QueryClient::unless_files(files, agent)? {
-        let gateway = scope.gateways(named.as_deref(), client.namespace());
-        (
-            client.representation(RepresentationRequest {
-                gateway,
+    let (mut document, exit) = match QueryClient::unless_files(files, agent)? {
+        Some(client) => {
+            let request = RepresentationRequest {
+                gateway: scope.gateways(gateway.as_deref(), client.namespace()),
                 selector: scope.selector.clone(),
-            })?,
-            Exit::Success,
-        )
-    } else {
-        let manifests = tree::manifests::read(files, build, reader)?;
-        let offline = offline::translate(manifests, files, reader, printer)?;
-        let fleets = fleets_of(
-            &ExplainContext::new(&offline.outcome, &offline.sources, None),
-            named.as_deref(),
-            scope,
-        )?;
-        let document = representation(&offline.outcome.translation, Some(&fleets))
-            .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output as JSON: {error}")))?;
-        (Value::Object(document), offline.exit(Exit::Success))
+            };
+            (client.representation(request)?, Exit::Success)
+        }
+        None => translate_files(args, reader, printer)?,
     };
+
     if !show_secrets {
         redaction::redact_sensitive_values(&mut document);
         redaction::redact_secret_data(&mut document);
     }
-    printer.data(&text(&document, *output, &printer.style)?)?;
+    printer.data(&render_document(&document, *output, &printer.style)?)?;
     Ok(exit)
 }
 
-fn text(document: &Value, output: Format, style: &Style) -> Result<String, Failure> {
+/// The IR of the selected Gateways in the files, and the exit code for those files.
+fn translate_files(args: &Ir, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<(Value, Exit), Failure> {
+    let manifests = tree::manifests::read(&args.files, &args.build, reader)?;
+    let offline = offline::translate(manifests, &args.files, reader, printer)?;
+    let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
+    let fleets = selected_fleets(&context, args.gateway.as_deref(), &args.scope)?;
+
+    let document = representation(&offline.outcome.translation, Some(&fleets))
+        .map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output as JSON: {error}")))?;
+    Ok((Value::Object(document), offline.exit(Exit::Success)))
+}
+
+fn render_document(document: &Value, output: Format, style: &Style) -> Result<String, Failure> {
     let fleets = document.get("xdsIR").and_then(Value::as_object).into_iter().flatten();
     Ok(match output {
         Format::Json => escape::json(&format!("{document:#}")).into_owned() + "\n",
@@ -87,7 +89,9 @@ mod tests {
         let document = serde_json::json!({"xdsIR": {"infra/edge": {"http": [{"port": 10080, "routes": [route]}]}}});
         let formats = [Format::Table, Format::Wide, Format::Name, Format::Json, Format::Yaml];
         check_wide("ir", |style| {
-            formats.map(|format| text(&document, format, style).unwrap()).join("\n")
+            formats
+                .map(|format| render_document(&document, format, style).unwrap())
+                .join("\n")
         });
     }
 }

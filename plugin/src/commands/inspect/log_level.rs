@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use gateway_shared::inspect::levels::LEVELS;
+use gateway_shared::inspect::levels::{LEVELS, LogLevelList};
 use gateway_shared::proto::v1::LogLevelsRequest;
 
 use super::query_gateway_or_proxy;
@@ -28,17 +28,15 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
         agent,
         output,
     } = args;
-    let levels = levels
-        .iter()
-        .map(|word| level(word))
-        .collect::<Result<HashMap<_, _>, _>>()?;
-    if levels.is_empty() && gateway.as_deref().is_some_and(|name| level(name).is_ok()) {
-        let message = format!(
-            "`{}` is a log level, but the first argument must be a Gateway",
-            gateway.as_deref().unwrap_or_default()
-        );
+    let levels: HashMap<String, String> = levels.iter().map(|word| parse_level(word)).collect::<Result<_, _>>()?;
+    if levels.is_empty()
+        && let Some(first_argument) = gateway
+        && parse_level(first_argument).is_ok()
+    {
+        let message = format!("`{first_argument}` is a log level, but the first argument must be a Gateway");
         return Err(Failure::usage(message).hint("put the Gateway first: log-level GATEWAY http=debug"));
     }
+
     let client = QueryClient::new(agent)?;
     let scope = ScopeFlags {
         namespace: namespace.namespace.clone(),
@@ -53,29 +51,37 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
             reset: *reset,
         })
     })?;
+    print(&list, *output, printer)?;
+
+    // A change only succeeds if it reaches every proxy. For showing the levels, one response is enough.
+    let is_change = !levels.is_empty() || *reset;
+    let is_incomplete = !list.unknown.is_empty() && (is_change || list.items.is_empty());
+    Ok(if is_incomplete {
+        Exit::Undetermined
+    } else {
+        Exit::Success
+    })
+}
+
+fn print(list: &LogLevelList, output: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
     let style = printer.style;
     match output {
-        Format::Table | Format::Wide => printer.data(&table(&list, &style, *output == Format::Wide))?,
-        Format::Json => printer.document(DocumentFormat::Json, &list)?,
-        Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
+        Format::Table | Format::Wide => printer.data(&table(list, &style, output == Format::Wide)),
+        Format::Json => printer.document(DocumentFormat::Json, list),
+        Format::Yaml => printer.document(DocumentFormat::Yaml, list),
         Format::Name => {
-            printer.data(
-                &list
-                    .items
-                    .iter()
-                    .map(|item| format_line!("pod/{}", item.proxy))
-                    .collect::<String>(),
-            )?;
+            let names: String = list
+                .items
+                .iter()
+                .map(|item| format_line!("pod/{}", item.proxy))
+                .collect();
+            printer.data(&names)
         }
     }
-    // A change only succeeds if it reaches every proxy.
-    let is_changed = !args.levels.is_empty() || *reset;
-    let unanswered = !list.unknown.is_empty() && (is_changed || list.items.is_empty());
-    Ok(if unanswered { Exit::Undetermined } else { Exit::Success })
 }
 
 /// Parses `http=debug`, or `debug` for all loggers, which gives an empty logger name.
-fn level(word: &str) -> Result<(String, String), Failure> {
+fn parse_level(word: &str) -> Result<(String, String), Failure> {
     let (name, level) = word.split_once(['=', ':']).unwrap_or(("", word));
     let level = if level == "warn" { "warning" } else { level };
     if LEVELS.contains(&level) {

@@ -12,7 +12,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::LogParams;
 
-use super::target;
+use super::single_target;
 use crate::args::connection::ConnectionFlags;
 use crate::args::inspect::logs::Logs;
 use crate::client::{AgentLocation, QueryClient};
@@ -22,8 +22,11 @@ use crate::installation::live::list_typed;
 use crate::offline::now;
 use crate::render::printer::Printer;
 
-/// The default for `--tail`: without a filter, and with one.
-const DEFAULT_TAIL: [u32; 2] = [100, 10_000];
+/// The default for `--tail`.
+const DEFAULT_TAIL: u32 = 100;
+
+/// The default for `--tail` if the lines are filtered by Route or by time.
+const DEFAULT_FILTERED_TAIL: u32 = 10_000;
 
 /// The name of the proxy container.
 const ENVOY: &str = "envoy";
@@ -59,42 +62,37 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
         agent,
     } = args;
     let client = QueryClient::new(agent)?;
-    let target = target(
-        object,
-        namespace.namespace.as_deref().unwrap_or_else(|| client.namespace()),
-    )?;
-    let route = target
-        .as_ref()
-        .filter(|target| target.kind.ends_with("Route"))
-        .map(route_name_prefix);
-    let [all, searched] = DEFAULT_TAIL;
-    let tail = tail.unwrap_or(if route.is_some() || since.is_some() {
-        searched
-    } else {
-        all
-    });
-    let now = client.bundle().map(|archive| archive.metadata.at).or_else(now);
-    // In a cluster, the API server filters by time.
-    let ours = since.filter(|_| !matches!(client.location(), AgentLocation::Cluster { .. }));
+    let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
+    let target = single_target(object, namespace)?;
+
+    let route = target.as_ref().filter(|target| target.kind.ends_with("Route"));
     let wanted = LineFilter {
-        route,
-        since: ours.and_then(|since| Some(now?.unix_milliseconds() - i64::try_from(since.as_millis()).ok()?)),
+        route: route.map(route_name_prefix),
+        since: since.and_then(|since| earliest_time(&client, since)),
     };
-    let mut shown = LogPrinter::default();
+    let is_filtered = route.is_some() || since.is_some();
+    let default_tail = if is_filtered {
+        DEFAULT_FILTERED_TAIL
+    } else {
+        DEFAULT_TAIL
+    };
     let request = LogsRequest {
         target,
-        tail: u64::from(tail),
+        tail: u64::from(tail.unwrap_or(default_tail)),
         follow: *follow,
     };
-    read(&client, &agent.connection, request, *since, |logged| {
-        match logged {
-            LogEvent::Sources(count) => shown.prefix_proxy_name = count > 1,
-            LogEvent::Lines(LogLines { proxy, lines }) => shown.print(&proxy, &lines, &wanted, printer)?,
+
+    let mut log_printer = LogPrinter::default();
+    read(&client, &agent.connection, request, *since, |event| {
+        match event {
+            LogEvent::Sources(count) => log_printer.prefix_proxy_name = count > 1,
+            LogEvent::Lines(LogLines { proxy, lines }) => log_printer.print(&proxy, &lines, &wanted, printer)?,
             LogEvent::Unread(why) => printer.warning(&why),
         }
         Ok(())
     })?;
-    if shown.lines == 0 {
+
+    if log_printer.lines == 0 {
         printer.note(if wanted.route.is_some() {
             "no recent log line (--tail) mentions the Route: it had no recent requests, or the access log format \
              lacks %ROUTE_NAME%"
@@ -103,6 +101,21 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
         });
     }
     Ok(Exit::Success)
+}
+
+/// The time that `--since` reaches back to, in milliseconds since 1970. `None` if the plugin needn't filter by time.
+fn earliest_time(client: &QueryClient<'_>, since: Duration) -> Option<i64> {
+    // In a cluster, the API server filters by time.
+    if matches!(client.location(), AgentLocation::Cluster { .. }) {
+        return None;
+    }
+    let end = match client.bundle() {
+        Some(bundle) => bundle.metadata.at,
+        None => now()?,
+    };
+    // A duration that is too long for this includes every line.
+    let milliseconds = i64::try_from(since.as_millis()).ok()?;
+    Some(end.unix_milliseconds() - milliseconds)
 }
 
 /// The name prefix of a Route's Envoy resources.
@@ -133,12 +146,12 @@ impl LogPrinter {
     ) -> Result<(), Failure> {
         let mut text = String::new();
         // A multi-line Envoy message has its timestamp on the first line.
-        let mut is_young = wanted.since.is_none();
+        let mut is_recent = wanted.since.is_none();
         for line in lines {
             if let (Some(since), Some(at)) = (wanted.since, time_of(line)) {
-                is_young = at >= since;
+                is_recent = at >= since;
             }
-            if is_young && wanted.route.as_ref().is_none_or(|route| line.contains(route)) {
+            if is_recent && wanted.route.as_ref().is_none_or(|route| line.contains(route)) {
                 if self.prefix_proxy_name {
                     text.push_str(&format!("[{proxy}] "));
                 }
@@ -153,19 +166,21 @@ impl LogPrinter {
 /// When a line was logged, in milliseconds since 1970: the `start_time` of an access log entry, or the timestamp that
 /// starts Envoy's own lines.
 fn time_of(line: &str) -> Option<i64> {
-    let of_request = || {
-        line.split_once("\"start_time\":\"")?
-            .1
-            .split('"')
-            .next()?
-            .parse::<Timestamp>()
-            .ok()
-    };
-    let of_envoy = || {
-        let (day, time) = line.strip_prefix('[')?.split_once(']')?.0.split_once(' ')?;
-        format!("{day}T{time}Z").parse::<Timestamp>().ok()
-    };
-    of_request().or_else(of_envoy).map(|time| time.unix_milliseconds())
+    let time = access_log_time(line).or_else(|| envoy_log_time(line))?;
+    Some(time.unix_milliseconds())
+}
+
+/// The time in a line that has `"start_time":"2026-01-31T12:00:05.123Z"`.
+fn access_log_time(line: &str) -> Option<Timestamp> {
+    let (_, rest) = line.split_once("\"start_time\":\"")?;
+    rest.split('"').next()?.parse().ok()
+}
+
+/// The time in a line that starts with `[2026-01-31 12:00:05.123]`.
+fn envoy_log_time(line: &str) -> Option<Timestamp> {
+    let (timestamp, _) = line.strip_prefix('[')?.split_once(']')?;
+    let (day, time) = timestamp.split_once(' ')?;
+    format!("{day}T{time}Z").parse().ok()
 }
 
 /// Passes the proxy logs to `each`. They come from an archive, from an agent on the proxies' host, or from the API
@@ -177,11 +192,18 @@ pub(in crate::commands) fn read(
     since: Option<Duration>,
     mut each: impl FnMut(LogEvent) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    if let Some(recorded) = client.bundle().filter(|_| !request.follow) {
-        let logs = recorded.logs(&request)?;
+    if let Some(bundle) = client.bundle()
+        && !request.follow
+    {
+        let logs = bundle.logs(&request)?;
         each(LogEvent::Sources(logs.len()))?;
-        return logs.into_iter().map(LogEvent::Lines).try_for_each(each);
+        for log in logs {
+            each(LogEvent::Lines(log))?;
+        }
+        return Ok(());
     }
+
+    // A number that is too large for the API server means no limit.
     let params = LogParams {
         container: Some(ENVOY.to_owned()),
         follow: request.follow,
@@ -189,6 +211,8 @@ pub(in crate::commands) fn read(
         since_seconds: since.and_then(|since| i64::try_from(since.as_secs().max(1)).ok()),
         ..LogParams::default()
     };
+
+    // A standalone agent responds with the lines. One in a cluster names the pods to read them from.
     let mut pods = Vec::new();
     client.agent()?.logs(request, |answer| {
         match answer {
@@ -214,46 +238,74 @@ fn read_pod_logs(
 ) -> Result<(), Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(connection).await?;
-        let mut logs: Vec<BoxStream<'_, (String, std::io::Result<String>)>> = Vec::new();
-        let mut failures = Vec::new();
-        for Pods { namespace, selector } in fleets {
-            let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
-            let list = list_typed::<Pod>(&cluster.client, namespace, selector);
-            let found = cluster
-                .request(&format!("list pods in namespace {namespace}"), list)
-                .await?;
-            for name in found.into_iter().filter_map(|pod| pod.metadata.name) {
-                match api.log_stream(&name, params).await {
-                    Ok(log) => logs.push(log.lines().map(move |line| (name.clone(), line)).boxed()),
-                    Err(error) => failures.push(failure_from_kube_error(
-                        &format!("read the log of pod {namespace}/{name}"),
-                        &error,
-                    )),
-                }
-            }
+        let mut logs = PodLogs::default();
+        for fleet in fleets {
+            logs.open(&cluster, fleet, params).await?;
         }
+        let PodLogs { streams, mut failures } = logs;
+
         // An unreadable log is reported, but is only a failure if no other log can be read.
-        if logs.is_empty()
-            && let Some(first) = failures.pop()
+        if streams.is_empty()
+            && let Some(failure) = failures.pop()
         {
-            return Err(first);
+            return Err(failure);
         }
-        failures
-            .iter()
-            .try_for_each(|failure| each(LogEvent::Unread(failure.to_string())))?;
-        each(LogEvent::Sources(logs.len()))?;
-        let mut lines = select_all(logs);
-        while let Some((proxy, line)) = lines.next().await {
-            each(match line {
-                Ok(line) => LogEvent::Lines(LogLines {
-                    proxy,
-                    lines: vec![line],
-                }),
-                Err(error) => LogEvent::Unread(format!("the log stream of pod {proxy} was interrupted: {error}")),
-            })?;
+        for failure in &failures {
+            each(LogEvent::Unread(failure.to_string()))?;
+        }
+
+        each(LogEvent::Sources(streams.len()))?;
+        let mut events = select_all(streams);
+        while let Some(event) = events.next().await {
+            each(event)?;
         }
         Ok(())
     })
+}
+
+/// The logs of proxy pods.
+#[derive(Default)]
+struct PodLogs {
+    /// The lines of each log that could be opened.
+    streams: Vec<BoxStream<'static, LogEvent>>,
+    /// Why the others couldn't.
+    failures: Vec<Failure>,
+}
+
+impl PodLogs {
+    /// Opens the log of each pod of `fleet`. Fails only if the pods can't be listed.
+    async fn open(&mut self, cluster: &Cluster, fleet: &Pods, params: &LogParams) -> Result<(), Failure> {
+        let Pods { namespace, selector } = fleet;
+        let list = list_typed::<Pod>(&cluster.client, namespace, selector);
+        let pods = cluster
+            .request(&format!("list pods in namespace {namespace}"), list)
+            .await?;
+
+        let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
+        for name in pods.into_iter().filter_map(|pod| pod.metadata.name) {
+            match api.log_stream(&name, params).await {
+                Ok(log) => {
+                    let events = log.lines().map(move |line| event_for_line(&name, line));
+                    self.streams.push(events.boxed());
+                }
+                Err(error) => {
+                    let what = format!("read the log of pod {namespace}/{name}");
+                    self.failures.push(failure_from_kube_error(&what, &error));
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+fn event_for_line(pod: &str, line: std::io::Result<String>) -> LogEvent {
+    match line {
+        Ok(line) => LogEvent::Lines(LogLines {
+            proxy: pod.to_owned(),
+            lines: vec![line],
+        }),
+        Err(error) => LogEvent::Unread(format!("the log stream of pod {pod} was interrupted: {error}")),
+    }
 }
 
 #[cfg(test)]

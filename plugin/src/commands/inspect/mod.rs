@@ -14,37 +14,40 @@ use gateway_shared::proto::v1::{ProxiesRequest, Target};
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::proxies::GatewaySelector;
 
-use crate::args::selection::{ScopeFlags, targets};
+use crate::args::selection::{ObjectArgument, ScopeFlags, targets};
 use crate::client::QueryClient;
 use crate::exit::{Exit, Failure};
 
 /// The one object that `words` name, in `namespace`; `None` where there are no words.
-fn target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> {
+fn single_target(words: &[String], namespace: &str) -> Result<Option<Target>, Failure> {
     let targets = targets(words).map_err(Failure::usage)?;
-    match targets.as_slice() {
-        [] => Ok(None),
-        [one] => {
-            let Some(name) = &one.name else {
-                return Err(Failure::usage(format!(
-                    "missing name for {}: use TYPE/NAME",
-                    one.kind.kind()
-                )));
-            };
-            let namespace = if one.kind.is_namespaced() { namespace } else { "" };
-            let kind = one.kind.kind().to_owned();
-            Ok(Some(Target {
-                kind,
-                namespace: namespace.to_owned(),
-                name: Some(name.clone()),
-            }))
-        }
-        _ => Err(Failure::usage("this command accepts only one object")),
+    let ObjectArgument { kind, name } = match targets.as_slice() {
+        [] => return Ok(None),
+        [target] => target,
+        _ => return Err(Failure::usage("this command accepts only one object")),
+    };
+    if name.is_none() {
+        return Err(Failure::usage(format!(
+            "missing name for {}: use TYPE/NAME",
+            kind.kind()
+        )));
     }
+
+    let namespace = if kind.is_namespaced() { namespace } else { "" };
+    Ok(Some(Target {
+        kind: kind.kind().to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.clone(),
+    }))
 }
 
-/// The fleets translated from files: that of the Gateway `named`, or all in `scope`.
-fn fleets_of(context: &ExplainContext<'_>, named: Option<&str>, scope: &ScopeFlags) -> Result<Vec<Arc<str>>, Failure> {
-    let gateways = GatewaySelector::read(&scope.gateways(named, ""), &scope.selector).map_err(Failure::usage)?;
+/// The fleets translated from files: that of `gateway`, or all in `scope`.
+fn selected_fleets(
+    context: &ExplainContext<'_>,
+    gateway: Option<&str>,
+    scope: &ScopeFlags,
+) -> Result<Vec<Arc<str>>, Failure> {
+    let gateways = GatewaySelector::read(&scope.gateways(gateway, ""), &scope.selector).map_err(Failure::usage)?;
     let found: Vec<Arc<str>> = gateways.fleets(context).into_iter().map(|(ir_key, _)| ir_key).collect();
     match gateways.named() {
         Some(key) if found.is_empty() => Err(Failure::new(
@@ -55,32 +58,30 @@ fn fleets_of(context: &ExplainContext<'_>, named: Option<&str>, scope: &ScopeFla
     }
 }
 
-/// Calls `ask` for the Gateway `named` or, failing that, for the proxy of that name. `ask` takes a Gateway and a proxy,
-/// and the unused one is empty.
+/// Calls `query` for the Gateway `name` or, failing that, for the proxy of that name. `query` takes a Gateway and a
+/// proxy, and the unused one is empty.
 fn query_gateway_or_proxy<T>(
     client: &QueryClient<'_>,
-    named: Option<&str>,
+    name: Option<&str>,
     scope: &ScopeFlags,
-    ask: impl Fn(String, String) -> Result<T, Failure>,
+    query: impl Fn(String, String) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
-    let is_proxy = |name: &str| {
-        client
-            .proxies(ProxiesRequest::default())
-            .is_ok_and(|all| all.items.iter().any(|proxy| proxy.name == name))
-    };
-    match (
-        ask(scope.gateways(named, client.namespace()), String::new()),
-        named.map(|name| name.trim_start_matches("pod/")),
-    ) {
-        (
-            Err(Failure::Message {
-                exit: Exit::Undetermined,
-                ..
-            }),
-            Some(name),
-        ) if is_proxy(name) => ask(String::new(), name.to_owned()),
-        (answer, _) => answer,
+    let for_gateway = query(scope.gateways(name, client.namespace()), String::new());
+
+    if let Err(Failure::Message { exit, .. }) = &for_gateway
+        && *exit == Exit::Undetermined
+        && let Some(proxy) = name.map(|name| name.trim_start_matches("pod/"))
+        && is_known_proxy(client, proxy)
+    {
+        return query(String::new(), proxy.to_owned());
     }
+    for_gateway
+}
+
+/// Whether a proxy is called `name`. If the proxies can't be listed, the failure of the first query is reported.
+fn is_known_proxy(client: &QueryClient<'_>, name: &str) -> bool {
+    let proxies = client.proxies(ProxiesRequest::default());
+    proxies.is_ok_and(|list| list.items.iter().any(|proxy| proxy.name == name))
 }
 
 /// The names of resources, one a line.

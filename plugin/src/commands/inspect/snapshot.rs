@@ -5,7 +5,7 @@ use gateway_shared::proto::v1::ResourcesRequest;
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::xds::table::ResourceType;
 
-use super::fleets_of;
+use super::selected_fleets;
 use crate::args::inspect::snapshot::Snapshot;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
@@ -24,14 +24,15 @@ use crate::tree;
 /// When files can't be read, or the agent doesn't respond.
 pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Snapshot {
-        gateway: named,
+        gateway,
         scope,
         files,
         agent,
         output,
         build,
     } = args;
-    let (list, exit) = resources(named.as_deref(), scope, files, build, agent, reader, printer)?;
+    let (list, exit) = resources(gateway.as_deref(), scope, files, build, agent, reader, printer)?;
+
     let style = printer.style;
     match output {
         Format::Table | Format::Wide => printer.data(&versions(&list, &style, *output == Format::Wide))?,
@@ -39,18 +40,19 @@ pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
-    list.hidden
-        .iter()
-        .for_each(|what| printer.note(&format!("not shown: {what}")));
+
+    for what in &list.hidden {
+        printer.note(&format!("not shown: {what}"));
+    }
     if list.items.is_empty() {
         printer.note("nothing is served: this controller has no Gateway with a valid listener");
     }
     Ok(exit)
 }
 
-/// The resources served to the proxies of the Gateway `named`, or to all proxies, from files or from an agent.
+/// The resources served to the proxies of `gateway`, or to all proxies, from files or from an agent.
 pub(in crate::commands) fn resources(
-    named: Option<&str>,
+    gateway: Option<&str>,
     scope: &ScopeFlags,
     files: &FileFlags,
     build: &KustomizeFlags,
@@ -59,28 +61,26 @@ pub(in crate::commands) fn resources(
     printer: &mut Printer<'_>,
 ) -> Result<(ResourceList, Exit), Failure> {
     if let Some(client) = QueryClient::unless_files(files, agent)? {
-        let gateway = scope.gateways(named, client.namespace());
-        let selector = scope.selector.clone();
-        return Ok((
-            client.resources(ResourcesRequest {
-                gateway,
-                selector,
-                ..ResourcesRequest::default()
-            })?,
-            Exit::Success,
-        ));
+        let request = ResourcesRequest {
+            gateway: scope.gateways(gateway, client.namespace()),
+            selector: scope.selector.clone(),
+            ..ResourcesRequest::default()
+        };
+        return Ok((client.resources(request)?, Exit::Success));
     }
+
     let manifests = tree::manifests::read(files, build, reader)?;
     let offline = offline::translate(manifests, files, reader, printer)?;
     let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
-    let keys = fleets_of(&context, named, scope)?.into_iter();
-    let tables = keys.filter_map(|key| Some((offline.outcome.snapshots.get(&key)?, key)));
-    let items = tables.flat_map(|(snapshot, key)| {
-        let of = |kind| served(&context, &key, &snapshot.table, kind);
-        ResourceType::ALL.into_iter().flat_map(of).collect::<Vec<_>>()
-    });
-    Ok((
-        ResourceList::new(items.collect(), Vec::new()),
-        offline.exit(Exit::Success),
-    ))
+
+    let mut items = Vec::new();
+    for fleet in selected_fleets(&context, gateway, scope)? {
+        let Some(snapshot) = offline.outcome.snapshots.get(&fleet) else {
+            continue;
+        };
+        for kind in ResourceType::ALL {
+            items.extend(served(&context, &fleet, &snapshot.table, kind));
+        }
+    }
+    Ok((ResourceList::new(items, Vec::new()), offline.exit(Exit::Success)))
 }

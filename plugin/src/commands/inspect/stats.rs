@@ -9,13 +9,13 @@ use gateway_shared::proto::v1::Target;
 use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::status::StatusRow;
 
-use super::target;
+use super::single_target;
 use crate::args::inspect::stats::Stats;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
 use crate::args::source::AgentFlags;
 use crate::client::QueryClient;
-use crate::commands::status::{objects, verdicts};
+use crate::commands::status::{matching_rows, verdicts};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::render::inspect::traffic::{History, table};
 use crate::render::printer::Printer;
@@ -26,8 +26,11 @@ const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 /// For how long `--watch` shows the same verdicts.
 const VERDICT_INTERVAL: Duration = Duration::from_secs(5);
 
+/// The control sequence that clears a terminal and moves the cursor to its top.
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
+
 /// How many points a chart has at most.
-const POINTS: usize = 12;
+const POINTS: u32 = 12;
 
 /// Samples traffic for one period or, with `--watch`, until stdout is closed.
 ///
@@ -37,8 +40,8 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     let Stats {
         object,
         scope,
-        period,
-        watch,
+        period: _,
+        watch: _,
         agent,
         output,
     } = args;
@@ -47,89 +50,60 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
         let failure = Failure::usage("-A can't be used with an object name");
         return Err(failure.hint("set its namespace with -n, or omit the object"));
     }
-    let within = scope.namespace.as_deref();
-    let target = target(object, within.unwrap_or_else(|| client.namespace()))?;
-    let within = within.filter(|_| target.is_none());
-    let anywhere = ScopeFlags {
-        all_namespaces: scope.namespace.is_none(),
-        ..scope.clone()
+    let namespace = scope.namespace.as_deref().unwrap_or_else(|| client.namespace());
+    let target = single_target(object, namespace)?;
+    let filter = FlowFilter::new(scope, target.is_some(), &client)?;
+
+    let Some(bundle) = client.bundle() else {
+        return measure(args, &client, target.as_ref(), &filter, printer);
     };
-    let labelled = (!scope.selector.is_empty())
-        .then(|| objects(&[], &anywhere, &client))
-        .transpose()?;
-    let labelled: Option<BTreeSet<String>> =
-        labelled.map(|rows| rows.iter().map(|row| row.object.to_string()).collect());
-    let is_in_scope = |object: &ReportedObject| {
-        within.is_none_or(|namespace| object.namespace == namespace)
-            && labelled.as_ref().is_none_or(|all| all.contains(&object.to_string()))
-    };
-    if let Some(recorded) = client.bundle() {
-        if target.is_some() && objects(object, scope, &client)?.is_empty() {
-            return Err(Failure::new(
-                Exit::Undetermined,
-                format!("there is no {}", object.join(" ")),
-            ));
-        }
-        let mut traffic = recorded.traffic()?;
-        retain_in_scope(&mut traffic, target.as_ref(), is_in_scope);
-        return print(&traffic, &[], *output, false, printer);
+
+    if target.is_some() && matching_rows(object, scope, &client)?.is_empty() {
+        let message = format!("there is no {}", object.join(" "));
+        return Err(Failure::new(Exit::Undetermined, message));
     }
-    // A window spans several samples, so that it includes latencies, which Envoy merges every five seconds.
-    let every = SAMPLE_INTERVAL.max(*period / u32::try_from(POINTS).unwrap_or(u32::MAX));
-    let looks = usize::try_from(period.as_millis().div_ceil(every.as_millis()))
-        .unwrap_or(usize::MAX)
-        .max(1);
-    let mut samples: VecDeque<Sample> = VecDeque::new();
+    let mut traffic = bundle.traffic()?;
+    if let Some(target) = &target {
+        retain_flows(&mut traffic, |object| is_target(object, target));
+    }
+    retain_flows(&mut traffic, |object| filter.matches(object));
+    print(&traffic, &[], *output, false, printer)
+}
+
+/// Streams samples from the agent. Prints the first full window or, with `--watch`, the window after each sample.
+fn measure(
+    args: &Stats,
+    client: &QueryClient<'_>,
+    target: Option<&Target>,
+    filter: &FlowFilter<'_>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let mut window = SampleWindow::new(args.period);
+    let mut verdicts = VerdictCache::new(args);
+    if !args.watch && printer.style.table_width.is_some() {
+        printer.note(&format!("measuring for {} s …", args.period.as_secs().max(1)));
+    }
+
     let mut exit = None;
-    let mut judged = None;
-    if !watch && printer.style.table_width.is_some() {
-        printer.note(&format!("measuring for {} s …", period.as_secs().max(1)));
-    }
-    client.agent()?.traffic(target.as_ref(), every, |sample| {
-        // If a proxy responds slightly later than the others, restart the window so that it covers all of them.
-        if samples.len() == 1
-            && samples
-                .front()
-                .is_some_and(|first| first.counting() < sample.counting())
-        {
-            samples.clear();
-        }
-        samples.push_back(sample);
-        if samples.len() > looks + 1 {
-            samples.pop_front();
-        }
-        let is_whole = samples.len() > looks;
-        if samples.len() < 2 || !(is_whole || *watch) {
+    client.agent()?.traffic(target, window.interval, |sample| {
+        window.push(sample);
+        if !args.watch && !window.is_full() {
             return Ok(ControlFlow::Continue(()));
         }
-        let (Some(first), Some(last)) = (samples.front(), samples.back()) else {
+        let Some(mut traffic) = window.total() else {
             return Ok(ControlFlow::Continue(()));
         };
-        let mut traffic = Traffic::between(first, last);
-        let (at, rows) = match judged
-            .take()
-            .filter(|(at, _): &(Instant, _)| at.elapsed() < VERDICT_INTERVAL)
-        {
-            Some(known) => known,
-            None => (
-                Instant::now(),
-                query_verdicts_on_thread(object, if target.is_some() { scope } else { &anywhere }, agent)?,
-            ),
-        };
-        traffic.add_states(&rows);
-        judged = Some((at, rows));
-        retain_in_scope(&mut traffic, None, is_in_scope);
-        let steps = samples
-            .iter()
-            .zip(samples.iter().skip(1))
-            .map(|(before, after)| Traffic::between(before, after));
-        exit = Some(print(&traffic, &steps.collect::<Vec<_>>(), *output, *watch, printer)?);
-        Ok(if *watch {
+
+        traffic.add_states(verdicts.current()?);
+        retain_flows(&mut traffic, |object| filter.matches(object));
+        exit = Some(print(&traffic, &window.steps(), args.output, args.watch, printer)?);
+        Ok(if args.watch {
             ControlFlow::Continue(())
         } else {
             ControlFlow::Break(())
         })
     })?;
+
     exit.ok_or_else(|| {
         Failure::new(
             Exit::Undetermined,
@@ -138,31 +112,152 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     })
 }
 
-/// The live verdicts. They are queried on another thread, because this one runs the stream of samples.
-fn query_verdicts_on_thread(
-    object: &[String],
-    scope: &ScopeFlags,
-    agent: &AgentFlags,
-) -> Result<Vec<StatusRow>, Failure> {
-    let queried = std::thread::scope(|threads| {
-        threads
-            .spawn(|| verdicts(object, scope, &QueryClient::new(agent)?))
-            .join()
-    });
-    queried.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+/// The latest samples. They span several intervals, so that they include latencies, which Envoy merges every five
+/// seconds.
+struct SampleWindow {
+    samples: VecDeque<Sample>,
+    /// The time between two samples.
+    interval: Duration,
+    /// How many intervals a full window has. It has one more sample.
+    intervals: usize,
 }
 
-/// Keeps only the flows of `target` and of objects in scope.
-fn retain_in_scope(traffic: &mut Traffic, target: Option<&Target>, is_in_scope: impl Fn(&ReportedObject) -> bool) {
-    let is_meant = |object: &ReportedObject| {
-        target.is_none_or(|target| {
-            target.kind == object.kind
-                && target.namespace == object.namespace
-                && target.name.as_ref().is_none_or(|name| *name == object.name)
-        }) && is_in_scope(object)
-    };
+impl SampleWindow {
+    /// An empty window that covers `period` once it is full.
+    fn new(period: Duration) -> Self {
+        let interval = SAMPLE_INTERVAL.max(period / POINTS);
+        let intervals = period.as_millis().div_ceil(interval.as_millis());
+        Self {
+            samples: VecDeque::new(),
+            interval,
+            intervals: usize::try_from(intervals).unwrap_or(usize::MAX).max(1),
+        }
+    }
+
+    fn push(&mut self, sample: Sample) {
+        // If a proxy responds slightly later than the others, restart the window so that it covers all of them.
+        if self.samples.len() == 1
+            && let Some(first) = self.samples.front()
+            && first.counting() < sample.counting()
+        {
+            self.samples.clear();
+        }
+
+        self.samples.push_back(sample);
+        if self.samples.len() > self.intervals + 1 {
+            self.samples.pop_front();
+        }
+    }
+
+    fn is_full(&self) -> bool {
+        self.samples.len() > self.intervals
+    }
+
+    /// The traffic between the first sample and the last. `None` until there are two.
+    fn total(&self) -> Option<Traffic> {
+        if self.samples.len() < 2 {
+            return None;
+        }
+        Some(Traffic::between(self.samples.front()?, self.samples.back()?))
+    }
+
+    /// The traffic of each interval.
+    fn steps(&self) -> Vec<Traffic> {
+        let pairs = self.samples.iter().zip(self.samples.iter().skip(1));
+        pairs.map(|(before, after)| Traffic::between(before, after)).collect()
+    }
+}
+
+/// The live verdicts of the selected objects. They are queried at most once in each [`VERDICT_INTERVAL`].
+struct VerdictCache<'a> {
+    object: &'a [String],
+    scope: ScopeFlags,
+    agent: &'a AgentFlags,
+    rows: Vec<StatusRow>,
+    queried_at: Option<Instant>,
+}
+
+impl<'a> VerdictCache<'a> {
+    fn new(args: &'a Stats) -> Self {
+        let scope = if args.object.is_empty() {
+            all_namespaces_by_default(&args.scope)
+        } else {
+            args.scope.clone()
+        };
+        Self {
+            object: &args.object,
+            scope,
+            agent: &args.agent,
+            rows: Vec::new(),
+            queried_at: None,
+        }
+    }
+
+    fn current(&mut self) -> Result<&[StatusRow], Failure> {
+        if self.queried_at.is_none_or(|time| time.elapsed() >= VERDICT_INTERVAL) {
+            self.queried_at = Some(Instant::now());
+            self.rows = self.query()?;
+        }
+        Ok(&self.rows)
+    }
+
+    /// A query starts a Tokio runtime, and this thread is already inside the one that streams the samples. Runtimes
+    /// can't be nested, so it waits for another thread to make the query.
+    fn query(&self) -> Result<Vec<StatusRow>, Failure> {
+        let query = || verdicts(self.object, &self.scope, &QueryClient::new(self.agent)?);
+        let result = std::thread::scope(|threads| threads.spawn(query).join());
+        result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+}
+
+/// `scope`, with all namespaces instead of the context's if there is no `-n`.
+fn all_namespaces_by_default(scope: &ScopeFlags) -> ScopeFlags {
+    ScopeFlags {
+        all_namespaces: scope.namespace.is_none(),
+        ..scope.clone()
+    }
+}
+
+/// The objects whose traffic `-n` and `-l` select.
+struct FlowFilter<'a> {
+    namespace: Option<&'a str>,
+    /// The objects that match the label selector, if there is one.
+    labelled: Option<BTreeSet<String>>,
+}
+
+impl<'a> FlowFilter<'a> {
+    /// If the command `has_target`, `-n` only locates that object, whose traffic may involve other namespaces.
+    fn new(scope: &'a ScopeFlags, has_target: bool, client: &QueryClient<'_>) -> Result<Self, Failure> {
+        let namespace = if has_target { None } else { scope.namespace.as_deref() };
+        let labelled = if scope.selector.is_empty() {
+            None
+        } else {
+            let rows = matching_rows(&[], &all_namespaces_by_default(scope), client)?;
+            Some(rows.iter().map(|row| row.object.to_string()).collect())
+        };
+        Ok(Self { namespace, labelled })
+    }
+
+    fn matches(&self, object: &ReportedObject) -> bool {
+        let is_in_namespace = self.namespace.is_none_or(|namespace| object.namespace == namespace);
+        let has_labels = self
+            .labelled
+            .as_ref()
+            .is_none_or(|labelled| labelled.contains(&object.to_string()));
+        is_in_namespace && has_labels
+    }
+}
+
+fn is_target(object: &ReportedObject, target: &Target) -> bool {
+    target.kind == object.kind
+        && target.namespace == object.namespace
+        && target.name.as_ref().is_none_or(|name| *name == object.name)
+}
+
+/// Keeps only the flows whose object `is_wanted`.
+fn retain_flows(traffic: &mut Traffic, is_wanted: impl Fn(&ReportedObject) -> bool) {
     for flows in [&mut traffic.gateways, &mut traffic.routes, &mut traffic.backends] {
-        flows.retain(|flow| is_meant(&flow.place.object));
+        flows.retain(|flow| is_wanted(&flow.place.object));
     }
 }
 
@@ -171,7 +266,7 @@ fn print(
     traffic: &Traffic,
     steps: &[Traffic],
     output: Format,
-    again: bool,
+    is_watching: bool,
     printer: &mut Printer<'_>,
 ) -> Result<Exit, Failure> {
     let style = printer.style;
@@ -179,14 +274,14 @@ fn print(
         Format::Table | Format::Wide => {
             let text = table(traffic, &History::of(steps), &style, output == Format::Wide);
             // On a terminal each window replaces the previous one. Other outputs get them all.
-            if again && style.table_width.is_some() {
-                printer.unescaped("\x1b[H\x1b[2J")?;
+            if is_watching && style.table_width.is_some() {
+                printer.unescaped(CLEAR_SCREEN)?;
             }
             printer.data(&text)?;
-            traffic
-                .hidden
-                .iter()
-                .for_each(|what| printer.note(&format!("not shown: {what}")));
+
+            for what in &traffic.hidden {
+                printer.note(&format!("not shown: {what}"));
+            }
             if traffic.flows().next().is_none() && traffic.unknown.is_empty() {
                 printer
                     .note("no request was sent to a backend yet; Envoy's local replies are counted under the Gateway");
@@ -196,9 +291,10 @@ fn print(
         Format::Yaml => printer.document(DocumentFormat::Yaml, traffic)?,
         Format::Name => printer.names(traffic.flows().map(|flow| &flow.place.object))?,
     }
-    let nobody_counts =
+
+    let no_proxy_was_measured =
         traffic.flows().all(|flow| flow.count == 0) && traffic.milliseconds == 0 && !traffic.unknown.is_empty();
-    Ok(if nobody_counts {
+    Ok(if no_proxy_was_measured {
         Exit::Undetermined
     } else {
         Exit::Success

@@ -34,91 +34,141 @@ pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
         agent,
         output,
     } = args;
-    if let Some(wanted) = upgrade_to.as_ref().filter(|wanted| version(wanted) != version(VERSION)) {
-        return Err(Failure::new(
-            Exit::Undetermined,
-            format!("only kubectl-gateway {wanted} can check an upgrade to that version"),
-        )
-        .hint(format!(
-            "this plugin is {VERSION}: install the other version and run the same command"
-        )));
+    if let Some(wanted) = upgrade_to {
+        require_own_version(wanted)?;
     }
-    let is_running = !*pre && upgrade_to.is_none();
-    if agent.from.is_some() && !is_running {
+    let subject = if *pre {
+        CheckSubject::Install
+    } else if upgrade_to.is_some() {
+        CheckSubject::Upgrade
+    } else {
+        CheckSubject::Running
+    };
+    if agent.from.is_some() && subject != CheckSubject::Running {
         return Err(Failure::usage("this check needs a cluster: remove --from"));
     }
-    if is_running && !matches!(QueryClient::new(agent)?.location(), AgentLocation::Cluster { .. }) {
-        let (version, proxies) = query_agent(agent);
-        let mut checks = check_standalone(&version, &proxies);
-        checks.extend(if version.is_ok() {
-            object_checks(agent)
-        } else {
-            Default::default()
-        });
-        return print_checks(&checks, &checks::Differences::default(), *output, printer);
+
+    let no_differences = checks::Differences::default();
+    if subject == CheckSubject::Running && !is_in_cluster(agent)? {
+        return print_checks(&standalone_checks(agent), &no_differences, *output, printer);
     }
+
+    match inspect_cluster(agent, subject, reader, printer)? {
+        Inspection::Done(mut prepared) => {
+            let checks = match subject {
+                CheckSubject::Running => health_checks(&mut prepared, agent),
+                CheckSubject::Install | CheckSubject::Upgrade => prepared.checks(),
+            };
+            print_checks(&checks, &prepared.facts.differences, *output, printer)
+        }
+        Inspection::ApiServerFailed(failure) => {
+            let hint = "fix this first, because the other checks need the API server";
+            let checks = [InstallCheck::failed(failure.to_string(), hint)];
+            print_checks(&checks, &no_differences, *output, printer)
+        }
+    }
+}
+
+/// What is checked.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CheckSubject {
+    /// The health of the running installation.
+    Running,
+    /// Whether `install` would succeed.
+    Install,
+    /// Whether `upgrade` would succeed.
+    Upgrade,
+}
+
+/// The result of looking at the cluster.
+enum Inspection {
+    Done(Box<PreparedInstall>),
+    /// The first request failed, so nothing else can be checked.
+    ApiServerFailed(Failure),
+}
+
+/// Fails unless `wanted` is the version of this plugin, the only one whose objects it can render.
+fn require_own_version(wanted: &str) -> Result<(), Failure> {
+    if version(wanted) == version(VERSION) {
+        return Ok(());
+    }
+    let message = format!("only kubectl-gateway {wanted} can check an upgrade to that version");
+    let hint = format!("this plugin is {VERSION}: install the other version and run the same command");
+    Err(Failure::new(Exit::Undetermined, message).hint(hint))
+}
+
+fn is_in_cluster(agent: &AgentFlags) -> Result<bool, Failure> {
+    let client = QueryClient::new(agent)?;
+    Ok(matches!(client.location(), AgentLocation::Cluster { .. }))
+}
+
+/// Gathers from the API server what the checks of `subject` need.
+fn inspect_cluster(
+    agent: &AgentFlags,
+    subject: CheckSubject,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<Inspection, Failure> {
+    let is_running = subject == CheckSubject::Running;
     let settings = InstallFlags {
         namespace: agent.control_plane_namespace.clone(),
         ..InstallFlags::default()
     };
     let input = settings::read(&settings, reader, printer)?;
+
     // Checking a running installation needs no CRDs to be downloaded.
     let source = if is_running {
         CrdSource::None
     } else {
         CrdSource::Release(Channel::default())
     };
-    let bundle = GatewayApiCrds::new(source, reader)?;
+    let crds = GatewayApiCrds::new(source, reader)?;
     let mode = InstallMode {
         take_over: false,
-        upgrade: !*pre,
+        upgrade: subject != CheckSubject::Install,
         compares: !is_running,
     };
-    let prepared = cluster::block_on(async {
+
+    cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
-        let version = cluster
-            .request("get the version", cluster.client.apiserver_version())
-            .await;
-        if let Err(failure) = version {
-            return Ok(Err(failure));
+        let first_request = cluster.client.apiserver_version();
+        if let Err(failure) = cluster.request("get the version", first_request).await {
+            return Ok(Inspection::ApiServerFailed(failure));
         }
-        let mut prepared = PreparedInstall::new(&cluster, &settings, input, bundle, mode).await?;
+
+        let mut prepared = PreparedInstall::new(&cluster, &settings, input, crds, mode).await?;
         if is_running {
             let now = offline::now().map_or(0, |now| now.unix_seconds());
             prepared.facts.running = Some(InstallationHealth::gather(&cluster, &settings.namespace, now).await);
         }
-        Ok(Ok(prepared))
-    })?;
-    let mut prepared = match prepared {
-        Ok(prepared) => prepared,
-        // Without the API server, nothing else can be checked.
-        Err(failure) => {
-            let bad = [InstallCheck::failed(
-                failure.to_string(),
-                "fix this first, because the other checks need the API server",
-            )];
-            return print_checks(&bad, &checks::Differences::default(), *output, printer);
-        }
-    };
-    if let Some(running) = &mut prepared.facts.running {
-        (running.agent_version, running.proxies) = query_agent(agent);
+        Ok(Inspection::Done(Box::new(prepared)))
+    })
+}
+
+/// The checks of an agent outside a cluster, or of a support bundle.
+fn standalone_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
+    let (version, proxies) = query_agent(agent);
+    let mut checks = check_standalone(&version, &proxies);
+    if version.is_ok() {
+        checks.extend(object_checks(agent));
     }
-    let mut checks = if is_running {
-        prepared.health()
-    } else {
-        prepared.checks()
-    };
-    let responds = prepared
-        .facts
-        .running
-        .as_ref()
-        .is_some_and(|running| running.agent_version.is_ok());
-    checks.extend(if responds {
-        object_checks(agent)
-    } else {
-        Default::default()
-    });
-    print_checks(&checks, &prepared.facts.differences, *output, printer)
+    checks
+}
+
+/// The checks of an installation in a cluster. The agent's responses are first added to the facts of `prepared`.
+fn health_checks(prepared: &mut PreparedInstall, agent: &AgentFlags) -> Vec<InstallCheck> {
+    let (version, proxies) = query_agent(agent);
+    let agent_responds = version.is_ok();
+    if let Some(running) = &mut prepared.facts.running {
+        running.agent_version = version;
+        running.proxies = proxies;
+    }
+
+    let mut checks = prepared.health();
+    if agent_responds {
+        checks.extend(object_checks(agent));
+    }
+    checks
 }
 
 /// The checks for the objects that `status` finds a problem with.
@@ -129,21 +179,24 @@ fn object_checks(agent: &AgentFlags) -> Vec<InstallCheck> {
 
 /// Queries the agent for its version and its proxies.
 fn query_agent(agent: &AgentFlags) -> (ValueOrReason<ComponentVersions>, ValueOrReason<ProxyList>) {
-    let why = |failure: Failure| failure.to_string();
-    let client = QueryClient::new(agent).map_err(why);
-    let version = client
-        .as_ref()
-        .map_err(Clone::clone)
-        .and_then(|client| client.version().map_err(why));
-    let VersionResponse { version, api_version } = match version {
-        Ok(version) => version,
-        Err(why) => return (Err(why), Err("the agent doesn't respond".to_owned())),
+    let no_response = |failure: Failure| (Err(failure.to_string()), Err("the agent doesn't respond".to_owned()));
+    let client = match QueryClient::new(agent) {
+        Ok(client) => client,
+        Err(failure) => return no_response(failure),
     };
-    let proxies = client.and_then(|client| client.proxies(ProxiesRequest::default()).map_err(why));
-    let envoys = proxies
-        .as_ref()
-        .ok()
-        .map(|list| list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect());
+    let VersionResponse { version, api_version } = match client.version() {
+        Ok(response) => response,
+        Err(failure) => return no_response(failure),
+    };
+
+    let proxies = client
+        .proxies(ProxiesRequest::default())
+        .map_err(|failure| failure.to_string());
+    let envoys = match &proxies {
+        Ok(list) => Some(list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect()),
+        // The check of the proxies reports the failure.
+        Err(_) => None,
+    };
     let found = ComponentVersions {
         agent: Some(version),
         agent_api: Some(api_version),
@@ -167,13 +220,17 @@ fn print_checks(
         }
         None => printer.data(&checks::lines(checks, &printer.style))?,
     }
-    let bad = checks.iter().filter(|check| check.mark == Mark::No).count();
-    if bad > 1 && output.document().is_none() {
+
+    let failures = checks.iter().filter(|check| check.mark == Mark::No).count();
+    if failures > 1 && output.document().is_none() {
         printer.note("Fix the first failure first: it may cause the others.");
     }
-    Ok(match (bad, checks.iter().any(|check| check.mark == Mark::Unknown)) {
-        (1.., _) => Exit::Problem,
-        (0, true) => Exit::Undetermined,
-        (0, false) => Exit::Success,
-    })
+
+    if failures > 0 {
+        Ok(Exit::Problem)
+    } else if checks.iter().any(|check| check.mark == Mark::Unknown) {
+        Ok(Exit::Undetermined)
+    } else {
+        Ok(Exit::Success)
+    }
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::EnvoyGateway;
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
-use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
+use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME};
 use gateway_shared::names::FLEET_MANAGED_BY;
 use gateway_shared::reports::shell::ShellCommand;
 use kube::api::{Patch, PatchParams};
@@ -56,43 +56,24 @@ async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_
             "{tool} manages Deployment {NAME} and can create it again: remove it there too"
         ));
     }
-    let mut found = find(cluster, namespace).await?;
-    found.ours.extend(ownership::belonging_to(
-        &ownership::helm_hooks(cluster).await?,
-        namespace,
-    ));
-    let removal = Removal::of(
-        &found,
-        RemovalScope {
-            fleets: *fleets,
-            crds: *crds,
-        },
-    );
+
+    let mut found = find_installed(cluster, namespace).await?;
+    let helm_hooks = ownership::helm_hooks(cluster).await?;
+    found.ours.extend(ownership::belonging_to(&helm_hooks, namespace));
+
+    let scope = RemovalScope {
+        fleets: *fleets,
+        crds: *crds,
+    };
+    let removal = Removal::plan(&found, scope);
     if removal.is_empty() {
         printer.note(&format!(
             "Nothing that kubectl gateway installed is in namespace {namespace}."
         ));
         return Ok(Exit::Success);
     }
-    let summary = removal.summary();
-    if !summary.is_empty() {
-        printer.note(&format!("Will remove from namespace {namespace}: {summary}"));
-    }
-    if !removal.released.is_empty() {
-        printer.note(&format!(
-            "Will remove the agent's finalizer from GatewayClass {}",
-            removal.released.join(", ")
-        ));
-    }
-    if *fleets && !found.fleets.is_empty() {
-        printer.warning("the proxies of all Gateways will be removed too, which stops their traffic");
-    }
-    if *crds {
-        printer.warning("removing the CRDs deletes every object of their kinds, in every namespace");
-    }
-    for kept in &removal.kept {
-        printer.note(&format!("Will keep: {kept}"));
-    }
+
+    print_plan(&removal, &found, scope, printer);
     if *dry_run {
         return Ok(Exit::Success);
     }
@@ -100,101 +81,168 @@ async fn uninstall(cluster: &Cluster, args: &Uninstall, printer: &mut Printer<'_
         printer.note("Nothing was done.");
         return Ok(Exit::Problem);
     }
+
     remove(cluster, namespace, &removal, Instant::now() + *timeout, printer).await?;
     Ok(Exit::Success)
 }
 
-/// Fails if another tool installed the control plane. Returns the tool that applies the plugin's output, if any.
-async fn refuse_foreign_installation(cluster: &Cluster, namespace: &str) -> Result<Option<String>, Failure> {
-    let deployment = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await?;
-    let tool = deployment.as_ref().and_then(manager);
-    let Some(plane) = deployment
-        .as_ref()
-        .map(ControlPlane::of)
-        .filter(|plane| !plane.is_ours())
-    else {
-        return Ok(tool);
-    };
-    let maker = tool
-        .as_deref()
-        .or(plane.managed_by.as_deref())
-        .unwrap_or("another tool");
-    Err(Failure::new(
-        Exit::Problem,
-        format!(
-            "{} in namespace {namespace} was installed by {maker}, not by kubectl gateway",
-            plane.image
-        ),
-    )
-    .hint("remove it with the tool that installed it, such as `helm uninstall` (docs/operating/helm.md)"))
+/// Says what will be removed and kept, and warns about the effects.
+fn print_plan(removal: &Removal, found: &InstalledObjects, scope: RemovalScope, printer: &mut Printer<'_>) {
+    let summary = removal.summary();
+    if !summary.is_empty() {
+        printer.note(&format!("Will remove from namespace {}: {summary}", found.namespace));
+    }
+    if !removal.released.is_empty() {
+        printer.note(&format!(
+            "Will remove the agent's finalizer from GatewayClass {}",
+            removal.released.join(", ")
+        ));
+    }
+    if scope.fleets && !found.fleets.is_empty() {
+        printer.warning("the proxies of all Gateways will be removed too, which stops their traffic");
+    }
+    if scope.crds {
+        printer.warning("removing the CRDs deletes every object of their kinds, in every namespace");
+    }
+    for kept in &removal.kept {
+        printer.note(&format!("Will keep: {kept}"));
+    }
 }
 
-async fn find(cluster: &Cluster, namespace: &str) -> Result<InstalledObjects, Failure> {
-    let mut found = InstalledObjects {
-        namespace: namespace.to_owned(),
-        ..InstalledObjects::default()
+/// Fails if another tool installed the control plane. Returns the tool that applies the plugin's output, if any.
+async fn refuse_foreign_installation(cluster: &Cluster, namespace: &str) -> Result<Option<String>, Failure> {
+    let Some(deployment) = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await? else {
+        return Ok(None);
     };
-    let marked = ownership::managed_by_plugin(cluster).await?;
-    found.ours = ownership::belonging_to(&marked, namespace);
+    let tool = manager(&deployment);
+    let control_plane = ControlPlane::from_deployment(&deployment);
+    if control_plane.is_ours() {
+        return Ok(tool);
+    }
+
+    let installer = tool
+        .as_deref()
+        .or(control_plane.managed_by.as_deref())
+        .unwrap_or("another tool");
+    let message = format!(
+        "{} in namespace {namespace} was installed by {installer}, not by kubectl gateway",
+        control_plane.image
+    );
+    Err(Failure::new(Exit::Problem, message)
+        .hint("remove it with the tool that installed it, such as `helm uninstall` (docs/operating/helm.md)"))
+}
+
+/// Finds everything that belongs to the installation in `namespace`.
+async fn find_installed(cluster: &Cluster, namespace: &str) -> Result<InstalledObjects, Failure> {
+    let labelled = ownership::managed_by_plugin(cluster).await?;
     let neighbours = ownership::neighbours(cluster, namespace).await?;
-    found.neighbours = neighbours.iter().map(|neighbour| neighbour.namespace.clone()).collect();
-    let config = live::get(cluster, InstallKind::ConfigMap, Some(namespace), CONFIG_MAP).await?;
-    let config = config.as_ref().and_then(ownership::configuration);
-    let (managed_by, us) = FLEET_MANAGED_BY;
-    let mut of_others = Vec::new();
+    let config_map = live::get(cluster, InstallKind::ConfigMap, Some(namespace), CONFIG_MAP).await?;
+    let config = config_map.as_ref().and_then(ownership::configuration);
+
+    let proxies = find_proxy_objects(cluster, namespace, config.as_deref(), &neighbours).await?;
+    let definitions = find_definitions(cluster).await?;
+    let classes = find_gateway_classes(cluster, &definitions).await?;
+    let namespace_object = live::get(cluster, InstallKind::Namespace, None, namespace).await?;
+    let generated = find_generated_objects(cluster, namespace).await?;
+
+    let class_ownership = ClassOwnership {
+        config,
+        instances: ownership::instances(&labelled, namespace),
+        neighbours: &neighbours,
+        foreign_proxies: &proxies.foreign,
+    };
+    Ok(InstalledObjects {
+        namespace: namespace.to_owned(),
+        ours: ownership::belonging_to(&labelled, namespace),
+        classes: class_ownership.owned_classes(&classes),
+        with_finalizer: classes
+            .iter()
+            .filter(|class| has_our_finalizer(class))
+            .map(class_name)
+            .collect(),
+        fleets: proxies.owned,
+        definitions,
+        namespace_ours: namespace_object.as_ref().is_some_and(objects::is_ours),
+        generated,
+        neighbours: neighbours.iter().map(|neighbour| neighbour.namespace.clone()).collect(),
+    })
+}
+
+/// The Kubernetes objects that run proxies.
+#[derive(Default)]
+struct ProxyObjects {
+    /// Those of this installation.
+    owned: Vec<Key>,
+    /// Those of other control planes.
+    foreign: Vec<Value>,
+}
+
+async fn find_proxy_objects(
+    cluster: &Cluster,
+    namespace: &str,
+    config: Option<&EnvoyGateway>,
+    neighbours: &[OtherControlPlane],
+) -> Result<ProxyObjects, Failure> {
+    let (label, value) = FLEET_MANAGED_BY;
+    let selector = format!("{label}={value}");
+
+    let mut found = ProxyObjects::default();
     for kind in FLEET_KINDS {
-        for value in live::list(cluster, *kind, &format!("{managed_by}={us}")).await? {
-            let key = key_of(*kind, &value);
-            if key
-                .1
-                .as_ref()
-                .is_some_and(|at| ownership::owns_proxies_in(namespace, config.as_deref(), &neighbours, at))
+        for object in live::list(cluster, *kind, &selector).await? {
+            let key = key_of(*kind, &object);
+            if let (_, Some(object_namespace), _) = &key
+                && ownership::owns_proxies_in(namespace, config, neighbours, object_namespace)
             {
-                found.fleets.push(key);
+                found.owned.push(key);
             } else {
-                of_others.push(value);
+                found.foreign.push(object);
             }
         }
     }
+    Ok(found)
+}
+
+/// The CRDs that the agent uses and their admission policies, each with whether the plugin created it.
+async fn find_definitions(cluster: &Cluster) -> Result<Vec<(Key, bool)>, Failure> {
+    let mut definitions = Vec::new();
     for kind in [
         InstallKind::CustomResourceDefinition,
         InstallKind::ValidatingAdmissionPolicyBinding,
         InstallKind::ValidatingAdmissionPolicy,
     ] {
-        let all = live::list(cluster, kind, "").await?;
-        let named = all.iter().map(|value| (key_of(kind, value), objects::is_ours(value)));
-        found
-            .definitions
-            .extend(named.filter(|((_, _, name), _)| removal::is_definition(name)));
-    }
-    if found
-        .definitions
-        .iter()
-        .any(|((_, _, name), _)| *name == format!("gatewayclasses.{GATEWAY_API}"))
-    {
-        let classes = live::list(cluster, InstallKind::GatewayClass, "").await?;
-        let instances = ownership::instances(&marked, namespace);
-        found.with_finalizer = classes
-            .iter()
-            .filter(|class| has_our_finalizer(class))
-            .map(|class| key_of(InstallKind::GatewayClass, class).2)
-            .collect();
-        found.classes = ClassOwnership {
-            config,
-            instances,
-            neighbours: &neighbours,
-            foreign_proxies: &of_others,
+        for object in live::list(cluster, kind, "").await? {
+            let key = key_of(kind, &object);
+            let (_, _, name) = &key;
+            if removal::is_definition(name) {
+                definitions.push((key, objects::is_ours(&object)));
+            }
         }
-        .owned_classes(&classes);
     }
-    let place = live::get(cluster, InstallKind::Namespace, None, namespace).await?;
-    found.namespace_ours = place.as_ref().is_some_and(objects::is_ours);
+    Ok(definitions)
+}
+
+/// All GatewayClasses. There are none if their CRD isn't among `definitions`.
+async fn find_gateway_classes(cluster: &Cluster, definitions: &[(Key, bool)]) -> Result<Vec<Value>, Failure> {
+    let crd_name = format!("gatewayclasses.{GATEWAY_API}");
+    if !definitions.iter().any(|((_, _, name), _)| *name == crd_name) {
+        return Ok(Vec::new());
+    }
+    live::list(cluster, InstallKind::GatewayClass, "").await
+}
+
+/// The existing objects that the agent and its Job created.
+async fn find_generated_objects(cluster: &Cluster, namespace: &str) -> Result<Vec<Key>, Failure> {
+    let mut existing = Vec::new();
     for key in removal::generated_objects(namespace) {
-        if live::get(cluster, key.0, key.1.as_deref(), &key.2).await?.is_some() {
-            found.generated.push(key);
+        let (kind, object_namespace, name) = &key;
+        if live::get(cluster, *kind, object_namespace.as_deref(), name)
+            .await?
+            .is_some()
+        {
+            existing.push(key);
         }
     }
-    Ok(found)
+    Ok(existing)
 }
 
 /// The inputs that decide which GatewayClasses belong to this installation.
@@ -215,42 +263,64 @@ impl ClassOwnership<'_> {
     fn owned_classes(&self, classes: &[Value]) -> Vec<(String, bool)> {
         let default = EnvoyGateway::default();
         let config = self.config.as_deref().unwrap_or(&default);
-        let mut found = Vec::new();
+
+        let mut owned = Vec::new();
         for class in classes {
-            let (_, _, name) = key_of(InstallKind::GatewayClass, class);
+            let name = class_name(class);
             let controller = class
                 .pointer("/spec/controllerName")
                 .and_then(Value::as_str)
                 .unwrap_or_default();
-            let made_by_us = objects::is_ours(class)
-                && ownership::instance(class).is_some_and(|instance| self.instances.contains(instance));
-            let answered = self
-                .neighbours
-                .iter()
-                .any(|neighbour| neighbour.may_use_controller_name(controller));
-            let needed = self.foreign_proxies.iter().any(|object| is_owned(object, &name));
-            if (made_by_us || controller == config.controller_name()) && !answered && !needed {
-                found.push((name, made_by_us));
+            let is_created_by_us = self.has_created(class);
+            let is_ours = is_created_by_us || controller == config.controller_name();
+            if is_ours && !self.is_used_by_others(&name, controller) {
+                owned.push((name, is_created_by_us));
             }
         }
-        found
+        owned
+    }
+
+    fn has_created(&self, class: &Value) -> bool {
+        objects::is_ours(class) && ownership::instance(class).is_some_and(|instance| self.instances.contains(instance))
+    }
+
+    /// Whether another control plane may serve the class `name` of `controller`, or has proxies that it owns.
+    fn is_used_by_others(&self, name: &str, controller: &str) -> bool {
+        let may_be_served = self
+            .neighbours
+            .iter()
+            .any(|neighbour| neighbour.may_use_controller_name(controller));
+        may_be_served || self.foreign_proxies.iter().any(|object| is_owned(object, name))
+    }
+}
+
+fn class_name(class: &Value) -> String {
+    let (_, _, name) = key_of(InstallKind::GatewayClass, class);
+    name
+}
+
+/// The list `field` in the metadata of `object`. Empty if there is none.
+fn metadata_list<'v>(object: &'v Value, field: &str) -> &'v [Value] {
+    match object.get("metadata").and_then(|metadata| metadata.get(field)) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
     }
 }
 
 /// Whether a GatewayClass has our finalizer.
 fn has_our_finalizer(class: &Value) -> bool {
-    let finalizers = class.pointer("/metadata/finalizers").and_then(Value::as_array);
-    finalizers.into_iter().flatten().any(|finalizer| finalizer == FINALIZER)
+    metadata_list(class, "finalizers")
+        .iter()
+        .any(|finalizer| finalizer == FINALIZER)
 }
 
 /// Whether the GatewayClass owns the object, so that deleting the class garbage-collects it.
 fn is_owned(object: &Value, class: &str) -> bool {
-    let owners = object.pointer("/metadata/ownerReferences").and_then(Value::as_array);
-    let is = |owner: &Value, field: &str, text: &str| owner.get(field).and_then(Value::as_str) == Some(text);
-    owners
-        .into_iter()
-        .flatten()
-        .any(|owner| is(owner, "kind", "GatewayClass") && is(owner, "name", class))
+    metadata_list(object, "ownerReferences").iter().any(|owner| {
+        let kind = owner.get("kind").and_then(Value::as_str);
+        let name = owner.get("name").and_then(Value::as_str);
+        kind == Some("GatewayClass") && name == Some(class)
+    })
 }
 
 /// Removes everything, in an order in which no deletion waits for a controller that is already gone.
@@ -266,7 +336,7 @@ async fn remove(
         fleets,
         definitions,
         released,
-        namespace: place,
+        namespace: removes_namespace,
         kept,
     } = removal;
     delete_and_wait(cluster, "agent", agent, deadline, printer).await?;
@@ -275,33 +345,36 @@ async fn remove(
     }
     delete_and_wait(cluster, "proxies", fleets, deadline, printer).await?;
     delete_and_wait(cluster, "CRDs and GatewayClasses", definitions, deadline, printer).await?;
-    let mut left = kept.clone();
-    if *place {
-        match foreign_objects::find(cluster, namespace).await {
-            Ok(foreign) if foreign.is_empty() => {
+
+    let mut kept = kept.clone();
+    if *removes_namespace {
+        match reason_to_keep_namespace(cluster, namespace).await {
+            Some(reason) => kept.push(format!("namespace {namespace}, {reason}")),
+            None => {
                 let key = (InstallKind::Namespace, None, namespace.to_owned());
                 delete_and_wait(cluster, "namespace", &[key], deadline, printer).await?;
             }
-            Ok(foreign) => left.push(format!(
-                "namespace {namespace}, which still contains {}",
-                foreign.join(", ")
-            )),
-            Err(failure) => left.push(format!(
-                "namespace {namespace}, {}",
-                foreign_objects::describe_unknown_contents(&failure)
-            )),
         }
     }
-    for left in left {
-        printer.note(&format!("Kept: {left}"));
+    for what in kept {
+        printer.note(&format!("Kept: {what}"));
     }
     Ok(())
+}
+
+/// Why `namespace` must not be deleted: it has other objects, or that can't be ruled out.
+async fn reason_to_keep_namespace(cluster: &Cluster, namespace: &str) -> Option<String> {
+    match foreign_objects::find(cluster, namespace).await {
+        Ok(foreign) if foreign.is_empty() => None,
+        Ok(foreign) => Some(format!("which still contains {}", foreign.join(", "))),
+        Err(failure) => Some(foreign_objects::describe_unknown_contents(&failure)),
+    }
 }
 
 /// Deletes objects and waits until they are gone.
 async fn delete_and_wait(
     cluster: &Cluster,
-    words: &str,
+    step_name: &str,
     keys: &[Key],
     deadline: Instant,
     printer: &mut Printer<'_>,
@@ -309,11 +382,13 @@ async fn delete_and_wait(
     if keys.is_empty() {
         return Ok(());
     }
-    let mut step = StepProgress::start(words);
+    let mut step = StepProgress::start(step_name);
     for (kind, namespace, name) in keys {
         live::delete(cluster, *kind, namespace.as_deref(), name).await?;
     }
-    for key @ (kind, namespace, name) in keys {
+
+    for key in keys {
+        let (kind, namespace, name) = key;
         while let Some(existing) = live::get(cluster, *kind, namespace.as_deref(), name).await? {
             step.update(&format!("waiting for {} {name} to be deleted", kind.kind()), printer);
             if Instant::now() >= deadline {
@@ -329,15 +404,18 @@ async fn delete_and_wait(
 
 /// The error for an object whose deletion is stuck.
 fn stuck_deletion_error((kind, namespace, name): &Key, existing: &Value) -> Failure {
-    let finalizers = existing.pointer("/metadata/finalizers").and_then(Value::as_array);
-    let names: Vec<&str> = finalizers.into_iter().flatten().filter_map(Value::as_str).collect();
+    let finalizers: Vec<&str> = metadata_list(existing, "finalizers")
+        .iter()
+        .filter_map(Value::as_str)
+        .collect();
     let failure = Failure::new(
         Exit::TimedOut,
         format!("timed out waiting for {} {name} to be deleted", kind.kind()),
     );
-    if names.is_empty() {
+    if finalizers.is_empty() {
         return failure.hint("run the same command again to resume");
     }
+
     let patch = ShellCommand::new("kubectl patch")
         .argument(kind.plural())
         .argument(name)
@@ -345,7 +423,7 @@ fn stuck_deletion_error((kind, namespace, name): &Key, existing: &Value) -> Fail
         .words("--type=merge")
         .option("-p", r#"{"metadata":{"finalizers":null}}"#);
     failure
-        .hint(format!("deletion is blocked by finalizers: {}", names.join(", ")))
+        .hint(format!("deletion is blocked by finalizers: {}", finalizers.join(", ")))
         .hint(format!("if their controller no longer runs: {patch}"))
 }
 
@@ -354,15 +432,12 @@ async fn remove_finalizer(cluster: &Cluster, class: &str) -> Result<(), Failure>
     let Some(existing) = live::get(cluster, InstallKind::GatewayClass, None, class).await? else {
         return Ok(());
     };
-    let finalizers = existing
-        .pointer("/metadata/finalizers")
-        .and_then(Value::as_array)
-        .cloned()
-        .unwrap_or_default();
-    let rest: Vec<&Value> = finalizers.iter().filter(|name| *name != FINALIZER).collect();
-    if rest.len() == finalizers.len() {
+    if !has_our_finalizer(&existing) {
         return Ok(());
     }
+
+    let finalizers = metadata_list(&existing, "finalizers");
+    let rest: Vec<&Value> = finalizers.iter().filter(|name| *name != FINALIZER).collect();
     let patch =
         json!({ "metadata": { "finalizers": rest, "resourceVersion": existing.pointer("/metadata/resourceVersion") } });
     let api = live::api(cluster, InstallKind::GatewayClass, None);
@@ -380,7 +455,7 @@ async fn restore_envoy_gateway(
     args: &Uninstall,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
-    let Some(kept) = backup::load(cluster, namespace).await? else {
+    let Some(saved) = backup::load(cluster, namespace).await? else {
         refuse_foreign_installation(cluster, namespace).await?;
         return Err(Failure::new(
             Exit::Problem,
@@ -388,23 +463,14 @@ async fn restore_envoy_gateway(
         )
         .hint(format!("the backup Secret {} doesn't exist", backup::NAME)));
     };
-    let found = find(cluster, namespace).await?;
-    let is_kept = |key: &Key| kept.iter().any(|object| objects::key(object) == *key);
-    let extra: Vec<Key> = found.ours.into_iter().filter(|key| !is_kept(key)).collect();
-    let image = kept
-        .iter()
-        .find(|object| object.kind == InstallKind::Deployment)
-        .map(|object| {
-            object
-                .content
-                .pointer("/spec/template/spec/containers/0/image")
-                .and_then(Value::as_str)
-                .unwrap_or_default()
-        });
+    let saved_keys: Vec<Key> = saved.iter().map(objects::key).collect();
+    let mut agent_only = find_installed(cluster, namespace).await?.ours;
+    agent_only.retain(|key| !saved_keys.contains(key));
+
     printer.note(&format!(
         "Will restore {} as it was before the take-over: {}",
-        image.unwrap_or("Envoy Gateway"),
-        gateway_shared::install::summary(&kept)
+        saved_image(&saved),
+        gateway_shared::install::summary(&saved)
     ));
     if args.dry_run {
         return Ok(Exit::Success);
@@ -413,20 +479,10 @@ async fn restore_envoy_gateway(
         printer.note("Nothing was done.");
         return Ok(Exit::Problem);
     }
+
     let deadline = Instant::now() + args.timeout;
-    let mut step = StepProgress::start("Envoy Gateway");
-    for (done, object) in kept.iter().enumerate() {
-        step.count(done, kept.len());
-        live::restore(cluster, object).await?;
-    }
-    match waiting::agent(cluster, namespace, deadline, &mut step, printer).await {
-        Ok(words) => step.end(Mark::Yes, &words, printer),
-        Err(failure) => {
-            step.end(Mark::No, "failed", printer);
-            return Err(failure);
-        }
-    }
-    delete_and_wait(cluster, "agent-only objects", &extra, deadline, printer).await?;
+    restore_and_wait(cluster, namespace, &saved, deadline, printer).await?;
+    delete_and_wait(cluster, "agent-only objects", &agent_only, deadline, printer).await?;
     backup::delete(cluster, namespace).await?;
     printer.note(&format!(
         "Envoy Gateway is restored. The {ENVOY_GATEWAY} CRDs, Secrets and proxies were left unchanged."
@@ -434,11 +490,46 @@ async fn restore_envoy_gateway(
     Ok(Exit::Success)
 }
 
+/// The image of the Deployment among the `saved` objects, or the product's name if there is no Deployment.
+fn saved_image(saved: &[InstallObject]) -> &str {
+    let Some(deployment) = saved.iter().find(|object| object.kind == InstallKind::Deployment) else {
+        return "Envoy Gateway";
+    };
+    let image = deployment.content.pointer("/spec/template/spec/containers/0/image");
+    image.and_then(Value::as_str).unwrap_or_default()
+}
+
+/// Writes the `saved` objects back, and waits until Envoy Gateway is ready.
+async fn restore_and_wait(
+    cluster: &Cluster,
+    namespace: &str,
+    saved: &[InstallObject],
+    deadline: Instant,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    let mut step = StepProgress::start("Envoy Gateway");
+    for (done, object) in saved.iter().enumerate() {
+        step.count(done, saved.len());
+        live::restore(cluster, object).await?;
+    }
+
+    match waiting::agent(cluster, namespace, deadline, &mut step, printer).await {
+        Ok(summary) => {
+            step.end(Mark::Yes, &summary, printer);
+            Ok(())
+        }
+        Err(failure) => {
+            step.end(Mark::No, "failed", printer);
+            Err(failure)
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use gateway_shared::install::configuration::ConfigFile;
     use gateway_shared::install::values::Values;
-    use gateway_shared::install::{self, INSTANCE, InstallObject, InstallOptions, InstallStep, MANAGED_BY, MANAGER};
+    use gateway_shared::install::{self, INSTANCE, InstallOptions, InstallStep, MANAGED_BY, MANAGER};
     use k8s_openapi::ByteString;
 
     use super::*;

@@ -1,10 +1,10 @@
 //! Previews a tree without a cluster: on its own, or against another revision of it.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding, SUPPRESS, Suppression};
 use gateway_shared::preview::revisions::{Revision, compare};
 use gateway_shared::preview::same_mistake;
@@ -24,74 +24,90 @@ use crate::tree::translation::TreeInput;
 /// The objects of `cluster` that an API server would accept, and the findings about its files.
 pub(super) fn admit(cluster: &TreeCluster) -> (Vec<AnyObject>, Vec<Finding>) {
     let Sources { faults, warnings, .. } = &cluster.sources;
-    let refusals = || cluster.objects.iter().flat_map(|it| &it.refused);
-    let is_refusal = |warning: &&ManifestFinding| {
-        refusals().any(|it| (it.line, &it.path, &it.file) == (warning.line, &warning.path, &warning.file))
-    };
+    let refusals: Vec<&ManifestFinding> = cluster.objects.iter().flat_map(|decoded| &decoded.refused).collect();
+
+    // What an API server would refuse is an error here, and replaces the warning about the same field.
+    let is_refused = |warning: &ManifestFinding| refusals.iter().any(|refusal| is_same_place(refusal, warning));
     let sources = Sources {
-        faults: faults.iter().chain(refusals()).cloned().collect(),
-        warnings: warnings.iter().filter(|it| !is_refusal(it)).cloned().collect(),
+        faults: faults.iter().chain(refusals.iter().copied()).cloned().collect(),
+        warnings: warnings
+            .iter()
+            .filter(|warning| !is_refused(warning))
+            .cloned()
+            .collect(),
         ..Sources::default()
     };
-    let mut of_tree = cluster.findings.clone();
-    of_tree
-        .iter_mut()
-        .filter(|it| it.object.origin.is_none())
-        .for_each(|it| cluster.locate(it));
-    let accepted = cluster.objects.iter().filter(|it| it.refused.is_empty());
-    (
-        accepted.map(|it| it.object.clone()).collect(),
-        [file_findings(&sources), of_tree].concat(),
-    )
+    let mut findings = file_findings(&sources);
+    for mut finding in cluster.findings.clone() {
+        if finding.object.origin.is_none() {
+            cluster.locate(&mut finding);
+        }
+        findings.push(finding);
+    }
+
+    let accepted = cluster.objects.iter().filter(|decoded| decoded.refused.is_empty());
+    (accepted.map(|decoded| decoded.object.clone()).collect(), findings)
+}
+
+fn is_same_place(first: &ManifestFinding, second: &ManifestFinding) -> bool {
+    first.line == second.line && first.path == second.path && first.file == second.file
 }
 
 /// Adds to `preview` the locations of the objects of `cluster`, the `findings` about its files, and what wasn't checked.
 pub(super) fn complete(preview: &mut Preview, cluster: &TreeCluster, findings: Vec<Finding>) {
-    let locate = |object: &mut ReportedObject| {
-        object.origin = cluster
-            .sources
-            .origins
-            .get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
-            .cloned();
-    };
-    preview
-        .objects
-        .iter_mut()
-        .for_each(|applied| locate(&mut applied.object));
-    preview
-        .statuses
-        .iter_mut()
-        .for_each(|change| locate(&mut change.object));
-    for PreviewFinding { finding, .. } in &mut preview.findings {
-        finding.object.origin = None;
-        cluster.locate(finding);
-    }
+    add_locations(preview, cluster);
     preview.add(findings);
-    for PreviewFinding {
-        state: _,
-        suppressed,
-        finding,
-    } in &mut preview.findings
-    {
-        let codes = cluster
-            .document_of(&finding.object)
-            .and_then(|it| it.value().get("metadata")?.get("annotations")?.get(SUPPRESS)?.as_str());
-        let is_named = codes.is_some_and(|codes| {
-            codes
-                .split(',')
-                .any(|code| code.trim().eq_ignore_ascii_case(&finding.code))
-        });
-        *suppressed = suppressed.or(is_named.then_some(Suppression::Annotation));
+
+    for entry in &mut preview.findings {
+        if entry.suppressed.is_none() && is_suppressed_by_annotation(&entry.finding, cluster) {
+            entry.suppressed = Some(Suppression::Annotation);
+        }
     }
     preview.findings = same_mistake::join(std::mem::take(&mut preview.findings));
+
     preview.assumed.extend(cluster.assumed.iter().cloned());
     preview.not_checked.extend(cluster.not_checked.iter().cloned());
 }
 
+/// Gives each object and finding of `preview` its file and line in `cluster`.
+fn add_locations(preview: &mut Preview, cluster: &TreeCluster) {
+    for applied in &mut preview.objects {
+        applied.object.origin = origin_in(cluster, &applied.object);
+    }
+    for change in &mut preview.statuses {
+        change.object.origin = origin_in(cluster, &change.object);
+    }
+    for PreviewFinding { finding, .. } in &mut preview.findings {
+        finding.object.origin = None;
+        cluster.locate(finding);
+    }
+}
+
+fn origin_in(cluster: &TreeCluster, object: &ReportedObject) -> Option<String> {
+    let id = (object.kind.clone(), ObjectKey::new(&object.namespace, &object.name));
+    cluster.sources.origins.get(&id).cloned()
+}
+
+/// Whether the annotation [`SUPPRESS`] on the object of `finding` lists its code.
+fn is_suppressed_by_annotation(finding: &Finding, cluster: &TreeCluster) -> bool {
+    let Some(document) = cluster.document_of(&finding.object) else {
+        return false;
+    };
+    let annotations = document.value().pointer("/metadata/annotations");
+    let Some(codes) = annotations.and_then(|annotations| annotations.get(SUPPRESS)?.as_str()) else {
+        return false;
+    };
+    codes
+        .split(',')
+        .any(|code| code.trim().eq_ignore_ascii_case(&finding.code))
+}
+
+/// `cluster` as one side of a comparison, and the findings about its files.
 fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
     let (objects, findings) = admit(cluster);
+
     let mut unknowns = cluster.sources.unknowns.clone();
-    // The error in the file is the one finding for all that refers to its object.
+    // A reference to an invalid object counts as unknown, so that only the error in its file is reported.
     for (object, path) in &cluster.expected.to_invalid {
         unknowns
             .fields
@@ -99,103 +115,143 @@ fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
             .or_default()
             .push((path.clone(), "its file has an error".to_owned()));
     }
-    let stand_ins = cluster.expected.stand_ins.clone();
-    let config = cluster.configuration.settings.clone();
-    (
-        Revision {
-            objects,
-            stand_ins,
-            unknowns,
-            config,
-        },
-        findings,
-    )
+
+    let revision = Revision {
+        objects,
+        stand_ins: cluster.expected.stand_ins.clone(),
+        unknowns,
+        config: cluster.configuration.settings.clone(),
+    };
+    (revision, findings)
 }
 
-/// The other revision of the tree, if `place` is a directory or a Git revision.
+/// The other revision of the tree, if `place` is a directory or a Git revision. `None` if it is a file.
 pub(super) fn earlier_tree(
     place: &str,
     input: &TreeInput<'_>,
     reader: &mut Reader<'_>,
 ) -> Result<Option<Tree>, Failure> {
+    let path = Path::new(place);
+    if path.is_dir() {
+        read_directory(path, input, reader).map(Some)
+    } else if path.exists() {
+        Ok(None)
+    } else {
+        read_git_revision(place, input, reader).map(Some)
+    }
+}
+
+/// Reads `directory` in the same way as the files of `input`: with `-k` or with `-f`.
+fn read_directory(directory: &Path, input: &TreeInput<'_>, reader: &mut Reader<'_>) -> Result<Tree, Failure> {
+    let mut files = input.files.clone();
+    if files.kustomize.is_some() {
+        files.filename = Vec::new();
+        files.kustomize = Some(directory.to_path_buf());
+    } else {
+        files.filename = vec![directory.to_path_buf()];
+    }
+    input.read_from(&files, None, reader)
+}
+
+/// Reads the files of `input` as they are in `revision` of their Git repository.
+fn read_git_revision(revision: &str, input: &TreeInput<'_>, reader: &mut Reader<'_>) -> Result<Tree, Failure> {
     let FileFlags {
         filename, kustomize, ..
     } = input.files;
-    let mut read = |filename, kustomize, root: Option<&Path>| {
-        input
-            .read_from(
-                &FileFlags {
-                    filename,
-                    kustomize,
-                    ..input.files.clone()
-                },
-                root,
-                reader,
-            )
-            .map(Some)
+    let checkout = match filename.first().or(kustomize.as_ref()) {
+        Some(path) => Checkout::create(path, revision)?,
+        None => None,
     };
-    let directory = PathBuf::from(place);
-    match (directory.is_dir(), kustomize) {
-        (true, Some(_)) => return read(Vec::new(), Some(directory), None),
-        (true, None) => return read(vec![directory], None, None),
-        (false, _) if directory.exists() => return Ok(None),
-        (false, _) => {}
-    }
-    let first = filename.iter().chain(kustomize).next();
-    let Some(checkout) = first.map(|path| Checkout::of(path, place)).transpose()?.flatten() else {
-        let message = format!("{place} is no file, directory or Git revision");
+    let Some(checkout) = checkout else {
+        let message = format!("{revision} is no file, directory or Git revision");
         return Err(Failure::new(Exit::BadInput, message)
             .hint("a shallow clone lacks other revisions: fetch the one to compare with"));
     };
-    let in_revision = |path: &PathBuf| checkout.place_of(path);
-    let tree = read(
-        filename.iter().filter_map(in_revision).collect(),
-        kustomize.as_ref().and_then(in_revision),
-        Some(&checkout.root()),
-    );
-    tree.map_err(|failure| Failure::new(Exit::BadInput, format!("at {place}: {failure}")))
+
+    // A path that the revision doesn't have yet is left out.
+    let files = FileFlags {
+        filename: filename.iter().filter_map(|path| checkout.place_of(path)).collect(),
+        kustomize: kustomize.as_ref().and_then(|path| checkout.place_of(path)),
+        ..input.files.clone()
+    };
+    input
+        .read_from(&files, Some(&checkout.root()), reader)
+        .map_err(|failure| Failure::new(Exit::BadInput, format!("at {revision}: {failure}")))
 }
 
 /// The preview of all clusters of `tree`, compared with those of `earlier`.
 pub(super) fn preview(tree: &Tree, earlier: Option<&Tree>, files: &FileFlags) -> Preview {
     let now = files.at.or_else(offline::now);
-    let old = earlier.map_or(&[][..], |it| &it.clusters);
-    // A tree's only cluster has no name.
-    let is_same = |a: &TreeCluster, b: &TreeCluster| a.name == b.name || a.name.is_empty() || b.name.is_empty();
-    let kept = tree
-        .clusters
-        .iter()
-        .map(|new| (old.iter().find(|old| is_same(old, new)), Some(new)));
-    let gone = old
-        .iter()
-        .filter(|old| !tree.clusters.iter().any(|new| is_same(old, new)))
-        .map(|old| (Some(old), None));
+    let old_clusters = earlier.map(|earlier| earlier.clusters.as_slice()).unwrap_or_default();
+
     let mut previews = Vec::new();
-    for (old, new) in kept.chain(gone) {
-        let name = new.or(old).map_or("", |it| it.name.as_str());
-        let [(before, known), (after, findings)] = [old, new].map(|it| it.map(revision).unwrap_or_default());
-        let mut preview = compare(name, &before, &after, now);
-        new.into_iter()
-            .for_each(|cluster| complete(&mut preview, cluster, findings.clone()));
-        // The other revision's files are in another place, so findings about files are compared without that.
-        let gist = |it: &Finding| {
-            (
-                it.code.clone(),
-                Some(it.object.key()).filter(|_| it.object.kind != "File"),
-                it.path.clone(),
-                it.cause.clone(),
-            )
-        };
-        let known: BTreeSet<_> = known.iter().map(gist).collect();
-        preview
-            .findings
-            .iter_mut()
-            .filter(|it| known.contains(&gist(&it.finding)))
-            .for_each(|it| it.state = FindingState::Unchanged);
-        previews.push((name, preview));
+    for new in &tree.clusters {
+        let old = old_clusters.iter().find(|old| is_same_cluster(old, new));
+        previews.push((new.name.as_str(), preview_cluster(&new.name, old, Some(new), now)));
     }
+    for old in old_clusters {
+        let is_removed = !tree.clusters.iter().any(|new| is_same_cluster(old, new));
+        if is_removed {
+            previews.push((old.name.as_str(), preview_cluster(&old.name, Some(old), None, now)));
+        }
+    }
+
     Preview {
         skipped: tree.skipped.clone(),
         ..Preview::of_clusters(previews)
+    }
+}
+
+/// A tree's only cluster has no name, and is compared with every cluster of the other tree.
+fn is_same_cluster(old: &TreeCluster, new: &TreeCluster) -> bool {
+    old.name == new.name || old.name.is_empty() || new.name.is_empty()
+}
+
+/// Compares two revisions of the cluster `name`. One that is `None` has no objects.
+fn preview_cluster(
+    name: &str,
+    old: Option<&TreeCluster>,
+    new: Option<&TreeCluster>,
+    now: Option<Timestamp>,
+) -> Preview {
+    let (before, old_findings) = old.map(revision).unwrap_or_default();
+    let (after, new_findings) = new.map(revision).unwrap_or_default();
+    let mut preview = compare(name, &before, &after, now);
+    if let Some(cluster) = new {
+        complete(&mut preview, cluster, new_findings);
+    }
+
+    let old_findings: BTreeSet<FindingIdentity> = old_findings.iter().map(FindingIdentity::new).collect();
+    for entry in &mut preview.findings {
+        if old_findings.contains(&FindingIdentity::new(&entry.finding)) {
+            entry.state = FindingState::Unchanged;
+        }
+    }
+    preview
+}
+
+/// The parts of a finding that are the same in two revisions. Their files are in different directories.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct FindingIdentity {
+    code: String,
+    /// The key of its object; `None` if it is about a whole file.
+    object: Option<String>,
+    path: Option<String>,
+    cause: String,
+}
+
+impl FindingIdentity {
+    fn new(finding: &Finding) -> Self {
+        let is_about_file = finding.object.kind == "File";
+        Self {
+            code: finding.code.clone(),
+            object: if is_about_file {
+                None
+            } else {
+                Some(finding.object.key())
+            },
+            path: finding.path.clone(),
+            cause: finding.cause.clone(),
+        }
     }
 }

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 
 use gateway_shared::preview::report::{ChangeKind, FindingState, Migration, Preview, PreviewFinding};
 use gateway_shared::reports::findings::{CATALOGUE, FILE_BROKEN};
-use gateway_shared::reports::report::Severity;
+use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use gateway_shared::reports::words::list;
 
 use crate::args::output::{DocumentFormat, FailOn};
@@ -24,6 +24,7 @@ use crate::render::preview::{changes, findings, full_cause};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
+use crate::tree::Tree;
 use crate::tree::cluster::TreeCluster;
 use crate::tree::translation::TreeInput;
 
@@ -39,11 +40,18 @@ pub fn analyze(args: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_
     } = manifests;
     let has_files = !files.is_empty() || !paths.is_empty();
     let is_compared = (against.is_some() || agent.from.is_some()) && has_files;
-    let against = against
-        .as_deref()
-        .or_else(|| (is_compared || !has_files).then_some(CLUSTER));
-    let draw = |preview: &Preview, style: &Style, wide| findings(preview, is_compared, style, wide);
-    run_preview(manifests, against, true, draw, reader, printer)
+    let against = match against {
+        Some(place) => Some(place.as_str()),
+        None if is_compared || !has_files => Some(CLUSTER),
+        None => None,
+    };
+    run_preview(
+        PreviewCommand::Analyze { is_compared },
+        manifests,
+        against,
+        reader,
+        printer,
+    )
 }
 
 /// Reports what would change.
@@ -52,15 +60,38 @@ pub fn analyze(args: &Analyze, reader: &mut Reader<'_>, printer: &mut Printer<'_
 /// When no files are given, they contain no object, or the agent doesn't respond.
 pub fn diff(args: &Diff, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let Diff { against, manifests } = args;
-    run_preview(manifests, Some(against), false, changes, reader, printer)
+    run_preview(PreviewCommand::Diff, manifests, Some(against), reader, printer)
 }
 
-/// Prints the preview of `manifests`. `draw` renders the human-readable formats.
+/// The command that a preview is made for.
+#[derive(Clone, Copy)]
+enum PreviewCommand {
+    Analyze {
+        /// Whether the manifests are compared with something, so that findings can be new or fixed.
+        is_compared: bool,
+    },
+    Diff,
+}
+
+impl PreviewCommand {
+    const fn is_analysis(self) -> bool {
+        matches!(self, Self::Analyze { .. })
+    }
+
+    /// The human-readable form of `preview`.
+    fn render(self, preview: &Preview, style: &Style, wide: bool) -> String {
+        match self {
+            Self::Analyze { is_compared } => findings(preview, is_compared, style, wide),
+            Self::Diff => changes(preview, style, wide),
+        }
+    }
+}
+
+/// Prints the preview of `manifests`, on their own or compared with the place `against`.
 fn run_preview(
+    command: PreviewCommand,
     manifests: &PreviewFlags,
     against: Option<&str>,
-    is_analysis: bool,
-    draw: impl Fn(&Preview, &Style, bool) -> String,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
@@ -78,152 +109,243 @@ fn run_preview(
         filename: [&**paths, &files.filename].concat(),
         ..files.clone()
     };
-    if files.is_empty() && !(is_analysis && cluster::is_configured(&agent.connection)) {
+    let works_without_files = || command.is_analysis() && cluster::is_configured(&agent.connection);
+    if files.is_empty() && !works_without_files() {
         return Err(no_manifests());
     }
-    let is_known = |code: &&String| CATALOGUE.iter().any(|it| it.code().eq_ignore_ascii_case(code));
-    if let Some(code) = suppress.iter().find(|code| !is_known(code)) {
-        return Err(Failure::usage(format!(
-            "unknown finding code {code}: see docs/findings.md"
-        )));
-    }
-    let mut input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
-    let earlier = against
-        .filter(|place| *place != CLUSTER)
-        .map(|place| files::earlier_tree(place, &input, reader))
-        .transpose()?
-        .flatten();
-    let mut preview = match against.filter(|_| earlier.is_none()) {
-        Some(place) => {
-            let agent = comparison_source(place, agent);
-            let client = QueryClient::new(&agent)?.or_cluster(&agent, input.namespace, printer)?;
-            input.namespace = input.namespace.or(Some(client.namespace()));
-            against_agent(&input, &client, is_analysis, reader, printer)?
-        }
-        None => {
-            let tree = input.read(reader)?;
-            let name = agent.connection.cluster.as_deref();
-            let tree = tree.select(name)?;
-            let earlier = earlier.and_then(|it| it.select(name).ok());
-            tree.clusters
-                .iter()
-                .for_each(|cluster| warn_of_configuration(cluster, printer));
-            files::preview(&tree, earlier.as_ref(), files)
-        }
+    require_known_codes(suppress)?;
+
+    let input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
+    let mut preview = match Baseline::resolve(against, &input, agent, reader)? {
+        Baseline::Nothing => against_tree(&input, None, agent, reader, printer)?,
+        Baseline::Tree(earlier) => against_tree(&input, Some(earlier), agent, reader, printer)?,
+        Baseline::Agent(flags) => against_agent(input, &flags, command, reader, printer)?,
     };
     preview.suppress(suppress);
 
-    let at_least = report_gaps(preview.source.as_ref(), printer);
-    preview
-        .hidden
-        .iter()
-        .for_each(|what| printer.note(&format!("not shown: {what}")));
-    let style = printer.style;
-    let is_text = matches!(output, PreviewFormat::Table | PreviewFormat::Wide);
-    // A result from files alone ends with what it covers.
-    let mut ending = coverage(&preview);
-    let mut notes = Vec::new();
-    if !is_text || preview.checked.is_empty() {
-        std::mem::swap(&mut ending, &mut notes);
-    }
-    notes.iter().for_each(|line| printer.note(line));
-    match output {
-        PreviewFormat::Table | PreviewFormat::Wide => {
-            printer.data(&draw(&preview, &style, *output == PreviewFormat::Wide))?;
-            ending
-                .iter()
-                .try_for_each(|line| printer.data(&format_line!("{line}")))?;
-        }
-        PreviewFormat::Json => printer.document(DocumentFormat::Json, &preview)?,
-        PreviewFormat::Yaml => printer.document(DocumentFormat::Yaml, &preview)?,
-        PreviewFormat::Name => {
-            let changed = preview
-                .objects
-                .iter()
-                .filter(|it| against.is_some() && it.change != ChangeKind::Unchanged);
-            let new = preview
-                .findings
-                .iter()
-                .filter(|it| it.state == FindingState::New && it.suppressed.is_none());
-            printer.names(changed.map(|it| &it.object).chain(new.map(|it| &it.finding.object)))?;
-        }
-        PreviewFormat::Junit => printer.data(&junit_report(&preview))?,
-        PreviewFormat::Sarif => printer.document(DocumentFormat::Json, &sarif(&preview))?,
-    }
-    let is_new_warning = |it: &PreviewFinding| {
-        it.state == FindingState::New && it.suppressed.is_none() && it.finding.severity == Severity::Warning
-    };
-    let differs = preview
-        .migration
-        .as_ref()
-        .is_some_and(|migration| !migration.differences.is_empty());
-    let warns = *fail_on == FailOn::Warning && (differs || preview.findings.iter().any(is_new_warning));
+    let mut at_least = report_gaps(preview.source.as_ref(), printer);
+    print(command, &preview, *output, against.is_some(), printer)?;
+
     // Without manifests, the migration is what was asked for.
-    let is_open = files.is_empty() && preview.migration.as_ref().is_some_and(|it| it.unknown.is_some());
-    let at_least = if is_open { Exit::Undetermined } else { at_least };
-    let is_invalid = |it: &PreviewFinding| {
-        it.state == FindingState::New && it.suppressed.is_none() && it.finding.code == FILE_BROKEN.code()
-    };
-    Ok(at_least.max(
-        match (preview.findings.iter().any(is_invalid), preview.is_worse() || warns) {
-            (true, _) => Exit::BadInput,
-            (false, true) => Exit::Problem,
-            (false, false) => Exit::Success,
-        },
-    ))
+    if files.is_empty()
+        && preview
+            .migration
+            .as_ref()
+            .is_some_and(|migration| migration.unknown.is_some())
+    {
+        at_least = Exit::Undetermined;
+    }
+    Ok(exit_for_preview(&preview, *fail_on).max(at_least))
+}
+
+/// What the manifests are compared with.
+enum Baseline {
+    Nothing,
+    /// Another revision of the files.
+    Tree(Tree),
+    /// The objects of the agent or support bundle that these flags select.
+    Agent(Box<AgentFlags>),
+}
+
+impl Baseline {
+    /// Interprets the value of `--against`, and reads the other revision if it names one.
+    fn resolve(
+        against: Option<&str>,
+        input: &TreeInput<'_>,
+        agent: &AgentFlags,
+        reader: &mut Reader<'_>,
+    ) -> Result<Self, Failure> {
+        let Some(place) = against else {
+            return Ok(Self::Nothing);
+        };
+        if place == CLUSTER {
+            return Ok(Self::Agent(Box::new(agent.clone())));
+        }
+        if let Some(earlier) = files::earlier_tree(place, input, reader)? {
+            return Ok(Self::Tree(earlier));
+        }
+        let bundle = AgentFlags {
+            from: Some(PathBuf::from(place)),
+            ..agent.clone()
+        };
+        Ok(Self::Agent(Box::new(bundle)))
+    }
 }
 
 fn no_manifests() -> Failure {
     Failure::usage("no manifests given. Pass files, directories or `-`: -f manifests/")
 }
 
-fn warn_of_configuration(cluster: &TreeCluster, printer: &mut Printer<'_>) {
-    cluster
-        .configuration_warnings
-        .iter()
-        .for_each(|warning| printer.warning(&warning.to_string()));
+fn require_known_codes(codes: &[String]) -> Result<(), Failure> {
+    for code in codes {
+        if !CATALOGUE.iter().any(|known| known.code().eq_ignore_ascii_case(code)) {
+            return Err(Failure::usage(format!(
+                "unknown finding code {code}: see docs/findings.md"
+            )));
+        }
+    }
+    Ok(())
 }
 
-/// The preview of the files of `input` on top of the objects that `client` has.
-fn against_agent(
+/// Prints `preview`, and says on stderr what it lacks. Only a preview that `has_baseline` can have changed objects.
+fn print(
+    command: PreviewCommand,
+    preview: &Preview,
+    output: PreviewFormat,
+    has_baseline: bool,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    for what in &preview.hidden {
+        printer.note(&format!("not shown: {what}"));
+    }
+
+    // A text result from files alone ends with what it covers. Otherwise that goes to stderr.
+    let is_text = matches!(output, PreviewFormat::Table | PreviewFormat::Wide);
+    let ends_with_coverage = is_text && !preview.checked.is_empty();
+    if !ends_with_coverage {
+        for line in coverage(preview) {
+            printer.note(&line);
+        }
+    }
+
+    let style = printer.style;
+    match output {
+        PreviewFormat::Table => printer.data(&command.render(preview, &style, false))?,
+        PreviewFormat::Wide => printer.data(&command.render(preview, &style, true))?,
+        PreviewFormat::Json => printer.document(DocumentFormat::Json, preview)?,
+        PreviewFormat::Yaml => printer.document(DocumentFormat::Yaml, preview)?,
+        PreviewFormat::Name => printer.names(affected_objects(preview, has_baseline))?,
+        PreviewFormat::Junit => printer.data(&junit_report(preview))?,
+        PreviewFormat::Sarif => printer.document(DocumentFormat::Json, &sarif(preview))?,
+    }
+
+    if ends_with_coverage {
+        for line in coverage(preview) {
+            printer.data(&format_line!("{line}"))?;
+        }
+    }
+    Ok(())
+}
+
+/// The objects that would change, followed by those with a new finding.
+fn affected_objects(preview: &Preview, has_baseline: bool) -> Vec<&ReportedObject> {
+    let mut objects = Vec::new();
+    if has_baseline {
+        let changed = preview
+            .objects
+            .iter()
+            .filter(|applied| applied.change != ChangeKind::Unchanged);
+        objects.extend(changed.map(|applied| &applied.object));
+    }
+    objects.extend(new_findings(preview).map(|finding| &finding.object));
+    objects
+}
+
+/// The findings that the manifests introduce and that aren't suppressed.
+fn new_findings(preview: &Preview) -> impl Iterator<Item = &Finding> {
+    let is_new = |entry: &&PreviewFinding| entry.state == FindingState::New && entry.suppressed.is_none();
+    preview.findings.iter().filter(is_new).map(|entry| &entry.finding)
+}
+
+fn exit_for_preview(preview: &Preview, fail_on: FailOn) -> Exit {
+    if new_findings(preview).any(|finding| finding.code == FILE_BROKEN.code()) {
+        return Exit::BadInput;
+    }
+
+    let migration_differs = preview
+        .migration
+        .as_ref()
+        .is_some_and(|migration| !migration.differences.is_empty());
+    let has_warning = migration_differs || new_findings(preview).any(|finding| finding.severity == Severity::Warning);
+    if preview.is_worse() || (has_warning && fail_on == FailOn::Warning) {
+        Exit::Problem
+    } else {
+        Exit::Success
+    }
+}
+
+fn warn_of_configuration(cluster: &TreeCluster, printer: &mut Printer<'_>) {
+    for warning in &cluster.configuration_warnings {
+        printer.warning(&warning.to_string());
+    }
+}
+
+/// The preview of the files of `input`, on their own or compared with their `earlier` revision.
+fn against_tree(
     input: &TreeInput<'_>,
-    client: &QueryClient<'_>,
-    is_analysis: bool,
+    earlier: Option<Tree>,
+    agent: &AgentFlags,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<Preview, Failure> {
-    let (mut clusters, skipped) = match (input.files.is_empty(), client.direct()) {
-        (false, _) => input.read(reader).map(|tree| (tree.clusters, tree.skipped))?,
-        (true, Some(_)) => Default::default(),
-        (true, None) => {
-            return Err(no_manifests().hint("or list the problems of what is applied: kubectl gateway status -A"));
-        }
-    };
-    if clusters.len() > 1 {
-        let names = list(clusters.iter().map(|it| &it.name), "and");
-        return Err(Failure::usage(format!("the files have several clusters: {names}"))
-            .hint("pass the directory of one, or compare all with another revision: --against REVISION"));
+    let cluster_name = agent.connection.cluster.as_deref();
+    let tree = input.read(reader)?.select(cluster_name)?;
+    let earlier = earlier.and_then(|earlier| earlier.select_for_comparison(cluster_name));
+    for cluster in &tree.clusters {
+        warn_of_configuration(cluster, printer);
     }
-    let mut cluster = clusters.pop().unwrap_or_default();
-    // The running cluster has what the files only lead one to expect, and its own configuration.
-    cluster
-        .findings
-        .retain(|it| cluster.expected.findings.iter().all(|of_expected| of_expected != it));
-    cluster.assumed.retain(|it| cluster.assumed_variables.contains(it));
+    Ok(files::preview(&tree, earlier.as_ref(), input.files))
+}
+
+/// The preview of the files of `input` on top of the objects of the agent or support bundle that `flags` select.
+fn against_agent(
+    input: TreeInput<'_>,
+    flags: &AgentFlags,
+    command: PreviewCommand,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<Preview, Failure> {
+    let client = QueryClient::new(flags)?.or_cluster(flags, input.namespace, printer)?;
+    // A new binding, whose lifetime can be that of `client`.
+    let mut input = input;
+    input.namespace = input.namespace.or(Some(client.namespace()));
+
+    let (mut cluster, skipped) = if !input.files.is_empty() {
+        let tree = input.read(reader)?;
+        (only_cluster(tree.clusters)?, tree.skipped)
+    } else if client.direct().is_some() {
+        (TreeCluster::default(), Vec::new())
+    } else {
+        return Err(no_manifests().hint("or list the problems of what is applied: kubectl gateway status -A"));
+    };
+    drop_guesses(&mut cluster);
     warn_of_configuration(&cluster, printer);
+
     let (objects, findings) = files::admit(&cluster);
     let mut preview = Preview {
         skipped,
         access: None,
+        migration: None,
         ..client.preview(&objects)?
     };
-    preview.migration = client
-        .direct()
-        .filter(|_| is_analysis)
-        .and_then(|direct| direct.migration().transpose())
-        .map(migration);
+    if command.is_analysis()
+        && let Some(direct) = client.direct()
+    {
+        preview.migration = direct.migration().transpose().map(migration);
+    }
     files::complete(&mut preview, &cluster, findings);
     Ok(preview)
+}
+
+/// The one cluster of the files. Several can't be compared with one running cluster.
+fn only_cluster(mut clusters: Vec<TreeCluster>) -> Result<TreeCluster, Failure> {
+    if clusters.len() > 1 {
+        let names = list(clusters.iter().map(|cluster| &cluster.name), "and");
+        return Err(Failure::usage(format!("the files have several clusters: {names}"))
+            .hint("pass the directory of one, or compare all with another revision: --against REVISION"));
+    }
+    Ok(clusters.pop().unwrap_or_default())
+}
+
+/// Removes what was guessed about the objects and the configuration outside the files. The running cluster has the real
+/// ones.
+fn drop_guesses(cluster: &mut TreeCluster) {
+    cluster
+        .findings
+        .retain(|finding| !cluster.expected.findings.contains(finding));
+    cluster
+        .assumed
+        .retain(|assumption| cluster.assumed_variables.contains(assumption));
 }
 
 /// The result of the check that `install --take-over` runs, as a part of a preview.
@@ -239,7 +361,7 @@ fn migration(checked: Result<Differences, Failure>) -> Migration {
     let behavior = found
         .notices
         .iter()
-        .map(|it| format!("{}: {}", list(&it.objects, "and"), it.change))
+        .map(|notice| format!("{}: {}", list(&notice.objects, "and"), notice.change))
         .collect();
     Migration {
         differences: checks::document(&[], &found).differences,
@@ -248,49 +370,31 @@ fn migration(checked: Result<Differences, Failure>) -> Migration {
     }
 }
 
-/// The agent to compare against: the one that the flags select, or the archive at `place`.
-fn comparison_source(place: &str, agent: &AgentFlags) -> AgentFlags {
-    let from = if place == CLUSTER {
-        agent.from.clone()
-    } else {
-        Some(PathBuf::from(place))
-    };
-    AgentFlags { from, ..agent.clone() }
-}
-
 /// A JUnit report with one test case per object, which fails for each new error.
 fn junit_report(preview: &Preview) -> String {
-    let mut results: BTreeMap<String, Vec<String>> = preview
-        .objects
-        .iter()
-        .map(|applied| (applied.object.to_string(), Vec::new()))
-        .collect();
-    for PreviewFinding {
-        state,
-        suppressed,
-        finding,
-    } in &preview.findings
-    {
-        if *state == FindingState::New && suppressed.is_none() && finding.severity == Severity::Error {
-            let place = finding
-                .object
-                .origin
-                .as_ref()
-                .map(|origin| format!("{origin}: "))
-                .unwrap_or_default();
-            let path = finding
-                .path
-                .as_ref()
-                .map(|path| format!("{path}: "))
-                .unwrap_or_default();
-            let text = format!("{place}{path}{} ({})", full_cause(finding), finding.code);
-            results.entry(finding.object.to_string()).or_default().push(text);
-        }
+    let mut errors_by_object: BTreeMap<String, Vec<String>> = BTreeMap::new();
+    for applied in &preview.objects {
+        errors_by_object.insert(applied.object.to_string(), Vec::new());
     }
-    junit(
-        "manifests",
-        results
-            .iter()
-            .map(|(object, wrong)| (object.as_str(), wrong.as_slice())),
-    )
+    for finding in new_findings(preview).filter(|finding| finding.severity == Severity::Error) {
+        let errors = errors_by_object.entry(finding.object.to_string()).or_default();
+        errors.push(junit_message(finding));
+    }
+
+    let test_cases = errors_by_object
+        .iter()
+        .map(|(object, errors)| (object.as_str(), errors.as_slice()));
+    junit("manifests", test_cases)
+}
+
+/// `file:line: field: cause (code)`, without the parts that `finding` lacks.
+fn junit_message(finding: &Finding) -> String {
+    let mut message = format!("{} ({})", full_cause(finding), finding.code);
+    if let Some(path) = &finding.path {
+        message = format!("{path}: {message}");
+    }
+    if let Some(origin) = &finding.object.origin {
+        message = format!("{origin}: {message}");
+    }
+    message
 }

@@ -1,32 +1,33 @@
 //! `translate`: translates manifests or an intermediate representation.
 
 mod document;
+mod saved_ir;
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::sync::Arc;
 
 use gateway_shared::extension_server::{HookRequest, HookResponses};
 use gateway_shared::infra::render::render;
-use gateway_shared::reading::read;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::translate::fleets::fleet::{Fleet, GatewayContext};
-use gateway_shared::translate::status::object::{ObjectStatus, each_object_status};
+use gateway_shared::translate::status::object::each_object_status;
 use gateway_shared::translate::status::policies::patched_status;
 use gateway_shared::translate::translate::Translation;
 use gateway_shared::{ir, pipeline, xds};
-use serde::Deserialize as _;
-use serde::de::DeserializeOwned;
 use serde_json::Value;
 
+use crate::args::output::DocumentFormat;
 use crate::args::translate::{Translate, TranslateInput, TranslateOutput, XdsTypeFilter};
 use crate::bundle::support_bundle::SupportBundle;
 use crate::exit::{CommandResult, Exit, Failure};
-use crate::input::{Reader, SourceFile};
+use crate::input::Reader;
 use crate::offline::{self, Configuration, OfflineTranslation};
 use crate::render::printer::Printer;
 use crate::render::streamed::StreamedValue;
 use crate::tree;
 use document::{envoy_resources, representation};
+use saved_ir::{IrByFleet, read_saved_ir};
 
 /// Prints the translation of `-f`.
 ///
@@ -48,21 +49,50 @@ pub fn run(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
             Err(Failure::usage("-f can't be used with --from BUNDLE"))
         }
         TranslateInput::Bundle(path) => {
-            let recorded = SupportBundle::open(path)?;
-            for object in &recorded.metadata.altered {
-                printer.warning(&format!(
-                    "redaction changes the status of {object}; `explain` has the recorded one"
-                ));
-            }
-            let (configuration, outcome) = recorded.translated();
-            let offline = OfflineTranslation {
-                configuration,
-                outcome,
-                sources: Sources::default(),
-            };
+            let offline = translate_bundle(path, printer)?;
             print_translation(args, &offline, printer)
         }
         TranslateInput::Ir => from_ir(args, reader, printer),
+    }
+}
+
+/// Translates the objects in the support bundle `path`.
+fn translate_bundle(path: &Path, printer: &mut Printer<'_>) -> Result<OfflineTranslation, Failure> {
+    let bundle = SupportBundle::open(path)?;
+    for object in &bundle.metadata.altered {
+        printer.warning(&format!(
+            "redaction changes the status of {object}; `explain` has the recorded one"
+        ));
+    }
+    let (configuration, outcome) = bundle.translated();
+    Ok(OfflineTranslation {
+        configuration,
+        outcome,
+        sources: Sources::default(),
+    })
+}
+
+/// The document that is being assembled, and whether an error has been printed about its contents.
+#[derive(Default)]
+struct Output<'a> {
+    fields: Vec<(String, StreamedValue<'a>)>,
+    has_errors: bool,
+}
+
+impl<'a> Output<'a> {
+    fn add(&mut self, name: &str, value: StreamedValue<'a>) {
+        self.fields.push((name.to_owned(), value));
+    }
+
+    /// Prints an error, which makes the command fail.
+    fn error(&mut self, message: &str, printer: &mut Printer<'_>) {
+        printer.error(message, &[]);
+        self.has_errors = true;
+    }
+
+    fn print(self, format: DocumentFormat, printer: &mut Printer<'_>) -> CommandResult {
+        printer.streamed(format, StreamedValue::Object(self.fields))?;
+        Ok(if self.has_errors { Exit::Problem } else { Exit::Success })
     }
 }
 
@@ -73,7 +103,7 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
         from: _,
         to,
         only,
-        output,
+        output: format,
         build: _,
     } = args;
     let pipeline::PipelineOutput {
@@ -86,74 +116,93 @@ fn print_translation(args: &Translate, offline: &OfflineTranslation, printer: &m
         let what = "not fetched offline, so what depends on it fails closed";
         printer.warning(&format!("{url}: {what}; provide the response with --externals FILE"));
     }
+
     // Patch results are only reported if xDS output is requested.
-    let mut served = offline.outcome.xds_build_report();
-    served.patched.retain(|_| to.contains(&TranslateOutput::Xds));
-    let mut document = Vec::new();
+    let mut xds_report = offline.outcome.xds_build_report();
+    if !to.contains(&TranslateOutput::Xds) {
+        xds_report.patched.clear();
+    }
+
+    let mut output = Output::default();
     if to.contains(&TranslateOutput::Status) {
-        let statuses = each_object_status(resources, &offline.configuration.settings, translation, None, &served);
-        document.push((
-            "status".to_owned(),
+        let statuses = each_object_status(
+            resources,
+            &offline.configuration.settings,
+            translation,
+            None,
+            &xds_report,
+        );
+        output.add(
+            "status",
             StreamedValue::list(statuses.map(|status| StreamedValue::of(&status))),
-        ));
+        );
     }
     if to.contains(&TranslateOutput::Ir) {
-        document.extend(representation(translation).map_err(encoding_error)?);
+        output
+            .fields
+            .extend(representation(translation).map_err(encoding_error)?);
     }
-    let mut problems = false;
     if to.contains(&TranslateOutput::Xds) {
-        let mut tables = Vec::new();
-        for (key, snapshot) in snapshots {
-            tables.push((key.to_string(), envoy_resources(&snapshot.table, *only)));
-            problems |= !snapshot.problems.is_empty();
-            snapshot
-                .problems
-                .iter()
-                .for_each(|problem| printer.error(&format!("{key}: {problem}"), &[]));
-            warn_about_skipped_hooks(&format!("{key}: "), &snapshot.open, printer);
-            if let Some(pipeline::HeldBack { faults }) = &snapshot.held_back {
-                problems = true;
-                faults
-                    .iter()
-                    .for_each(|fault| printer.error(&format!("{key}: nothing can be served: {fault}"), &[]));
-            }
-        }
-        document.push(("xds".to_owned(), StreamedValue::Object(tables)));
+        add_snapshots(snapshots, *only, &mut output, printer);
     }
     if to.contains(&TranslateOutput::Infra) {
-        let (refused, fleets): (Vec<_>, Vec<_>) = translation
+        report_frozen_fleets(translation, &mut output, printer);
+        let fleets = translation
             .fleets
             .values()
-            .partition(|fleet| has_invalid_envoy_proxy(translation, fleet));
-        for context in translation
-            .fleets
-            .values()
-            .filter(|fleet| fleet.keeps_current_config())
-            .flat_map(|it| &it.gateways)
-        {
-            let Some(fault) = context.failed.as_ref().or(context.rejected.as_ref()) else {
+            .filter(|fleet| !has_invalid_envoy_proxy(translation, fleet))
+            .map(|fleet| (Some(&*fleet.ir_key), fleet.infra.as_ref()));
+        add_infra(fleets, &offline.configuration, &mut output, printer);
+    }
+
+    let exit = output.print(*format, printer)?;
+    Ok(offline.exit(exit))
+}
+
+/// Adds the Envoy resources of each fleet, and reports what is wrong with them.
+fn add_snapshots(
+    snapshots: &BTreeMap<Arc<str>, pipeline::Snapshot>,
+    only: XdsTypeFilter,
+    output: &mut Output<'_>,
+    printer: &mut Printer<'_>,
+) {
+    let mut tables = Vec::new();
+    for (key, snapshot) in snapshots {
+        tables.push((key.to_string(), envoy_resources(&snapshot.table, only)));
+
+        for problem in snapshot.problems.iter() {
+            output.error(&format!("{key}: {problem}"), printer);
+        }
+        warn_about_skipped_hooks(&format!("{key}: "), &snapshot.open, printer);
+        if let Some(pipeline::HeldBack { faults }) = &snapshot.held_back {
+            output.has_errors = true;
+            for fault in faults.iter() {
+                printer.error(&format!("{key}: nothing can be served: {fault}"), &[]);
+            }
+        }
+    }
+    output.add("xds", StreamedValue::Object(tables));
+}
+
+/// Reports the Gateways whose Kubernetes objects the agent would leave as they are. That is an error if they can't be
+/// rendered either.
+fn report_frozen_fleets(translation: &Translation, output: &mut Output<'_>, printer: &mut Printer<'_>) {
+    for fleet in translation.fleets.values().filter(|fleet| fleet.keeps_current_config()) {
+        for gateway in &fleet.gateways {
+            let Some(fault) = gateway.failed.as_ref().or(gateway.rejected.as_ref()) else {
                 continue;
             };
             let message = format!(
                 "{}: the agent creates or changes no objects for it: {fault}",
-                context.parent()
+                gateway.parent()
             );
-            if refused.iter().any(|fleet| fleet.ir_key == context.ir_key) {
-                printer.error(&message, &[]);
-                problems = true;
+            if has_invalid_envoy_proxy(translation, fleet) {
+                output.error(&message, printer);
             } else {
                 printer.warning(&message);
             }
         }
-        let fleets = fleets
-            .into_iter()
-            .map(|fleet| (Some(&fleet.ir_key), fleet.infra.as_ref()));
-        let (objects, rendered) = render_infra(fleets, &offline.configuration, printer);
-        document.push(("infra".to_owned(), StreamedValue::Value(objects)));
-        problems |= !rendered;
     }
-    printer.streamed(*output, StreamedValue::Object(document))?;
-    Ok(offline.exit(if problems { Exit::Problem } else { Exit::Success }))
 }
 
 /// Translates IR to Envoy resources or Kubernetes objects. The input is a bare IR, or the fleets of a document that
@@ -164,13 +213,10 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         from: _,
         to,
         only,
-        output,
+        output: format,
         build,
     } = args;
-    if to
-        .iter()
-        .any(|to| matches!(to, TranslateOutput::Status | TranslateOutput::Ir))
-    {
+    if to.contains(&TranslateOutput::Status) || to.contains(&TranslateOutput::Ir) {
         return Err(Failure::usage(
             "IR input can't be translated to status or IR: use --to xds or --to infra",
         ));
@@ -180,182 +226,122 @@ fn from_ir(args: &Translate, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         None => Configuration::default(),
     };
     let files = tree::manifests::read(files, build, reader)?;
-    let mut exit = Exit::Success;
-    let mut document = Vec::new();
+
+    let mut output = Output::default();
     if to.contains(&TranslateOutput::Xds) {
-        let fleets: BTreeMap<_, Arc<ir::xds::Xds>> = representations(&files, ["xdsIR", "xdsIr"])?;
-        let (tables, patched, served) = translate_to_xds(&fleets, &configuration, *only, printer);
-        document.push(("xds".to_owned(), tables));
-        if !patched.is_empty() {
-            document.push((
-                "status".to_owned(),
-                StreamedValue::of(&patched).map_err(encoding_error)?,
-            ));
-        }
-        exit = if served { exit } else { Exit::Problem };
+        let fleets = read_saved_ir(&files, ["xdsIR", "xdsIr"])?;
+        add_xds_from_ir(&fleets, &configuration, *only, &mut output, printer)?;
     }
     if to.contains(&TranslateOutput::Infra) {
-        let fleets: BTreeMap<_, ir::infra::Infra> = representations(&files, ["infraIR", "infraIr"])?;
-        let fleets = fleets.iter().map(|(key, ir)| (key.as_ref(), ir));
-        let (objects, rendered) = render_infra(fleets, &configuration, printer);
-        document.push(("infra".to_owned(), StreamedValue::Value(objects)));
-        exit = if rendered { exit } else { Exit::Problem };
+        let fleets: IrByFleet<ir::infra::Infra> = read_saved_ir(&files, ["infraIR", "infraIr"])?;
+        let fleets = fleets.iter().map(|(key, ir)| (key.as_deref(), ir));
+        add_infra(fleets, &configuration, &mut output, printer);
     }
-    printer.streamed(*output, StreamedValue::Object(document))?;
-    Ok(exit)
+    output.print(*format, printer)
 }
 
 /// Warns about the extension server hooks that the resources lack, since no server is called here.
-fn warn_about_skipped_hooks(place: &str, open: &[Arc<HookRequest>], printer: &mut Printer<'_>) {
-    for HookRequest {
-        server,
-        hook,
-        about,
-        request: _,
-    } in open.iter().map(AsRef::as_ref)
-    {
+fn warn_about_skipped_hooks(prefix: &str, hooks: &[Arc<HookRequest>], printer: &mut Printer<'_>) {
+    for request in hooks {
+        let HookRequest {
+            server,
+            hook,
+            about,
+            request: _,
+        } = request.as_ref();
         let hook = hook.as_str();
         printer.warning(&format!(
-            "{place}{about} is shown without the changes of extension server {server} ({hook})"
+            "{prefix}{about} is shown without the changes of extension server {server} ({hook})"
         ));
     }
 }
 
-/// The Envoy resources of fleets, the statuses of policies that patch them, and whether all can be served.
-fn translate_to_xds(
-    fleets: &BTreeMap<Option<Arc<str>>, Arc<ir::xds::Xds>>,
-    configuration: &Configuration,
-    only: XdsTypeFilter,
-    printer: &mut Printer<'_>,
-) -> (StreamedValue<'static>, Vec<ObjectStatus>, bool) {
-    let options = xds::XdsBuildOptions::from(&configuration.settings);
-    let mut served = true;
-    let mut tables = Vec::new();
-    let mut statuses = Vec::new();
-    for (key, ir) in fleets {
-        let place = key.as_ref().map(|key| format!("{key}: ")).unwrap_or_default();
-        let draft = xds::translate(ir, &options, &mut xds::XdsBuildCache::default());
-        match draft.map(|draft| draft.finish(&options, &HookResponses::new(), &mut xds::ValidationCache::default())) {
-            Ok(xds::TranslatedXds {
-                table,
-                problems,
-                patched,
-                heard,
-            }) => {
-                warn_about_skipped_hooks(&place, &heard.open, printer);
-                let policies = ir.envoy_patch_policies.iter().map(|policy| &policy.status);
-                let applied = policies.filter(|policy| !policy.is_refused()).zip(&patched);
-                statuses.extend(applied.map(|(policy, patched)| patched_status(policy, patched)));
-                for problem in &problems {
-                    served = false;
-                    printer.error(&format!("{place}{problem}"), &[]);
-                }
-                tables.push((
-                    key.as_deref().unwrap_or_default().to_owned(),
-                    envoy_resources(&table, only),
-                ));
-            }
-            Err(faults) => {
-                served = false;
-                faults
-                    .iter()
-                    .for_each(|fault| printer.error(&format!("{place}{fault}"), &[]));
-            }
-        }
-    }
-    let bare = fleets.keys().all(Option::is_none);
-    let tables = tables
-        .pop_if(|_| bare)
-        .map_or(StreamedValue::Object(tables), |(_, one)| one);
-    (tables, statuses, served)
+/// The start of a message about the fleet `key`. A bare IR has none.
+fn message_prefix(key: Option<&str>) -> String {
+    key.map(|key| format!("{key}: ")).unwrap_or_default()
 }
 
-/// The Kubernetes objects of fleets in the order they are applied, and whether every fleet could be rendered.
-fn render_infra<'a>(
-    fleets: impl Iterator<Item = (Option<&'a Arc<str>>, &'a ir::infra::Infra)>,
+/// Adds the Envoy resources of `fleets` and the statuses of the policies that patch them, and reports what is wrong.
+fn add_xds_from_ir(
+    fleets: &IrByFleet<Arc<ir::xds::Xds>>,
     configuration: &Configuration,
+    only: XdsTypeFilter,
+    output: &mut Output<'_>,
     printer: &mut Printer<'_>,
-) -> (Value, bool) {
+) -> Result<(), Failure> {
+    let options = xds::XdsBuildOptions::from(&configuration.settings);
+    let mut tables = Vec::new();
+    let mut patch_statuses = Vec::new();
+    for (key, ir) in fleets {
+        let prefix = message_prefix(key.as_deref());
+        let draft = match xds::translate(ir, &options, &mut xds::XdsBuildCache::default()) {
+            Ok(draft) => draft,
+            Err(faults) => {
+                output.has_errors = true;
+                for fault in faults.iter() {
+                    printer.error(&format!("{prefix}{fault}"), &[]);
+                }
+                continue;
+            }
+        };
+        let xds::TranslatedXds {
+            table,
+            problems,
+            patched,
+            heard,
+        } = draft.finish(&options, &HookResponses::new(), &mut xds::ValidationCache::default());
+
+        warn_about_skipped_hooks(&prefix, &heard.open, printer);
+        for problem in &problems {
+            output.error(&format!("{prefix}{problem}"), printer);
+        }
+
+        // `patched` has one result for each policy that isn't refused, in the same order.
+        let policies = ir.envoy_patch_policies.iter().map(|policy| &policy.status);
+        for (policy, result) in policies.filter(|policy| !policy.is_refused()).zip(&patched) {
+            patch_statuses.push(patched_status(policy, result));
+        }
+        tables.push((
+            key.as_deref().unwrap_or_default().to_owned(),
+            envoy_resources(&table, only),
+        ));
+    }
+
+    // The resources of a bare IR are printed without a fleet's key around them.
+    let is_bare = fleets.keys().all(Option::is_none);
+    if is_bare && let Some((_, resources)) = tables.pop() {
+        output.add("xds", resources);
+    } else {
+        output.add("xds", StreamedValue::Object(tables));
+    }
+    if !patch_statuses.is_empty() {
+        output.add("status", StreamedValue::of(&patch_statuses).map_err(encoding_error)?);
+    }
+    Ok(())
+}
+
+/// Adds the Kubernetes objects of `fleets` in the order they are applied, and reports those that can't be rendered.
+fn add_infra<'f>(
+    fleets: impl Iterator<Item = (Option<&'f str>, &'f ir::infra::Infra)>,
+    configuration: &Configuration,
+    output: &mut Output<'_>,
+    printer: &mut Printer<'_>,
+) {
     let settings = configuration.infra();
-    let mut all = true;
     let mut objects = Vec::new();
     for (key, ir) in fleets {
         match render(ir, &settings) {
             Ok(rendered) => objects.extend(rendered.into_iter().map(|object| object.content)),
             Err(faults) => {
-                all = false;
-                let place = key.map(|key| format!("{key}: ")).unwrap_or_default();
-                faults
-                    .iter()
-                    .for_each(|fault| printer.error(&format!("{place}{fault}"), &[]));
-            }
-        }
-    }
-    (Value::Array(objects), all)
-}
-
-/// IRs by IR key, if they have one.
-type Representations<T> = BTreeMap<Option<Arc<str>>, T>;
-
-/// The IRs in files: those under one of the fields `names`, or else the document itself.
-fn representations<T: DeserializeOwned + Default>(
-    files: &[SourceFile],
-    names: [&str; 2],
-) -> Result<Representations<T>, Failure> {
-    let mut found = BTreeMap::new();
-    for file in files {
-        found.extend(representations_in(file, names)?);
-    }
-    Ok(found)
-}
-
-/// An IR, and its IR key if it has one.
-type KeyedIr<T> = (Option<Arc<str>>, T);
-
-fn representations_in<T: DeserializeOwned + Default>(
-    file: &SourceFile,
-    names: [&str; 2],
-) -> Result<Vec<KeyedIr<T>>, Failure> {
-    let SourceFile { name, path: _, text } = file;
-    let bad = |place: &str, error: &dyn std::fmt::Display| {
-        Failure::new(
-            Exit::BadInput,
-            format!("{name}{place}: not a valid intermediate representation: {error}"),
-        )
-    };
-    let mut found = Vec::new();
-    let documents = gateway_shared::yaml::documents(text);
-    for document in documents.map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))? {
-        let document = Value::deserialize(document).map_err(|error| {
-            let place = error
-                .location()
-                .map(|location| format!(":{}", location.line()))
-                .unwrap_or_default();
-            bad(&place, &error)
-        })?;
-        match (names.iter().find_map(|name| document.get(name)), &document) {
-            (Some(Value::Object(fleets)), _) => {
-                for (key, ir) in fleets {
-                    let key = Some(Arc::from(key.as_str()));
-                    found.push((key, read(ir).map_err(|error| bad("", &error))?));
+                output.has_errors = true;
+                let prefix = message_prefix(key);
+                for fault in faults.iter() {
+                    printer.error(&format!("{prefix}{fault}"), &[]);
                 }
             }
-            (None, Value::Object(_)) => {
-                found.push((None, read(&document).map_err(|error| bad("", &error))?));
-            }
-            // An empty IR is written as an empty document, or as null.
-            (None, Value::Null) => found.push((None, T::default())),
-            _ => {
-                let [field, _] = names;
-                let wanted = format!("expected a mapping with the IR itself, or with fleets under {field}");
-                return Err(bad(":1", &wanted));
-            }
         }
     }
-    if found.is_empty() {
-        return Err(bad(":1", &"the file is empty"));
-    }
-    Ok(found)
+    output.add("infra", StreamedValue::Value(Value::Array(objects)));
 }
 
 /// Whether the fleet isn't rendered because the EnvoyProxy of a Gateway or of its class is invalid.

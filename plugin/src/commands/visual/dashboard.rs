@@ -32,21 +32,18 @@ pub fn run(args: &Dashboard, printer: &mut Printer<'_>) -> CommandResult {
 
 /// Opens the user's browser. Returns whether it could be started.
 fn browse(address: &str) -> bool {
-    let (program, before) = match std::env::consts::OS {
+    let has_display = std::env::var_os("DISPLAY").is_some() || std::env::var_os("WAYLAND_DISPLAY").is_some();
+    let (program, first_argument) = match std::env::consts::OS {
         "macos" => ("open", None),
         "windows" => ("rundll32", Some("url.dll,FileProtocolHandler")),
+        _ if has_display => ("xdg-open", None),
         // Without a display, a text browser would take over the terminal.
-        _ if ["DISPLAY", "WAYLAND_DISPLAY"]
-            .iter()
-            .all(|name| std::env::var_os(name).is_none()) =>
-        {
-            return false;
-        }
-        _ => ("xdg-open", None),
+        _ => return false,
     };
+
     let mut command = Command::new(program);
     command
-        .args(before)
+        .args(first_argument)
         .arg(address)
         .stdin(Stdio::null())
         .stdout(Stdio::null())

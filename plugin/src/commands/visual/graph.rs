@@ -9,15 +9,18 @@ use gateway_shared::reports::status::ObjectState;
 use crate::args::output::DocumentFormat;
 use crate::args::visual::graph::{Graph, GraphFormat};
 use crate::client::{QueryClient, local, report_gaps};
-use crate::commands::status::{api_targets, filter, missing, not_found_message};
+use crate::commands::status::{api_targets, filter, filter_for_cluster, missing_objects, not_found_message};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::render::graph::{dot, mermaid, tree};
 use crate::render::printer::Printer;
-use crate::tree::translation::TreeInput;
+use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// How many objects per tier are shown individually without `--all`, so that the picture fits on a page.
 const MAX_NODES_PER_TIER: u32 = 30;
+
+/// The limit that shows every object.
+const NO_LIMIT: u32 = 0;
 
 /// Draws the requested objects, with their neighbours.
 ///
@@ -35,87 +38,88 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     } = args;
     let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
     let filter = filter(object, scope, client.as_ref())?;
-    let limit = if *all || matches!(output, GraphFormat::Json | GraphFormat::Yaml | GraphFormat::Name) {
-        0
-    } else {
+    let is_drawing = !matches!(output, GraphFormat::Json | GraphFormat::Yaml | GraphFormat::Name);
+    let limit = if is_drawing && !*all {
         MAX_NODES_PER_TIER
+    } else {
+        NO_LIMIT
     };
-    let Some(client) = client else {
-        let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
-        let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
-        return input.for_each(
-            &tree,
-            *output == GraphFormat::Tree,
-            |_| true,
-            printer,
-            |cluster, printer| {
-                let filter = filter
-                    .clone()
-                    .resolve_extension_kinds(&cluster.outcome.config.extension_kinds())
-                    .map_err(Failure::usage)?;
-                show(
-                    &local::graph(&cluster.context(), &filter, limit),
-                    &filter,
-                    false,
-                    *output,
-                    printer,
-                )
-            },
-        );
-    };
-    let targets = api_targets(&filter);
-    let namespace = filter.namespace.clone();
-    let selector = scope.selector.clone();
-    show(
-        &client.graph(GraphRequest {
-            targets,
-            namespace,
+
+    if let Some(client) = client {
+        let drawn = client.graph(GraphRequest {
+            targets: api_targets(&filter),
+            namespace: filter.namespace.clone(),
             limit,
-            selector,
-        })?,
-        &filter,
-        true,
-        *output,
-        printer,
-    )
+            selector: scope.selector.clone(),
+        })?;
+        return show(&drawn, &filter, true, *output, printer);
+    }
+
+    let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+    let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
+    let is_text = *output == GraphFormat::Tree;
+    let every_cluster = |_: &TranslatedCluster| true;
+    input.run_per_cluster(&tree, is_text, every_cluster, printer, |cluster, printer| {
+        let filter = filter_for_cluster(&filter, cluster)?;
+        let drawn = local::graph(&cluster.context(), &filter, limit);
+        show(&drawn, &filter, false, *output, printer)
+    })
 }
 
 /// Prints `drawn`, and says on stderr what it lacks.
 fn show(drawn: &Drawn, filter: &Filter, live: bool, output: GraphFormat, printer: &mut Printer<'_>) -> CommandResult {
-    let at_least = report_gaps(drawn.source.as_ref(), printer);
-    let is_partial = drawn.source.is_some() && !drawn.hidden.is_empty();
+    let exit_for_gaps = report_gaps(drawn.source.as_ref(), printer);
     for what in &drawn.hidden {
         printer.note(&format!("not shown: {what}"));
     }
-    if drawn.nodes.is_empty() && !is_partial {
-        let place = filter
-            .namespace
-            .as_ref()
-            .map(|namespace| format!(" in namespace {namespace}"));
-        printer.note(&format!("nothing found{}", place.unwrap_or_default()));
+    if drawn.nodes.is_empty() && !is_partly_read(drawn) {
+        match &filter.namespace {
+            Some(namespace) => printer.note(&format!("nothing found in namespace {namespace}")),
+            None => printer.note("nothing found"),
+        }
     }
+
     print(drawn, output, printer)?;
-    let missing = missing(filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
-    missing
-        .iter()
-        .for_each(|missing| printer.note(&not_found_message(missing, is_partial)));
-    let absent = match (missing.is_empty(), drawn.hidden.is_empty()) {
-        (true, _) => Exit::Success,
-        (false, true) => Exit::Problem,
-        (false, false) => Exit::Undetermined,
+
+    let exit_for_missing = report_missing_objects(drawn, filter, printer);
+    Ok(exit_for_nodes(drawn, live).and(exit_for_missing).and(exit_for_gaps))
+}
+
+/// Whether `drawn` was made without an agent, and without objects that the user may not read.
+fn is_partly_read(drawn: &Drawn) -> bool {
+    drawn.source.is_some() && !drawn.hidden.is_empty()
+}
+
+/// Names on stderr the objects of `filter` that `drawn` lacks, and returns the exit code for that.
+fn report_missing_objects(drawn: &Drawn, filter: &Filter, printer: &mut Printer<'_>) -> Exit {
+    let missing = missing_objects(filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
+    for what in &missing {
+        printer.note(&not_found_message(what, is_partly_read(drawn)));
+    }
+
+    if missing.is_empty() {
+        Exit::Success
+    } else if drawn.hidden.is_empty() {
+        Exit::Problem
+    } else {
+        Exit::Undetermined
+    }
+}
+
+/// The worst exit code of the nodes' states.
+fn exit_for_nodes(drawn: &Drawn, live: bool) -> Exit {
+    // Objects that an agent hides from the user, such as a GatewayClass they may not read, don't affect the exit code.
+    // Without an agent they do, because the states of the objects below them are then unconfirmed.
+    let agent_hides_objects = drawn.source.is_none() && !drawn.hidden.is_empty();
+    let is_hidden = |node: &Node| {
+        agent_hides_objects && node.state == ObjectState::Unknown && node.layer == Some(LayerName::Attachment)
     };
-    // Objects that are hidden from the user, such as a GatewayClass they may not read, don't affect the exit code.
-    // Without an agent they do, because nothing else vouches for the objects below them.
-    let is_unread = |node: &&Node| {
-        !drawn.hidden.is_empty()
-            && !is_partial
-            && node.state == ObjectState::Unknown
-            && node.layer == Some(LayerName::Attachment)
-    };
-    let readable = drawn.nodes.iter().filter(|node| !is_unread(node));
-    Ok(readable
-        .map(|node| Exit::of(node.state, live))
-        .fold(absent.and(at_least), Exit::and))
+
+    let mut exit = Exit::Success;
+    for node in drawn.nodes.iter().filter(|node| !is_hidden(node)) {
+        exit = exit.and(Exit::for_state(node.state, live));
+    }
+    exit
 }
 
 fn print(drawn: &Drawn, output: GraphFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {

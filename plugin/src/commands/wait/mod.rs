@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::reports::report::{Finding, LayerName, Report, Severity};
+use kube::api::ApiResource;
 use serde::Deserialize as _;
 use serde_yaml::Value;
 
@@ -39,44 +40,8 @@ const TRANSLATION_DELAY: Duration = Duration::from_millis(250);
 /// # Errors
 /// When an argument is invalid, an object doesn't exist, or the agent doesn't respond.
 pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let Wait {
-        object,
-        namespace,
-        filename,
-        goal,
-        timeout,
-        fail_on,
-        agent,
-        output,
-    } = args;
-    let client = QueryClient::new(agent)?;
-    let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
-    let questions = if filename.is_empty() {
-        questions(targets(object).map_err(Failure::usage)?, namespace, false)?
-    } else {
-        objects_in_files(&reader.all(filename)?, namespace)?
-    };
-    let target = |question: ExplainQuery| {
-        let is_incidental = !filename.is_empty() && matches!(question.kind, ExplainKind::Used(_));
-        WaitTarget {
-            question,
-            generation: None,
-            is_incidental,
-        }
-    };
-    let mut targets: Vec<WaitTarget> = questions.into_iter().map(target).collect();
-    match client.location() {
-        _ if targets.is_empty() => {}
-        AgentLocation::Cluster { .. } => {
-            targets = cluster::block_on(with_current_generations(&agent.connection, targets, printer))?
-        }
-        AgentLocation::Bundle(name) => {
-            return Err(Failure::usage(format!(
-                "{name} is a support bundle, so there is nothing to wait for"
-            )));
-        }
-        AgentLocation::Address(_) | AgentLocation::Local => {}
-    }
+    let client = QueryClient::new(&args.agent)?;
+    let targets = find_targets(args, &client, reader, printer)?;
     if targets.is_empty() {
         printer.note("the files contain no Gateway, Route or policy: there is nothing to wait for");
         return Ok(Exit::Success);
@@ -84,71 +49,170 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     let query = WaitQuery {
         agent: client.agent()?,
         targets: &targets,
-        goal: *goal,
-        fail_on: *fail_on,
+        goal: args.goal,
+        fail_on: args.fail_on,
     };
+
     let started = Instant::now();
-    let mut wrong_since: Option<Instant> = None;
-    let mut latest = query.poll(true)?;
-    if latest.freshness == Freshness::Unchecked {
-        std::thread::sleep(TRANSLATION_DELAY);
-        latest = query.poll(true)?;
-    }
-    let mut running = StepProgress::start(goal_name(*goal));
-    let mut before = Vec::new();
-    loop {
-        let PollResult { reports, progress, .. } = &latest;
-        if latest.is_done() {
-            let after = started.elapsed().as_secs_f32();
-            let warnings = warnings(&targets, reports, *goal);
-            let mark = if warnings.is_empty() { Mark::Yes } else { Mark::Warning };
-            running.end(
-                mark,
-                &format!("{0} of {0}, after {after:.1} s", progress.len()),
-                printer,
-            );
-            warnings.iter().for_each(|warning| printer.warning(warning));
-            // For the table formats, the lines above are enough.
-            if !matches!(output, Format::Table | Format::Wide) {
-                print(reports, *output, printer)?;
+    let mut latest = query.first_poll()?;
+    let mut step = StepProgress::start(goal_name(args.goal));
+    let ending = poll_until_end(&query, &mut latest, started, args.timeout, &mut step, printer);
+
+    match ending {
+        Ending::Reached => {
+            report_success(&query, &latest, started.elapsed(), step, printer);
+            // For the table formats, the lines on stderr are enough.
+            if !matches!(args.output, Format::Table | Format::Wide) {
+                print(&latest.reports, args.output, printer)?;
             }
-            return Ok(Exit::Success);
+            Ok(Exit::Success)
         }
-        let wrong = progress.contains(&WaitProgress::Failed);
-        wrong_since = if wrong {
-            wrong_since.or_else(|| Some(Instant::now()))
+        Ending::Failed => {
+            step.end(Mark::No, "failed: fix the problems below", printer);
+            explain_unfinished(args, &client, latest, printer)?;
+            Ok(Exit::Problem)
+        }
+        Ending::TimedOut => {
+            step.end(Mark::No, &timeout_message(args.timeout, &latest.freshness), printer);
+            explain_unfinished(args, &client, latest, printer)?;
+            Ok(Exit::TimedOut)
+        }
+    }
+}
+
+/// The objects that the arguments or the files name. In a cluster, each has its current generation.
+fn find_targets(
+    args: &Wait,
+    client: &QueryClient<'_>,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<Vec<WaitTarget>, Failure> {
+    let namespace = args
+        .namespace
+        .namespace
+        .as_deref()
+        .unwrap_or_else(|| client.namespace());
+    let is_from_files = !args.filename.is_empty();
+    let questions = if is_from_files {
+        objects_in_files(&reader.read_all(&args.filename)?, namespace)?
+    } else {
+        questions(targets(&args.object).map_err(Failure::usage)?, namespace, false)?
+    };
+
+    let mut targets = Vec::new();
+    for question in questions {
+        targets.push(WaitTarget {
+            is_incidental: is_from_files && matches!(question.kind, ExplainKind::Used(_)),
+            question,
+            generation: None,
+        });
+    }
+    if targets.is_empty() {
+        return Ok(targets);
+    }
+
+    match client.location() {
+        AgentLocation::Cluster { .. } => {
+            cluster::block_on(with_current_generations(&args.agent.connection, targets, printer))
+        }
+        AgentLocation::Bundle(name) => Err(Failure::usage(format!(
+            "{name} is a support bundle, so there is nothing to wait for"
+        ))),
+        AgentLocation::Address(_) | AgentLocation::Local => Ok(targets),
+    }
+}
+
+/// Why the wait is over.
+enum Ending {
+    /// Every target has reached the goal.
+    Reached,
+    /// An error has lasted for [`ERROR_GRACE_PERIOD`].
+    Failed,
+    TimedOut,
+}
+
+/// Updates `latest` and shows its progress in `step` until the wait is over. A `timeout` of zero means none.
+fn poll_until_end(
+    query: &WaitQuery<'_>,
+    latest: &mut PollResult,
+    started: Instant,
+    timeout: Duration,
+    step: &mut StepProgress,
+    printer: &mut Printer<'_>,
+) -> Ending {
+    let mut failing_since: Option<Instant> = None;
+    let mut shown_progress = Vec::new();
+    loop {
+        if latest.is_done() {
+            return Ending::Reached;
+        }
+
+        if latest.has_failure() {
+            let since = *failing_since.get_or_insert_with(Instant::now);
+            if since.elapsed() >= ERROR_GRACE_PERIOD {
+                return Ending::Failed;
+            }
         } else {
-            None
-        };
-        let given_up = wrong_since.is_some_and(|since| since.elapsed() >= ERROR_GRACE_PERIOD);
-        let late = !timeout.is_zero() && started.elapsed() >= *timeout;
-        if *progress != before && !given_up {
-            running.update(&progress_line(progress, reports), printer);
-            before.clone_from(progress);
+            failing_since = None;
         }
-        if given_up || late {
-            let how = match &latest.freshness {
-                _ if given_up => "failed: fix the problems below".to_owned(),
-                Freshness::Behind(why) => format!("timed out after {timeout:?}: {why}"),
-                Freshness::Current | Freshness::Unchecked => format!("timed out after {timeout:?}"),
-            };
-            running.end(Mark::No, &how, printer);
-            let missing = progress
-                .iter()
-                .zip(reports)
-                .filter(|(standing, _)| **standing != WaitProgress::Reached);
-            let mut missing: Vec<Report> = missing.map(|(_, report)| report.clone()).collect();
-            client.add_pod_causes(&agent.connection, &mut missing);
-            print(&missing, *output, printer)?;
-            return Ok(if given_up { Exit::Problem } else { Exit::TimedOut });
+
+        if latest.progress != shown_progress {
+            step.update(&progress_line(&latest.progress, &latest.reports), printer);
+            shown_progress.clone_from(&latest.progress);
         }
+        if !timeout.is_zero() && started.elapsed() >= timeout {
+            return Ending::TimedOut;
+        }
+
         std::thread::sleep(POLL_INTERVAL);
         // An agent that is being replaced responds again shortly.
-        match query.poll_again(&latest) {
-            Ok(answer) => latest = answer,
-            Err(failure) => running.update(&failure.to_string(), printer),
+        match query.poll_again(latest) {
+            Ok(result) => *latest = result,
+            Err(failure) => step.update(&failure.to_string(), printer),
         }
     }
+}
+
+/// Ends `step` with the time that the wait took, and prints the warnings of the targets.
+fn report_success(
+    query: &WaitQuery<'_>,
+    result: &PollResult,
+    elapsed: Duration,
+    step: StepProgress,
+    printer: &mut Printer<'_>,
+) {
+    let warnings = warnings(query.targets, &result.reports, query.goal);
+    let mark = if warnings.is_empty() { Mark::Yes } else { Mark::Warning };
+    let count = result.progress.len();
+    let seconds = elapsed.as_secs_f32();
+    step.end(mark, &format!("{count} of {count}, after {seconds:.1} s"), printer);
+    for warning in &warnings {
+        printer.warning(warning);
+    }
+}
+
+fn timeout_message(timeout: Duration, freshness: &Freshness) -> String {
+    match freshness {
+        Freshness::Behind(why) => format!("timed out after {timeout:?}: {why}"),
+        Freshness::Current | Freshness::Unchecked => format!("timed out after {timeout:?}"),
+    }
+}
+
+/// Prints the reports of the targets that haven't reached the goal.
+fn explain_unfinished(
+    args: &Wait,
+    client: &QueryClient<'_>,
+    result: PollResult,
+    printer: &mut Printer<'_>,
+) -> Result<(), Failure> {
+    let mut unfinished = Vec::new();
+    for (progress, report) in result.progress.iter().zip(result.reports) {
+        if *progress != WaitProgress::Reached {
+            unfinished.push(report);
+        }
+    }
+    client.add_pod_causes(&args.agent.connection, &mut unfinished);
+    print(&unfinished, args.output, printer)
 }
 
 /// The query that is repeated.
@@ -168,7 +232,11 @@ struct PollResult {
 
 impl PollResult {
     fn is_done(&self) -> bool {
-        self.progress.iter().all(|standing| *standing == WaitProgress::Reached)
+        self.progress.iter().all(|progress| *progress == WaitProgress::Reached)
+    }
+
+    fn has_failure(&self) -> bool {
+        self.progress.contains(&WaitProgress::Failed)
     }
 }
 
@@ -176,15 +244,29 @@ impl WaitQuery<'_> {
     fn poll(&self, check_freshness: bool) -> Result<PollResult, Failure> {
         let questions: Vec<ExplainQuery> = self.targets.iter().map(|target| target.question.clone()).collect();
         let (reports, freshness) = self.agent.reports(&questions, check_freshness)?;
-        let standing = |(report, target)| match &freshness {
-            Freshness::Behind(why) => WaitProgress::Pending(LayerName::Attachment, why.clone()),
-            Freshness::Current | Freshness::Unchecked => progress_of(report, target, self.goal, self.fail_on),
-        };
+
+        let mut progress = Vec::new();
+        for (report, target) in reports.iter().zip(self.targets) {
+            progress.push(match &freshness {
+                Freshness::Behind(why) => WaitProgress::Pending(LayerName::Attachment, why.clone()),
+                Freshness::Current | Freshness::Unchecked => progress_of(report, target, self.goal, self.fail_on),
+            });
+        }
         Ok(PollResult {
-            progress: reports.iter().zip(self.targets).map(standing).collect(),
             reports,
+            progress,
             freshness,
         })
+    }
+
+    /// The first answer. An agent that can't check its freshness is asked again after [`TRANSLATION_DELAY`].
+    fn first_poll(&self) -> Result<PollResult, Failure> {
+        let answer = self.poll(true)?;
+        if answer.freshness != Freshness::Unchecked {
+            return Ok(answer);
+        }
+        std::thread::sleep(TRANSLATION_DELAY);
+        self.poll(true)
     }
 
     /// The answer after `last`. The freshness check reads every object, so it is skipped while the wait continues for
@@ -192,7 +274,7 @@ impl WaitQuery<'_> {
     fn poll_again(&self, last: &PollResult) -> Result<PollResult, Failure> {
         let was_behind = matches!(last.freshness, Freshness::Behind(_));
         let answer = self.poll(was_behind)?;
-        let may_end = answer.is_done() || answer.progress.contains(&WaitProgress::Failed);
+        let may_end = answer.is_done() || answer.has_failure();
         if may_end && !was_behind {
             self.poll(true)
         } else {
@@ -203,22 +285,19 @@ impl WaitQuery<'_> {
 
 /// The warnings of the layers that were waited for, each once.
 fn warnings(targets: &[WaitTarget], reports: &[Report], goal: Goal) -> Vec<String> {
-    let layers = targets
-        .iter()
-        .zip(reports)
-        .flat_map(|(target, report)| target.layers(report, goal));
     let mut seen = BTreeSet::new();
-    let findings = layers
-        .flat_map(|layer| &layer.findings)
-        .filter(|finding| finding.severity == Severity::Warning);
-    let findings = findings.filter(|finding| seen.insert((&finding.code, &finding.cause)));
-    findings
-        .map(
-            |Finding {
-                 object, cause, code, ..
-             }| format!("{object}: {cause} ({code})"),
-        )
-        .collect()
+    let mut warnings = Vec::new();
+    for (target, report) in targets.iter().zip(reports) {
+        for finding in target.layers(report, goal).iter().flat_map(|layer| &layer.findings) {
+            let Finding {
+                object, cause, code, ..
+            } = finding;
+            if finding.severity == Severity::Warning && seen.insert((code, cause)) {
+                warnings.push(format!("{object}: {cause} ({code})"));
+            }
+        }
+    }
+    warnings
 }
 
 /// The word for an object that has reached `goal`.
@@ -233,58 +312,80 @@ const fn goal_name(goal: Goal) -> &'static str {
 
 /// `2 of 3; HTTPRoute shop/checkout: delivery: …`.
 fn progress_line(progress: &[WaitProgress], reports: &[Report]) -> String {
-    let there = progress
+    let reached = progress
         .iter()
-        .filter(|standing| **standing == WaitProgress::Reached)
+        .filter(|progress| **progress == WaitProgress::Reached)
         .count();
-    let waiting = progress
+    let first_obstacle = progress
         .iter()
         .zip(reports)
-        .find_map(|(standing, report)| match standing {
-            WaitProgress::Reached => None,
-            WaitProgress::Pending(layer, why) => Some(format!("{}: {}: {why}", report.object, layer.label())),
-            WaitProgress::Failed => {
-                let problems = report.layers.iter().flat_map(|layer| &layer.findings);
-                let worst = || {
-                    problems
-                        .min_by_key(|finding| finding.severity)
-                        .map(|finding| &finding.cause)
-                };
-                let why = report.first_broken().map(|layer| &layer.summary).or_else(worst)?;
-                Some(format!("{}: {why}", report.object))
+        .find_map(|(progress, report)| describe_obstacle(progress, report));
+    format!(
+        "{reached} of {}; {}",
+        progress.len(),
+        first_obstacle.unwrap_or_default()
+    )
+}
+
+/// What keeps the object of `report` from the goal, if anything.
+fn describe_obstacle(progress: &WaitProgress, report: &Report) -> Option<String> {
+    let object = &report.object;
+    match progress {
+        WaitProgress::Reached => None,
+        WaitProgress::Pending(layer, why) => Some(format!("{object}: {}: {why}", layer.label())),
+        WaitProgress::Failed => {
+            if let Some(layer) = report.first_broken() {
+                return Some(format!("{object}: {}", layer.summary));
             }
-        });
-    format!("{there} of {}; {}", progress.len(), waiting.unwrap_or_default())
+            let findings = report.layers.iter().flat_map(|layer| &layer.findings);
+            let worst = findings.min_by_key(|finding| finding.severity)?;
+            Some(format!("{object}: {}", worst.cause))
+        }
+    }
 }
 
 /// The objects in these files that can be waited for. Only their identity is read: the cluster has the rest.
-fn objects_in_files(files: &[SourceFile], default: &str) -> Result<Vec<ExplainQuery>, Failure> {
+fn objects_in_files(files: &[SourceFile], default_namespace: &str) -> Result<Vec<ExplainQuery>, Failure> {
     let mut questions = Vec::new();
-    for SourceFile { name, text, path: _ } in files {
-        let documents = gateway_shared::yaml::documents(text);
-        for document in documents.map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))? {
-            let document = Value::deserialize(document)
-                .map_err(|error| Failure::new(Exit::BadInput, format!("{name}: {error}")))?;
-            let items = document.get("items").and_then(Value::as_sequence).cloned();
-            for object in items.unwrap_or_else(|| vec![document]) {
-                let text = |value: Option<&Value>| value.and_then(Value::as_str).map(str::to_owned);
-                let metadata = object.get("metadata");
-                let of = |field: &str| text(metadata.and_then(|metadata| metadata.get(field)));
-                let group = text(object.get("apiVersion")).unwrap_or_default();
-                let kind = text(object.get("kind")).and_then(|kind| ExplainKind::parse(&kind));
-                let kind = kind.filter(|kind| group.split_once('/').unwrap_or_default().0 == kind.group());
-                if let (Some(kind), Some(name)) = (kind, of("name")) {
-                    let namespace = of("namespace").unwrap_or_else(|| default.to_owned());
-                    questions.push(ExplainQuery {
-                        kind,
-                        key: kind.key(&namespace, &name),
-                        all: false,
-                    });
-                }
-            }
+    for file in files {
+        for manifest in manifests_in(file)? {
+            questions.extend(question_for_manifest(&manifest, default_namespace));
         }
     }
     Ok(questions)
+}
+
+/// The documents of `file`, with each List replaced by its items.
+fn manifests_in(file: &SourceFile) -> Result<Vec<Value>, Failure> {
+    let invalid = |error: &dyn std::fmt::Display| Failure::new(Exit::BadInput, format!("{}: {error}", file.name));
+    let mut manifests = Vec::new();
+    for document in gateway_shared::yaml::documents(&file.text).map_err(|error| invalid(&error))? {
+        let document = Value::deserialize(document).map_err(|error| invalid(&error))?;
+        match document.get("items").and_then(Value::as_sequence) {
+            Some(items) => manifests.extend_from_slice(items),
+            None => manifests.push(document),
+        }
+    }
+    Ok(manifests)
+}
+
+/// The question about the object of `manifest`. `None` if it has no name, or a kind that the agent doesn't report on.
+fn question_for_manifest(manifest: &Value, default_namespace: &str) -> Option<ExplainQuery> {
+    let kind = ExplainKind::parse(manifest.get("kind")?.as_str()?)?;
+    let api_version = manifest.get("apiVersion").and_then(Value::as_str).unwrap_or_default();
+    let (group, _version) = api_version.split_once('/').unwrap_or(("", api_version));
+    if group != kind.group() {
+        return None;
+    }
+
+    let metadata = manifest.get("metadata")?;
+    let name = metadata.get("name")?.as_str()?;
+    let namespace = metadata.get("namespace").and_then(Value::as_str);
+    Some(ExplainQuery {
+        kind,
+        key: kind.key(namespace.unwrap_or(default_namespace), name),
+        all: false,
+    })
 }
 
 /// The `targets` with the generation that each has now, without the incidental ones that can't be read.
@@ -294,32 +395,36 @@ async fn with_current_generations(
     printer: &mut Printer<'_>,
 ) -> Result<Vec<WaitTarget>, Failure> {
     let cluster = Cluster::connect(connection).await?;
-    let mut found = Vec::with_capacity(targets.len());
-    let mut resources = HashMap::new();
+    let mut discovered = HashMap::new();
+    let mut readable = Vec::with_capacity(targets.len());
     for target in targets {
-        let ExplainQuery { kind, key, all: _ } = &target.question;
-        let read = async {
-            let resource = match resources.entry(*kind) {
-                Entry::Occupied(known) => known.into_mut(),
-                Entry::Vacant(unknown) => unknown.insert(cluster.resource(*kind).await?),
-            };
-            let objects = cluster.objects(resource, &key.namespace);
-            cluster
-                .request(&format!("get {} {key}", kind.plural()), objects.get_metadata(&key.name))
-                .await
-        };
-        match read.await {
-            Ok(object) => found.push(WaitTarget {
-                generation: object.metadata.generation,
-                ..target
-            }),
+        match read_generation(&cluster, &target.question, &mut discovered).await {
+            Ok(generation) => readable.push(WaitTarget { generation, ..target }),
             Err(failure) if target.is_incidental => {
+                let ExplainQuery { kind, key, all: _ } = &target.question;
                 printer.warning(&format!("not waiting for {} {key}: {failure}", kind.kind()));
             }
             Err(failure) => return Err(failure),
         }
     }
-    Ok(found)
+    Ok(readable)
+}
+
+/// The generation of the object of `question`, if its kind has one. `discovered` caches the API of each kind.
+async fn read_generation(
+    cluster: &Cluster,
+    question: &ExplainQuery,
+    discovered: &mut HashMap<ExplainKind, ApiResource>,
+) -> Result<Option<i64>, Failure> {
+    let ExplainQuery { kind, key, all: _ } = question;
+    let resource = match discovered.entry(*kind) {
+        Entry::Occupied(known) => known.into_mut(),
+        Entry::Vacant(unknown) => unknown.insert(cluster.resource(*kind).await?),
+    };
+    let api = cluster.objects(resource, &key.namespace);
+    let what = format!("get {} {key}", kind.plural());
+    let object = cluster.request(&what, api.get_metadata(&key.name)).await?;
+    Ok(object.metadata.generation)
 }
 
 #[cfg(test)]
@@ -356,7 +461,7 @@ mod tests {
         let found = objects_in_files(&[file], "shop").unwrap();
         let keys: Vec<String> = found
             .iter()
-            .map(|it| format!("{} {}", it.kind.kind(), it.key))
+            .map(|question| format!("{} {}", question.kind.kind(), question.key))
             .collect();
         assert_eq!(keys, ["Service shop/a", "HTTPRoute shop/b", "Gateway infra/c"]);
     }

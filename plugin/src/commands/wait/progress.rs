@@ -30,12 +30,13 @@ impl WaitTarget {
             Goal::Serving if self.is_incidental => LayerName::Delivery,
             Goal::Serving => LayerName::Warming,
         };
-        report
-            .layers
-            .split(|layer| layer.name > last)
-            .next()
-            .unwrap_or_default()
+        layers_before(&report.layers, |layer| layer.name > last)
     }
+}
+
+/// The layers before the first one that `is_end`.
+fn layers_before(layers: &[Layer], is_end: impl Fn(&Layer) -> bool) -> &[Layer] {
+    layers.split(is_end).next().unwrap_or_default()
 }
 
 /// The progress of one object.
@@ -53,8 +54,8 @@ pub(super) enum WaitProgress {
 impl PartialEq for WaitProgress {
     fn eq(&self, other: &Self) -> bool {
         match (self, other) {
-            (Self::Pending(here, why), Self::Pending(there, so)) => {
-                here == there && without_ages(why) == without_ages(so)
+            (Self::Pending(layer, why), Self::Pending(other_layer, other_why)) => {
+                layer == other_layer && without_ages(why) == without_ages(other_why)
             }
             (Self::Reached, Self::Reached) | (Self::Failed, Self::Failed) => true,
             _ => false,
@@ -65,63 +66,83 @@ impl PartialEq for WaitProgress {
 /// Derives the progress of `target` from its `report`.
 pub(super) fn progress_of(report: &Report, target: &WaitTarget, goal: Goal, fail_on: FailOn) -> WaitProgress {
     let layers = target.layers(report, goal);
-    let find = |definition: FindingType| {
-        let mut all = layers
-            .iter()
-            .flat_map(|layer| layer.findings.iter().map(move |finding| (layer, finding)));
-        all.find(|(_, finding)| finding.code == definition.code())
-    };
+
     // The agent may not watch its namespace.
-    if target.is_incidental && find(findings::NO_SUCH_OBJECT).is_some() {
+    if target.is_incidental && layer_with_finding(layers, findings::NO_SUCH_OBJECT).is_some() {
         return WaitProgress::Reached;
     }
-    if let (Some(wanted), seen) = (target.generation, report.object.generation)
-        && seen.is_none_or(|seen| seen < wanted)
+    if let Some(wanted) = target.generation
+        && report.object.generation.is_none_or(|seen| seen < wanted)
     {
-        return WaitProgress::Pending(
-            LayerName::Attachment,
-            format!("the agent hasn't seen generation {wanted} yet"),
-        );
+        let why = format!("the agent hasn't seen generation {wanted} yet");
+        return WaitProgress::Pending(LayerName::Attachment, why);
     }
-    let pending = |layer: &Layer| WaitProgress::Pending(layer.name, layer.reason().to_owned());
+    // No proxy will get a policy that has no target.
+    if layer_with_finding(layers, findings::ATTACHED_TO_NOTHING).is_some() {
+        return WaitProgress::Failed;
+    }
+
     match state_of(layers, true) {
-        // No proxy will get a policy that has no target.
-        _ if find(findings::ATTACHED_TO_NOTHING).is_some() => WaitProgress::Failed,
-        (ObjectState::Broken | ObjectState::Foreign, Some(layer)) => {
-            // What follows an unknown layer may be about the configuration from before the change.
-            let before = layers.split(|it| it.name == layer.name).next().unwrap_or_default();
-            match state_of(before, true) {
-                (ObjectState::Unknown, Some(unknown))
-                    if unknown.name == LayerName::Delivery && !errors_are_transient(layer) =>
-                {
-                    pending(unknown)
-                }
-                _ if errors_are_transient(layer) => pending(layer),
-                _ => WaitProgress::Failed,
-            }
-        }
+        (ObjectState::Broken | ObjectState::Foreign, Some(broken)) => progress_when_broken(layers, broken),
         // A backend that no rule sends requests to has nothing to deliver.
         (ObjectState::Unknown, Some(layer)) if target.is_incidental && layer.name == LayerName::Snapshot => {
             WaitProgress::Reached
         }
-        (ObjectState::Unknown, Some(layer)) => pending(layer),
-        (ObjectState::Warning, _) => match find(findings::REJECTED).or_else(|| find(findings::FILE_BROKEN)) {
-            // The previous configuration serves, until the agent has quarantined what the proxies reject.
-            Some((layer, _)) if layer.name == LayerName::Delivery => pending(layer),
-            // The last edit of something that it uses is ignored.
-            Some(_) => WaitProgress::Failed,
-            None if fail_on == FailOn::Warning => without_warnings(layers),
-            None => WaitProgress::Reached,
-        },
+        (ObjectState::Unknown, Some(layer)) => pending_in(layer),
+        (ObjectState::Warning, _) => progress_with_warnings(layers, fail_on),
         _ => WaitProgress::Reached,
+    }
+}
+
+/// The first of `layers` that has a finding of the type `definition`.
+fn layer_with_finding(layers: &[Layer], definition: FindingType) -> Option<&Layer> {
+    layers
+        .iter()
+        .find(|layer| layer.findings.iter().any(|finding| finding.code == definition.code()))
+}
+
+fn pending_in(layer: &Layer) -> WaitProgress {
+    WaitProgress::Pending(layer.name, layer.reason().to_owned())
+}
+
+/// The progress of an object whose first broken layer is `broken`.
+fn progress_when_broken(layers: &[Layer], broken: &Layer) -> WaitProgress {
+    if errors_are_transient(broken) {
+        return pending_in(broken);
+    }
+
+    // While the delivery is unknown, the error may be about the configuration from before the change.
+    let earlier_layers = layers_before(layers, |layer| layer.name == broken.name);
+    match state_of(earlier_layers, true) {
+        (ObjectState::Unknown, Some(unknown)) if unknown.name == LayerName::Delivery => pending_in(unknown),
+        _ => WaitProgress::Failed,
+    }
+}
+
+/// The progress of an object that has warnings and no error.
+fn progress_with_warnings(layers: &[Layer], fail_on: FailOn) -> WaitProgress {
+    let with_unserved_change =
+        layer_with_finding(layers, findings::REJECTED).or_else(|| layer_with_finding(layers, findings::FILE_BROKEN));
+    match with_unserved_change {
+        // The previous configuration serves, until the agent has quarantined what the proxies reject.
+        Some(layer) if layer.name == LayerName::Delivery => pending_in(layer),
+        // The last edit of something that it uses is ignored.
+        Some(_) => WaitProgress::Failed,
+        None if fail_on == FailOn::Warning => without_warnings(layers),
+        None => WaitProgress::Reached,
     }
 }
 
 /// The progress of an object that has to be free of warnings.
 fn without_warnings(layers: &[Layer]) -> WaitProgress {
     let mut progress = WaitProgress::Reached;
+    // In reverse, so that the earliest layer with a warning is the one that is reported.
     for layer in layers.iter().rev() {
-        for Finding { code, cause, .. } in layer.findings.iter().filter(|it| it.severity == Severity::Warning) {
+        let warnings = layer
+            .findings
+            .iter()
+            .filter(|finding| finding.severity == Severity::Warning);
+        for Finding { code, cause, .. } in warnings {
             if !findings::is_transient(code) && *code != findings::STATUS_STALE.code() {
                 return WaitProgress::Failed;
             }
@@ -176,11 +197,11 @@ pub(super) mod tests {
         report(
             1,
             LayerName::ALL
-                .map(|it| {
-                    if it == name {
+                .map(|layer| {
+                    if layer == name {
                         special.clone()
                     } else {
-                        Layer::yes(it, "")
+                        Layer::yes(layer, "")
                     }
                 })
                 .into(),
@@ -238,7 +259,8 @@ pub(super) mod tests {
     fn warning_blocks_wait_only_if_change_is_unserved_or_with_fail_on_warning() {
         let of = |name, definition| {
             let report = report_with_finding(name, definition, Severity::Warning);
-            [FailOn::Error, FailOn::Warning].map(|it| progress_of(&report, &target("gateway", None), Goal::Serving, it))
+            [FailOn::Error, FailOn::Warning]
+                .map(|fail_on| progress_of(&report, &target("gateway", None), Goal::Serving, fail_on))
         };
         let pending = |name| WaitProgress::Pending(name, "so it is".to_owned());
         let traffic = LayerName::Warming;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_shared::trace::report::{LiveResult, RouteCandidate, Trace};
+use gateway_shared::trace::report::{LiveResult, Trace};
 use gateway_shared::trace::request::Request;
 use serde::{Deserialize, Serialize};
 
@@ -57,11 +57,8 @@ impl TraceCase {
             .iter()
             .map(|(name, value)| format!("{name}: {value}"))
             .collect();
-        let (method, url) = self
-            .request
-            .trim()
-            .split_once(' ')
-            .unwrap_or(("GET", self.request.trim()));
+        let request = self.request.trim();
+        let (method, url) = request.split_once(' ').unwrap_or(("GET", request));
         Ok(Request::parse(method, url.trim(), &headers, None)?.from(self.from))
     }
 
@@ -85,65 +82,114 @@ impl Expectation {
             backend,
             location,
         } = self;
-        let mut wrong = Vec::new();
+        let mut differences = Vec::new();
         if !self.is_set() {
-            wrong.extend((!trace.succeeds()).then(|| trace.answer.text.clone()));
+            if !trace.succeeds() {
+                differences.push(trace.answer.text.clone());
+            }
+            return differences;
         }
-        if let Some(status) = *status {
-            let otherwise = if trace.succeeds() { 200 } else { 0 };
-            let predicted = (trace.answer.status.unwrap_or(otherwise), trace.answer.text.clone());
-            let observed_status = |observed: &LiveResult| match &observed.response {
-                Some(response) => (response.status, format!("{} from {}", response.status, observed.proxy)),
-                None if observed.connection.is_some() => (200, format!("a connection through {}", observed.proxy)),
-                None => (0, format!("no response from {}", observed.proxy)),
-            };
-            // Observed responses take precedence over the prediction.
-            let answers = if trace.live.is_empty() {
-                vec![predicted]
-            } else {
-                trace.live.iter().map(observed_status).collect()
-            };
-            let others = answers
-                .into_iter()
-                .filter(|(got, text)| *got != status || text.is_empty());
-            wrong.extend(others.map(|(_, text)| format!("expected status {status}, got {text}")));
+
+        if let Some(status) = status {
+            differences.extend(status_differences(*status, trace));
         }
-        if self.is_set() {
-            wrong.extend(trace.live.iter().filter_map(|observed| observed.problem.clone()));
+        differences.extend(trace.live.iter().filter_map(|observed| observed.problem.clone()));
+        if let Some(route) = route {
+            differences.extend(route_difference(route, trace));
         }
-        let object = |route: &RouteCandidate| {
-            route
-                .object
-                .as_ref()
-                .map_or_else(|| "another Route".to_owned(), |it| it.key())
-        };
-        let taken = trace.winner().map(object);
-        if route.is_some() && *route != taken {
-            let taken = taken.unwrap_or_else(|| "none".to_owned());
-            wrong.push(format!(
-                "expected Route {}, got {taken}",
-                route.as_deref().unwrap_or_default()
-            ));
+        if let Some(backend) = backend {
+            differences.extend(backend_difference(backend, trace));
         }
-        let leads_to = |name: &String| trace.backends.iter().any(|it| includes_backend(&it.name, name));
-        if let Some(backend) = backend.as_ref().filter(|name| !leads_to(name)) {
-            let all: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
-            let all = if all.is_empty() {
-                "none".to_owned()
-            } else {
-                all.join(" and ")
-            };
-            wrong.push(format!("expected backend {backend}, got {all}"));
+        if let Some(location) = location {
+            differences.extend(location_difference(location, trace));
         }
-        if location.is_some() && *location != trace.answer.location {
-            let found = trace.answer.location.as_deref().unwrap_or("no redirect");
-            wrong.push(format!(
-                "expected a redirect to {}, got {found}",
-                location.as_deref().unwrap_or_default()
-            ));
-        }
-        wrong
+        differences
     }
+}
+
+/// A status that a request gets.
+struct ActualStatus {
+    /// 0 if there is no response.
+    code: u32,
+    description: String,
+}
+
+impl ActualStatus {
+    fn predicted(trace: &Trace) -> Self {
+        let code = match trace.answer.status {
+            Some(code) => code,
+            None if trace.succeeds() => 200,
+            None => 0,
+        };
+        Self {
+            code,
+            description: trace.answer.text.clone(),
+        }
+    }
+
+    fn observed(result: &LiveResult) -> Self {
+        let proxy = &result.proxy;
+        let (code, description) = match &result.response {
+            Some(response) => (response.status, format!("{} from {proxy}", response.status)),
+            None if result.connection.is_some() => (200, format!("a connection through {proxy}")),
+            None => (0, format!("no response from {proxy}")),
+        };
+        Self { code, description }
+    }
+}
+
+/// A sentence for each response that doesn't have the `expected` status.
+fn status_differences(expected: u32, trace: &Trace) -> Vec<String> {
+    // Observed responses take precedence over the prediction.
+    let statuses = if trace.live.is_empty() {
+        vec![ActualStatus::predicted(trace)]
+    } else {
+        trace.live.iter().map(ActualStatus::observed).collect()
+    };
+
+    let mut differences = Vec::new();
+    for ActualStatus { code, description } in statuses {
+        if code != expected || description.is_empty() {
+            differences.push(format!("expected status {expected}, got {description}"));
+        }
+    }
+    differences
+}
+
+fn route_difference(expected: &str, trace: &Trace) -> Option<String> {
+    let Some(winner) = trace.winner() else {
+        return Some(format!("expected Route {expected}, got none"));
+    };
+    let actual = match &winner.object {
+        Some(route) => route.key(),
+        None => "another Route".to_owned(),
+    };
+    if actual == expected {
+        return None;
+    }
+    Some(format!("expected Route {expected}, got {actual}"))
+}
+
+fn backend_difference(expected: &str, trace: &Trace) -> Option<String> {
+    let names: Vec<&str> = trace.backends.iter().map(|backend| backend.name.as_str()).collect();
+    if names.iter().any(|name| includes_backend(name, expected)) {
+        return None;
+    }
+    let actual = if names.is_empty() {
+        "none".to_owned()
+    } else {
+        names.join(" and ")
+    };
+    Some(format!("expected backend {expected}, got {actual}"))
+}
+
+fn location_difference(expected: &str, trace: &Trace) -> Option<String> {
+    let actual = trace.answer.location.as_deref();
+    if actual == Some(expected) {
+        return None;
+    }
+    let actual = actual.unwrap_or("no redirect");
+    Some(format!("expected a redirect to {expected}, got {actual}"))
 }
 
 /// Whether `backend`, like `Service shop/cart:80` (or a list of such), includes `wanted`, like `shop/cart`.

@@ -2,13 +2,14 @@
 
 use std::time::Duration;
 
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::trace::journey::{Journey, Propagation, Step};
 
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::NamespaceFlag;
 use crate::args::source::AgentFlags;
-use crate::client::QueryClient;
+use crate::client::{QueryClient, RunningAgent};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::installation::waiting::progress::StepProgress;
 use crate::render::journey::{change_timeline, journey as as_text};
@@ -34,34 +35,63 @@ pub(super) fn run(
     let client = QueryClient::new(agent)?;
     let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let key = kind.key(namespace, name);
-    let mut journey = client.agent()?.journey(kind, &key)?;
+    let agent = client.agent()?;
+
+    let mut journey = agent.journey(kind, &key)?;
     if follow {
-        let before = Baseline::new(&journey);
-        let mut running = StepProgress::start(&format!("{} {key}", kind.kind()));
-        loop {
-            match journey.changes.first().filter(|change| before.is_older_than(change)) {
-                Some(change) if change.arrived || change.rejected => break,
-                Some(change) => running.update(&pending_step(change), printer),
-                None => running.update("waiting for its next change", printer),
-            }
-            journey = loop {
-                std::thread::sleep(POLL_INTERVAL);
-                // An agent that is being replaced responds again shortly, with an empty change history.
-                match client.agent()?.journey(kind, &key) {
-                    Ok(newer) => break newer,
-                    Err(failure) => running.update(&failure.to_string(), printer),
-                }
-            };
-        }
-        match journey.changes.first().filter(|change| change.rejected) {
-            Some(change) => running.end(Mark::No, &pending_step(change), printer),
-            None => running.end(Mark::Yes, "arrived", printer),
-        }
-        journey.changes.truncate(1);
+        journey = follow_next_change(agent, kind, &key, journey, printer);
     }
+
     print(&journey, follow, format, printer)?;
     let arrived = journey.changes.first().is_none_or(|change| change.arrived);
     Ok(if arrived { Exit::Success } else { Exit::Problem })
+}
+
+/// Waits until a change after those in `journey` has arrived or is rejected. The result has only that change.
+fn follow_next_change(
+    agent: &RunningAgent<'_>,
+    kind: ExplainKind,
+    key: &ObjectKey,
+    mut journey: Journey,
+    printer: &mut Printer<'_>,
+) -> Journey {
+    let baseline = Baseline::new(&journey);
+    let mut progress = StepProgress::start(&format!("{} {key}", kind.kind()));
+    loop {
+        match journey.changes.first().filter(|change| baseline.is_older_than(change)) {
+            Some(change) if change.rejected => {
+                progress.end(Mark::No, &pending_step(change), printer);
+                break;
+            }
+            Some(change) if change.arrived => {
+                progress.end(Mark::Yes, "arrived", printer);
+                break;
+            }
+            Some(change) => progress.update(&pending_step(change), printer),
+            None => progress.update("waiting for its next change", printer),
+        }
+        journey = poll_until_answered(agent, kind, key, &mut progress, printer);
+    }
+    journey.changes.truncate(1);
+    journey
+}
+
+/// The object's changes after a pause. An agent that is being replaced responds again shortly, so a failure is only
+/// shown in `progress`.
+fn poll_until_answered(
+    agent: &RunningAgent<'_>,
+    kind: ExplainKind,
+    key: &ObjectKey,
+    progress: &mut StepProgress,
+    printer: &mut Printer<'_>,
+) -> Journey {
+    loop {
+        std::thread::sleep(POLL_INTERVAL);
+        match agent.journey(kind, key) {
+            Ok(journey) => return journey,
+            Err(failure) => progress.update(&failure.to_string(), printer),
+        }
+    }
 }
 
 /// The state of an object when the wait for its next change began.
@@ -74,11 +104,17 @@ struct Baseline {
 
 impl Baseline {
     fn new(journey: &Journey) -> Self {
-        let last = journey.changes.first();
-        Self {
-            generation: last.map_or(journey.object.generation, |change| change.generation),
-            removal: last.is_some_and(|change| change.removal),
-            seen: last.and_then(seen).unwrap_or(journey.since),
+        match journey.changes.first() {
+            Some(last) => Self {
+                generation: last.generation,
+                removal: last.removal,
+                seen: seen(last).unwrap_or(journey.since),
+            },
+            None => Self {
+                generation: journey.object.generation,
+                removal: false,
+                seen: journey.since,
+            },
         }
     }
 

@@ -1,0 +1,416 @@
+//! `trace`: which Route matches a request, and what responds to it.
+
+mod cases;
+mod object_changes;
+
+use std::path::Path;
+
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::proto::v1::ClientTls;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::trace::report::{LiveResult, Rating, Trace as Report};
+use gateway_shared::trace::request::Request;
+
+use self::cases::{Expectation, TraceCase, TraceCaseResult};
+use crate::args::output::{DocumentFormat, Format};
+use crate::args::trace::{ClientConnection, Trace};
+use crate::client::{QueryClient, local, report_gaps};
+use crate::exit::{CommandResult, Exit, Failure};
+use crate::input::Reader;
+use crate::render::junit::junit;
+use crate::render::printer::Printer;
+use crate::render::trace::{case as case_as_text, trace as as_text};
+use crate::tree::translation::{TranslatedCluster, TreeInput};
+
+/// Where traces come from.
+enum TraceSource<'a> {
+    Files(&'a TranslatedCluster),
+    Agent(QueryClient<'a>),
+}
+
+/// What is traced.
+enum Requests {
+    /// The request on the command line.
+    Single(Box<Request>),
+    /// The requests of `--cases`.
+    Cases(Vec<TraceCase>),
+}
+
+/// The requests, and how they are sent.
+struct TraceQuery {
+    requests: Requests,
+    /// The Gateway that `--gateway` names.
+    gateway: Option<ObjectKey>,
+    tls: ClientTls,
+}
+
+/// Traces one request, each request in a file, or the changes of an object.
+///
+/// # Errors
+/// When an argument is invalid, files can't be read, or the agent doesn't respond.
+pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
+    if let [word] = args.request.as_slice()
+        && let Some((kind, name)) = parse_object(word)
+    {
+        return trace_object(args, kind, name, printer);
+    }
+    if args.follow {
+        return Err(Failure::usage(
+            "--follow needs an object: trace httproute/NAME --follow",
+        ));
+    }
+
+    let query = TraceQuery::from_args(args, reader)?;
+    let namespace = args.namespace.namespace.as_deref();
+    match QueryClient::or_cluster_unless_files(&args.files, &args.agent, namespace, printer)? {
+        Some(client) => query.run(args, &TraceSource::Agent(client), printer),
+        None => trace_in_files(args, &query, reader, printer),
+    }
+}
+
+/// Traces the changes of an object.
+fn trace_object(args: &Trace, kind: ExplainKind, name: &str, printer: &mut Printer<'_>) -> CommandResult {
+    if name.is_empty() {
+        let kind = kind.kind().to_lowercase();
+        return Err(Failure::usage(format!("missing name for {kind}: use TYPE/NAME")));
+    }
+    if !args.files.is_empty() {
+        return Err(Failure::usage(
+            "tracing an object's changes needs a running agent: remove -f",
+        ));
+    }
+    if args.live {
+        return Err(Failure::usage("--live needs a URL, not an object"));
+    }
+    object_changes::run(
+        kind,
+        name,
+        &args.namespace,
+        args.follow,
+        &args.agent,
+        args.output,
+        printer,
+    )
+}
+
+/// Runs `query` in each relevant cluster of the files.
+fn trace_in_files(
+    args: &Trace,
+    query: &TraceQuery,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let namespace = args.namespace.namespace.as_deref();
+    let mut input = TreeInput::new(&args.files, &args.tree, namespace, reader, printer)?;
+    input.assumes_fetches = true;
+    let tree = input.read(reader)?.select(args.agent.connection.cluster.as_deref())?;
+
+    let is_text = matches!(args.output, Format::Table | Format::Wide) && args.junit.is_none();
+    let is_relevant = |cluster: &TranslatedCluster| query.concerns(cluster);
+    input.run_per_cluster(&tree, is_text, is_relevant, printer, |cluster, printer| {
+        query.run(args, &TraceSource::Files(cluster), printer)
+    })
+}
+
+impl TraceQuery {
+    /// Parses the arguments, and reads the files that they name.
+    fn from_args(args: &Trace, reader: &mut Reader<'_>) -> Result<Self, Failure> {
+        let gateway = args.gateway.as_deref().map(parse_gateway).transpose()?;
+        let requests = match &args.cases {
+            Some(path) => Requests::Cases(read_cases(path, reader)?),
+            None => Requests::Single(Box::new(request_from_args(args)?)),
+        };
+        Ok(Self {
+            requests,
+            gateway,
+            tls: client_tls(&args.connection, reader)?,
+        })
+    }
+
+    /// Whether the result in `cluster` is worth showing, if the files have several clusters.
+    fn concerns(&self, cluster: &TranslatedCluster) -> bool {
+        let Requests::Single(request) = &self.requests else {
+            return true;
+        };
+        let traced = TraceSource::Files(cluster).trace(request, self.gateway.as_ref());
+        traced.is_ok_and(|report| report.winner().is_some())
+    }
+
+    fn run(&self, args: &Trace, source: &TraceSource<'_>, printer: &mut Printer<'_>) -> CommandResult {
+        let gateway = self.gateway.as_ref();
+        match &self.requests {
+            Requests::Single(request) => trace_request(args, source, request, gateway, self.tls.clone(), printer),
+            Requests::Cases(cases) => trace_cases(args, source, cases, gateway, printer),
+        }
+    }
+}
+
+fn read_cases(path: &Path, reader: &mut Reader<'_>) -> Result<Vec<TraceCase>, Failure> {
+    let file = reader.file(path)?;
+    gateway_shared::yaml::file::<Vec<TraceCase>>(&file.text)
+        .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))
+}
+
+/// Traces the requests of `--cases`.
+fn trace_cases(
+    args: &Trace,
+    source: &TraceSource<'_>,
+    cases: &[TraceCase],
+    gateway: Option<&ObjectKey>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let results = run_cases(cases, source, gateway, args.output, printer)?;
+    if let Some(path) = &args.junit {
+        write_junit_report(path, &results)?;
+    }
+
+    // A case whose trace is uncertain neither passes nor fails.
+    let mut exit = Exit::Success;
+    for result in &results {
+        let doubts = describe_doubts(&result.trace);
+        if !doubts.is_empty() {
+            printer.warning(&format!("{}: {doubts}", result.name));
+            exit = exit.and(Exit::Undetermined);
+        } else if !result.differences.is_empty() {
+            exit = exit.and(Exit::Problem);
+        }
+    }
+    Ok(exit)
+}
+
+fn write_junit_report(path: &Path, results: &[TraceCaseResult]) -> Result<(), Failure> {
+    let test_cases = results
+        .iter()
+        .map(|result| (result.name.as_str(), result.differences.as_slice()));
+    std::fs::write(path, junit("routes", test_cases))
+        .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display())))
+}
+
+/// Why `trace` may differ from what the proxies do. Empty if there is no reason.
+fn describe_doubts(trace: &Report) -> String {
+    let mut doubts = trace.redacted.clone();
+    doubts.extend(trace.unknown.clone());
+    if let Some(source) = &trace.source {
+        doubts.extend_from_slice(&source.unknown);
+    }
+    doubts.join("; ")
+}
+
+/// The request that the arguments describe.
+fn request_from_args(args: &Trace) -> Result<Request, Failure> {
+    let Trace {
+        request,
+        headers,
+        server_name,
+        client,
+        connection,
+        ..
+    } = args;
+    let (method, url) = match request.as_slice() {
+        [method, url] => (method.as_str(), url.as_str()),
+        [url] => ("GET", url.as_str()),
+        _ => return Err(Failure::usage("no request given: pass a URL")),
+    };
+    let mut request = Request::parse(method, url, headers, server_name.as_deref()).map_err(Failure::usage)?;
+    request.from = client.or(connection.haproxy_clientip);
+    request.proxy_header = connection.haproxy_protocol || connection.haproxy_clientip.is_some();
+    request.client_certificate = connection.cert.is_some();
+    if !request.secure && (connection.cert.is_some() || connection.cacert.is_some()) {
+        return Err(Failure::usage(
+            "--cert and --cacert need a URL with TLS, such as https://",
+        ));
+    }
+    Ok(request)
+}
+
+/// Traces one request, and sends it with `--live`.
+fn trace_request(
+    args: &Trace,
+    source: &TraceSource<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+    tls: ClientTls,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let mut report = match source {
+        TraceSource::Agent(client) if args.live => client.agent()?.send(request, gateway, tls, args.all_proxies)?,
+        _ => source.trace(request, gateway)?,
+    };
+    if let TraceSource::Agent(client) = source {
+        client.add_pod_causes_to_trace(&args.agent.connection, &mut report);
+    }
+    print(&report, args.output, args.all, printer)?;
+
+    if args.connection.cacert.is_some() {
+        require_verified_certificates(&report)?;
+    }
+    if source.has_unchecked_routes() && report.winner().is_none() && !report.succeeds() {
+        printer.warning(
+            "a Route that wasn't checked may match this request; to render charts, pass --download or --chart-dir DIR",
+        );
+        return Ok(Exit::Undetermined);
+    }
+    if report_gaps(report.source.as_ref(), printer) != Exit::Success || is_undetermined(&report) {
+        return Ok(Exit::Undetermined);
+    }
+    Ok(check_expectation(args, &report, printer))
+}
+
+/// Fails if the agent got a response without reporting on the certificate chain, as one that ignores `--cacert` does.
+fn require_verified_certificates(report: &Report) -> Result<(), Failure> {
+    let is_unverified = |observed: &LiveResult| observed.response.is_some() && observed.chain.is_none();
+    if report.live.iter().any(is_unverified) {
+        let failure = Failure::new(Exit::Undetermined, "the agent didn't verify the certificate");
+        return Err(failure.hint("upgrade the agent"));
+    }
+    Ok(())
+}
+
+/// Compares `report` with `--expect` and `--expect-route`. Without them, the request has to succeed as predicted.
+fn check_expectation(args: &Trace, report: &Report, printer: &mut Printer<'_>) -> Exit {
+    let expected = Expectation {
+        status: args.expect,
+        route: args.expect_route.clone(),
+        ..Expectation::default()
+    };
+    let passes = if expected.is_set() {
+        let differences = expected.differences(report);
+        for difference in &differences {
+            printer.error(difference, &[]);
+        }
+        differences.is_empty()
+    } else {
+        report.succeeds() && report.live.iter().all(LiveResult::is_as_predicted)
+    };
+    if passes { Exit::Success } else { Exit::Problem }
+}
+
+/// Whether the trace shows neither a success nor a failure.
+fn is_undetermined(report: &Report) -> bool {
+    if report.unsent.is_some() || !report.redacted.is_empty() {
+        return true;
+    }
+    let was_observed = |rating| {
+        report
+            .live
+            .iter()
+            .any(|observed| observed.rating(&report.request) == rating)
+    };
+    let has_unknown_part = report.unknown.is_some() || was_observed(Rating::Unknown);
+    let has_failure = !report.succeeds() || was_observed(Rating::Failure);
+    has_unknown_part && !has_failure
+}
+
+/// Reads the files that the TLS flags name.
+fn client_tls(flags: &ClientConnection, reader: &mut Reader<'_>) -> Result<ClientTls, Failure> {
+    let certificate = read_pem(flags.cert.as_deref(), reader)?.unwrap_or_default();
+    // Without --key, the key is in the certificate's file.
+    let key = read_pem(flags.key.as_deref(), reader)?.unwrap_or_else(|| certificate.clone());
+    Ok(ClientTls {
+        certificate,
+        key,
+        ca: read_pem(flags.cacert.as_deref(), reader)?.unwrap_or_default(),
+        insecure: flags.insecure,
+    })
+}
+
+/// The contents of the PEM file `path`, if there is one.
+fn read_pem(path: Option<&Path>, reader: &mut Reader<'_>) -> Result<Option<Vec<u8>>, Failure> {
+    let Some(path) = path else {
+        return Ok(None);
+    };
+    let file = reader.file(path)?;
+    if !file.text.contains("-----BEGIN ") {
+        let message = format!("{}: the file isn't in PEM format", file.name);
+        return Err(Failure::new(Exit::BadInput, message));
+    }
+    Ok(Some(file.text.into_bytes()))
+}
+
+/// Parses `TYPE/NAME`. No host is named like a type, so it can't be a URL.
+fn parse_object(word: &str) -> Option<(ExplainKind, &str)> {
+    let (kind, name) = word.split_once('/')?;
+    if name.contains('/') {
+        return None;
+    }
+    Some((ExplainKind::parse(kind)?, name))
+}
+
+/// Parses `namespace/name`.
+fn parse_gateway(text: &str) -> Result<ObjectKey, Failure> {
+    let (namespace, name) = text
+        .split_once('/')
+        .ok_or_else(|| Failure::usage(format!("`{text}` is not a valid Gateway: use NAMESPACE/NAME")))?;
+    Ok(ObjectKey::new(namespace, name))
+}
+
+impl TraceSource<'_> {
+    /// Whether the files may have Routes that couldn't be read, such as those of a remote chart.
+    fn has_unchecked_routes(&self) -> bool {
+        match self {
+            Self::Files(translated) => translated.cluster.sources.unknowns.routes.is_some(),
+            Self::Agent(_) => false,
+        }
+    }
+
+    fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Report, Failure> {
+        match self {
+            Self::Agent(live) => live.trace(request, gateway),
+            Self::Files(cluster) => local::trace(&cluster.context(), request, gateway),
+        }
+    }
+}
+
+/// Traces every case, and prints its name and any mismatches.
+fn run_cases(
+    cases: &[TraceCase],
+    source: &TraceSource<'_>,
+    gateway: Option<&ObjectKey>,
+    format: Format,
+    printer: &mut Printer<'_>,
+) -> Result<Vec<TraceCaseResult>, Failure> {
+    let style = printer.style;
+    let mut results = Vec::new();
+    for case in cases {
+        let request = case
+            .request()
+            .map_err(|why| Failure::new(Exit::BadInput, format!("{}: {why}", case.title())))?;
+        let trace = source.trace(&request, gateway)?;
+        let differences = case.expect.differences(&trace);
+        match format {
+            Format::Table | Format::Wide => printer.data(&case_as_text(case.title(), &trace, &differences, &style))?,
+            Format::Name => printer.data(&route_name_line(&trace))?,
+            // The results are printed below, as one document.
+            Format::Json | Format::Yaml => {}
+        }
+        results.push(TraceCaseResult {
+            name: case.title().to_owned(),
+            differences,
+            trace,
+        });
+    }
+    match format {
+        Format::Json => printer.document(DocumentFormat::Json, &results)?,
+        Format::Yaml => printer.document(DocumentFormat::Yaml, &results)?,
+        Format::Table | Format::Wide | Format::Name => {}
+    }
+    Ok(results)
+}
+
+/// The name of the matching Route, as a line. Empty if no Route matches.
+fn route_name_line(report: &Report) -> String {
+    match report.winner().and_then(|winner| winner.object.as_ref()) {
+        Some(route) => format_line!("{}/{}", route.kind.to_lowercase(), route.name),
+        None => String::new(),
+    }
+}
+
+fn print(report: &Report, format: Format, all: bool, printer: &mut Printer<'_>) -> Result<(), Failure> {
+    let style = printer.style;
+    match format {
+        Format::Table | Format::Wide => printer.data(&as_text(report, &style, all || format == Format::Wide)),
+        Format::Json => printer.document(DocumentFormat::Json, report),
+        Format::Yaml => printer.document(DocumentFormat::Yaml, report),
+        Format::Name => printer.data(&route_name_line(report)),
+    }
+}
