@@ -138,7 +138,7 @@ fn build_client(mut config: Config, plugin: Option<ExecConfig>) -> Result<Client
 
 /// The `Authorization` header with the current token of a credential plugin.
 fn authorization_header(plugin: &ExecConfig) -> Option<HeaderValue> {
-    let token = credentials::current(plugin).ok()?.token?;
+    let token = credentials::token(plugin)?;
     // The API server couldn't accept a token that isn't valid in a header either.
     let mut header = HeaderValue::from_str(&format!("Bearer {token}")).ok()?;
     header.set_sensitive(true);

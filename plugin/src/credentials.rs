@@ -31,8 +31,8 @@ struct CachedCredentials {
 /// The `status` of an ExecCredential.
 #[derive(Clone, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(crate) struct Credentials {
-    pub(crate) token: Option<String>,
+struct Credentials {
+    token: Option<String>,
     client_certificate_data: Option<String>,
     client_key_data: Option<String>,
     expiration_timestamp: Option<Time>,
@@ -66,8 +66,18 @@ pub(crate) fn resolve(user: &mut AuthInfo) -> Result<Option<ExecConfig>, Failure
     Ok(user.token.is_some().then_some(plugin))
 }
 
+/// The token for the next request. If the plugin fails to renew it, that is the expired one, so that the API server
+/// responds with 401. A request without a token would be anonymous, and its 403 would look like a missing permission.
+pub(crate) fn token(plugin: &ExecConfig) -> Option<String> {
+    if let Ok(credentials) = current(plugin) {
+        return credentials.token;
+    }
+    let cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
+    cache.get(&cache_key(plugin))?.credentials.token.clone()
+}
+
 /// The plugin's cached credentials, or new ones if those have expired.
-pub(crate) fn current(plugin: &ExecConfig) -> Result<Credentials, Failure> {
+fn current(plugin: &ExecConfig) -> Result<Credentials, Failure> {
     let key = cache_key(plugin);
     let mut cache = CACHE.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(cached) = cache.get(&key)
@@ -150,4 +160,23 @@ fn plugin_command(plugin: &ExecConfig) -> Command {
         .stdin(if interactive { Stdio::inherit() } else { Stdio::null() })
         .stderr(Stdio::inherit());
     command
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn expired_token_is_kept_if_the_plugin_fails_to_renew_it() {
+        let plugin: ExecConfig =
+            serde_json::from_value(json!({"command": "false", "interactiveMode": "Never"})).unwrap();
+        let expired = CachedCredentials {
+            credentials: serde_json::from_value(json!({"token": "expired"})).unwrap(),
+            renew_at: Some(UNIX_EPOCH),
+        };
+        CACHE.lock().unwrap().insert(cache_key(&plugin), expired);
+
+        assert!(current(&plugin).is_err());
+        assert_eq!(token(&plugin).as_deref(), Some("expired"));
+    }
 }
