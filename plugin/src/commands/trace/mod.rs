@@ -132,8 +132,11 @@ impl TraceQuery {
         let Requests::Single(request) = &self.requests else {
             return true;
         };
-        let traced = TraceSource::Files(cluster).trace(request, self.gateway.as_ref());
-        traced.is_ok_and(|report| report.winner().is_some())
+        match TraceSource::Files(cluster).trace(request, self.gateway.as_ref()) {
+            Ok(report) => report.winner().is_some(),
+            // Several Gateways of this cluster match. Tracing the request there reports that.
+            Err(_) => true,
+        }
     }
 
     fn run(&self, args: &Trace, source: &TraceSource<'_>, printer: &mut Printer<'_>) -> CommandResult {
@@ -412,5 +415,73 @@ fn print(report: &Report, format: Format, all: bool, printer: &mut Printer<'_>) 
         Format::Json => printer.document(DocumentFormat::Json, report),
         Format::Yaml => printer.document(DocumentFormat::Yaml, report),
         Format::Name => printer.data(&route_name_line(report)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use super::*;
+    use crate::render::style::Environment;
+
+    /// A cluster in which each of `gateways` serves the Route for shop.example.com.
+    fn manifests(gateways: &[&str]) -> String {
+        let object = |kind: &str, name: &str, spec: &str| {
+            format!(
+                "---\napiVersion: gateway.networking.k8s.io/v1\nkind: {kind}\nmetadata: {{name: {name}}}\nspec: {{{spec}}}\n"
+            )
+        };
+        let mut text = object(
+            "GatewayClass",
+            "eg",
+            "controllerName: gateway.envoyproxy.io/gatewayclass-controller",
+        );
+        for name in gateways {
+            let listener = "{name: http, protocol: HTTP, port: 80, hostname: shop.example.com}";
+            text += &object(
+                "Gateway",
+                name,
+                &format!("gatewayClassName: eg, listeners: [{listener}]"),
+            );
+            let rule = "{filters: [{type: RequestRedirect, requestRedirect: {hostname: example.org}}]}";
+            text += &object(
+                "HTTPRoute",
+                name,
+                &format!("parentRefs: [{{name: {name}}}], rules: [{rule}]"),
+            );
+        }
+        text
+    }
+
+    #[test]
+    fn cluster_in_which_several_gateways_match_is_reported_beside_one_with_a_route() {
+        let tree = tempfile::tempdir().unwrap();
+        for (cluster, text) in [("production", manifests(&["a", "b"])), ("staging", manifests(&["a"]))] {
+            let folder = tree.path().join("clusters").join(cluster);
+            std::fs::create_dir_all(&folder).unwrap();
+            std::fs::write(folder.join("all.yaml"), text).unwrap();
+        }
+        let mut words = ["gateway", "trace", "http://shop.example.com/", "-f"]
+            .map(OsString::from)
+            .to_vec();
+        words.push(tree.path().into());
+
+        let mut out = Vec::new();
+        let mut err = Vec::new();
+        let exit = crate::run(
+            words,
+            &Environment::default(),
+            &mut std::io::empty(),
+            &mut out,
+            &mut err,
+        );
+
+        let printed = String::from_utf8([out, err].concat()).unwrap();
+        assert_eq!(exit, Exit::Usage, "{printed}");
+        assert!(
+            printed.contains("production") && printed.contains("matches several Gateways"),
+            "{printed}"
+        );
     }
 }
