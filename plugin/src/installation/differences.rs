@@ -33,6 +33,8 @@ pub struct Differences {
     pub notices: Vec<BehaviorNotice>,
     /// The kinds (plurals) that may not be listed.
     pub unlisted: Vec<&'static str>,
+    /// For each object that was left out of the comparison, why it can't be parsed.
+    pub unparsed: Vec<String>,
 }
 
 /// Checks every object that an agent with these `options` would read.
@@ -79,7 +81,10 @@ pub(crate) async fn compare(
 
     // In a translation, objects that can't be read would look as if they were missing.
     if is_serving && differences.unlisted.is_empty() {
-        let (resources, statuses) = decode_cluster_objects(objects, offline::now(), &mut UnreadObjects::default());
+        let mut undecoded = UnreadObjects::default();
+        let (resources, statuses) = decode_cluster_objects(objects, offline::now(), &mut undecoded);
+        differences.unparsed = undecoded.failed().map(|(_, why)| why.clone()).collect();
+
         let running = differences.list_proxies(cluster).await?;
         differences.downgrades = downgrades::find(&running, &resources, configuration);
         differences.add(takeover_differences(resources, &statuses, &configuration.settings));
@@ -139,5 +144,44 @@ impl Differences {
             }
         }
         Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::installation::fake_cluster::cluster;
+
+    #[tokio::test]
+    async fn object_that_cannot_be_parsed_is_recorded_as_left_out() {
+        let object = |kind: ObjectKind, name: &str, spec: Value| {
+            let names = kind.names();
+            let metadata = json!({"namespace": "shop", "name": name});
+            (
+                kind,
+                json!({"apiVersion": names.api_version(), "kind": names.kind, "metadata": metadata, "spec": spec}),
+            )
+        };
+        let mut stored = ClusterObjects::default();
+        stored.objects.extend([
+            object(
+                ObjectKind::Gateway,
+                "edge",
+                json!({"gatewayClassName": "eg", "listeners": []}),
+            ),
+            object(ObjectKind::HttpRoute, "home", json!({"rules": 5})),
+        ]);
+
+        let (cluster, _) = cluster(Vec::new());
+        let unparsed = compare(&cluster, &stored, &Configuration::default())
+            .await
+            .unwrap()
+            .unparsed;
+        assert!(
+            unparsed.len() == 1 && unparsed[0].ends_with("of HTTPRoute shop/home"),
+            "{unparsed:?}"
+        );
     }
 }

@@ -1104,3 +1104,17 @@ fn invalid_existing_configuration_warns_that_its_namespace_mode_is_unknown() {
         "doubtful: ConfigMap envoy-gateway-config has no valid configuration, so its namespace mode is unknown",
     );
 }
+
+#[test]
+fn object_that_cannot_be_parsed_makes_the_comparison_unknown() {
+    let mut facts = empty_cluster();
+    facts
+        .differences
+        .unparsed
+        .push("the plugin can't parse spec of HTTPRoute shop/home".to_owned());
+    assert_has_line(
+        &facts,
+        PlanFlags::default(),
+        "unknown: unknown whether an object would be served differently: the plugin can't parse spec of HTTPRoute",
+    );
+}

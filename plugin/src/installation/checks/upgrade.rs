@@ -144,6 +144,12 @@ pub(super) fn differences(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<I
         checks.push(failed_unless_accepted(text, fix));
     }
 
+    for why in &facts.differences.unparsed {
+        checks.push(InstallCheck::unknown(
+            "whether an object would be served differently",
+            why,
+        ));
+    }
     let unlisted = &facts.differences.unlisted;
     if !unlisted.is_empty() {
         let why = format!("you may not list {}", unlisted.join(", "));
