@@ -511,7 +511,7 @@ impl TypeState {
     /// Forgets the resources that only an ended wildcard subscription covered.
     fn forget_unsubscribed(&mut self) {
         let mut names: Vec<_> = self.known.iter().map(|known| Arc::clone(&known.name)).collect();
-        names.extend(std::mem::take(&mut self.dirty));
+        names.extend(self.dirty.iter().cloned());
         for name in names {
             if !self.subscription.wants(&name) {
                 self.forget(&name);

@@ -55,6 +55,17 @@ fn backend_switch_sends_cluster_then_route_then_removal() {
     assert!(client.held().is_empty());
 }
 
+#[test]
+fn held_update_of_a_named_resource_is_sent_although_the_wildcard_subscription_ends() {
+    let mut client = settled(XdsVariant::Delta, &BEFORE);
+    client.subscribe(Route, &["*"]);
+    client.ack_all();
+    assert_eq!(client.publish(&AFTER), ["cluster +b"]);
+
+    assert_eq!(client.change(Route, &[], &["*"]), NONE);
+    assert_eq!(client.ack(Cluster), ["route +r"]);
+}
+
 /// In SotW the cluster that is still used stays in the full state until the route is acknowledged.
 #[test]
 fn sotw_keeps_the_old_cluster_in_between() {
