@@ -16,10 +16,10 @@ const PROSE: &[&str] = &["installed", "and", "is", "asks", "can", "with"];
 #[test]
 fn every_plugin_command_in_sources_and_docs_parses() {
     let mut texts: Vec<(PathBuf, String)> = product_folders().into_iter().flat_map(sources).collect();
-    texts.extend(super::links::documents().into_iter().map(|path| {
-        let text = std::fs::read_to_string(&path).expect("they are text");
-        (path, text)
-    }));
+    for path in super::links::documents() {
+        let text = std::fs::read_to_string(&path).expect("a document is text");
+        texts.push((path, text));
+    }
     let mut found = 0;
     let mut wrong = Vec::new();
     for (path, text) in &texts {
@@ -66,7 +66,7 @@ fn parse_command(text: &str) -> Result<(), String> {
         .trim_end()
         .trim_end_matches('\\');
     let help = vec!["kubectl-gateway".into(), text.into(), "--help".into()];
-    if !text.trim().contains(' ') && parse(help, "kubectl gateway").is_err_and(|it| !it.use_stderr()) {
+    if !text.trim().contains(' ') && parse(help, "kubectl gateway").is_err_and(|error| !error.use_stderr()) {
         // The name of a verb, in a sentence about it.
         return Ok(());
     }
@@ -92,8 +92,12 @@ fn parse_command(text: &str) -> Result<(), String> {
 /// A word with `x` in place of each `{placeholder}`.
 fn fill_placeholders(word: &str) -> String {
     let mut parts = word.split('{');
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts.fold(first, |filled, part| {
-        format!("{filled}x{}", part.split_once('}').map_or("", |(_, rest)| rest))
-    })
+    let mut filled = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        filled.push('x');
+        if let Some((_placeholder, rest)) = part.split_once('}') {
+            filled.push_str(rest);
+        }
+    }
+    filled
 }

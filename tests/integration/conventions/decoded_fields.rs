@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{product_folders, sources};
+use super::{code_lines, is_identifier, product_folders, sources};
 
 const CONFIG_WARNING: &str = "a warning when the configuration is read: decode/ignored_settings.rs";
 const POLICY_FINDING: &str = "EGX-2208: policies/enforcement.rs";
@@ -26,12 +26,6 @@ const UNREAD: &[(&str, &str)] = &[
     ),
 ];
 
-/// The lines of a file, without comments and unit tests.
-fn code_lines(text: &str) -> impl Iterator<Item = &str> {
-    let code = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
-    code.lines().filter(|line| !line.trim_start().starts_with("//"))
-}
-
 /// The name of the public field that `line` declares.
 fn declared_field(line: &str) -> Option<&str> {
     let (name, _) = line.strip_prefix("    pub ")?.split_once(": ")?;
@@ -39,38 +33,44 @@ fn declared_field(line: &str) -> Option<&str> {
     name.chars().all(is_identifier).then_some(name)
 }
 
-fn is_identifier(sign: char) -> bool {
-    sign.is_ascii_alphanumeric() || sign == '_'
-}
-
 /// The identifiers in `text`, except where a field is declared or bound to `_`.
-fn used_names(text: &str) -> impl Iterator<Item = &str> {
-    code_lines(text)
-        .filter(|line| declared_field(line).is_none())
-        .flat_map(|line| {
-            let mut parts: Vec<&str> = line.split(": _").collect();
-            let last = parts.pop();
-            let parts = parts
-                .into_iter()
-                .map(|part| part.trim_end_matches(is_identifier))
-                .chain(last);
-            parts.flat_map(|part| part.split(|sign| !is_identifier(sign)))
-        })
+fn used_names(text: &str) -> Vec<&str> {
+    let mut names = Vec::new();
+    for line in code_lines(text) {
+        if declared_field(line).is_some() {
+            continue;
+        }
+        for part in line.split_inclusive(": _") {
+            let part = match part.strip_suffix(": _") {
+                Some(up_to_field) => up_to_field.trim_end_matches(is_identifier),
+                None => part,
+            };
+            names.extend(part.split(|sign| !is_identifier(sign)));
+        }
+    }
+    names
 }
 
 #[test]
 fn every_api_field_is_read_or_listed_as_ignored() {
     let product: Vec<_> = product_folders().into_iter().flat_map(sources).collect();
-    let product = product.iter().filter(|(path, _)| !path.ends_with("tests.rs"));
-    let used: BTreeSet<&str> = product.flat_map(|(_, text)| used_names(text)).collect();
+    let mut used = BTreeSet::new();
+    for (path, text) in &product {
+        if !path.ends_with("tests.rs") {
+            used.extend(used_names(text));
+        }
+    }
+
     let api = sources("shared/api/src");
-    // The other fields of Services, EndpointSlices and other core kinds are for Kubernetes itself.
-    let api = api
-        .iter()
-        .filter(|(path, _)| !path.parent().is_some_and(|folder| folder.ends_with("kubernetes")));
-    let declared: BTreeSet<&str> = api
-        .flat_map(|(_, text)| code_lines(text).filter_map(declared_field))
-        .collect();
+    let mut declared = BTreeSet::new();
+    for (path, text) in &api {
+        // The other fields of Services, EndpointSlices and other core kinds are for Kubernetes itself.
+        let is_core_kind = path.parent().is_some_and(|folder| folder.ends_with("kubernetes"));
+        if !is_core_kind {
+            declared.extend(code_lines(text).filter_map(declared_field));
+        }
+    }
+
     let listed: BTreeSet<&str> = UNREAD.iter().map(|(name, _)| *name).collect();
     let silent: Vec<&&str> = declared
         .difference(&used)
@@ -94,7 +94,7 @@ fn field_that_is_only_declared_or_bound_to_underscore_counts_as_unread() {
         code_lines(text).filter_map(declared_field).collect::<Vec<_>>(),
         ["first"]
     );
-    let used: BTreeSet<&str> = used_names(text).collect();
+    let used: BTreeSet<&str> = used_names(text).into_iter().collect();
     assert_eq!(
         ["first", "second", "third"].map(|name| used.contains(name)),
         [false, true, true]

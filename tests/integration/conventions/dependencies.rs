@@ -39,10 +39,36 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         // `envoy-types` brings tonic and tokio along. Only direct dependencies can be imported.
         ("gateway-xds", 1, &["tokio", "tonic"]),
         ("gateway-infra", 1, &["tokio", "tonic"]),
-        ("gateway-pipeline", 1, &["gateway-explain", "tokio", "tonic"]),
+        (
+            "gateway-pipeline",
+            1,
+            &["gateway-findings", "gateway-reports", "tokio", "tonic"],
+        ),
+        ("gateway-findings", u8::MAX, &["envoy-types", "tokio", "tonic"]),
+        ("gateway-redaction", u8::MAX, &["envoy-types", "tokio", "tonic"]),
+        ("gateway-yaml-edit", u8::MAX, &["envoy-types", "tokio", "tonic"]),
+        ("gateway-evidence", 1, &["gateway-pipeline", "tokio", "tonic"]),
+        ("gateway-reports", 1, &["tokio", "tonic"]),
+        ("gateway-graph", 1, &["tokio", "tonic"]),
+        ("gateway-trace", 1, &["tokio", "tonic"]),
+        ("gateway-inspect", 1, &["tokio", "tonic"]),
+        ("gateway-preview", 1, &["tokio", "tonic"]),
         ("gateway-explain", 1, &["tokio", "tonic"]),
+        ("gateway-offline", 1, &["tokio", "tonic"]),
         ("gateway-convert", 1, &["tokio", "tonic"]),
-        ("gateway-agent", u8::MAX, &["gateway-convert", "kubectl-gateway"]),
+        // Only the plugin uses them.
+        (
+            "gateway-agent",
+            u8::MAX,
+            &[
+                "gateway-convert",
+                "gateway-offline",
+                "gateway-yaml-edit",
+                "kubectl-gateway",
+            ],
+        ),
+        // Only tests and generators use them.
+        ("gateway-shared", u8::MAX, &["gateway-fixtures", "schemars"]),
         // `make test-fast` must not wait for them.
         (
             "gateway-pipeline-tests",
@@ -52,8 +78,8 @@ fn no_crate_depends_on_a_later_layer_or_on_io() {
         ("kubectl-gateway", u8::MAX, &["gateway-agent"]),
     ];
     for (package, depth, forbidden) in rules {
-        let all = dependencies(package, *depth);
-        let found: Vec<_> = all.iter().filter(|name| forbidden.contains(&name.as_str())).collect();
-        assert!(all.len() > 1 && found.is_empty(), "{package} depends on {found:?}");
+        let names = dependencies(package, *depth);
+        let found: Vec<_> = names.iter().filter(|name| forbidden.contains(&name.as_str())).collect();
+        assert!(names.len() > 1 && found.is_empty(), "{package} depends on {found:?}");
     }
 }

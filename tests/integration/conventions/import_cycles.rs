@@ -111,7 +111,7 @@ fn module_of(file: &Path) -> Module {
     names
 }
 
-/// The module that `path` leads to, seen from `here`; `None` for one of another crate, and for the crate itself.
+/// The module that `path` leads to, seen from `here`; `None` for `here` itself, and for one of another crate.
 fn target(path: &str, here: &Module, known: &BTreeSet<Module>) -> Option<Module> {
     let mut names = path.split("::").peekable();
     let mut module = here.clone();
@@ -131,27 +131,33 @@ fn target(path: &str, here: &Module, known: &BTreeSet<Module>) -> Option<Module>
     while !module.is_empty() && !known.contains(&module) {
         module.pop();
     }
-    (!module.is_empty() && module != *here).then_some(module)
+    (module != *here).then_some(module)
 }
 
 /// What the modules below `folder` import of each other.
 fn imports(folder: &str) -> Imports {
     let base = root().join(folder);
-    let files = sources(folder).into_iter();
-    let files: Vec<(Module, String)> = files
-        .map(|(path, text)| (module_of(path.strip_prefix(&base).unwrap_or(&path)), code(&text)))
-        .collect();
-    let known: BTreeSet<Module> = files.iter().map(|(module, _)| module.clone()).collect();
-    let of = |module: &Module, code: &str| {
-        paths(code)
-            .iter()
-            .filter_map(|path| target(path, module, &known))
-            .collect()
-    };
-    files
-        .iter()
-        .map(|(module, code)| (module.clone(), of(module, code)))
-        .collect()
+    let mut files = BTreeMap::new();
+    for (path, text) in sources(folder) {
+        let file = path.strip_prefix(&base).expect("it is below the folder");
+        // A program's `main.rs` is a crate of its own.
+        if file != Path::new("main.rs") {
+            files.insert(module_of(file), text);
+        }
+    }
+    imports_between(&files)
+}
+
+/// What the modules with these texts import of each other.
+fn imports_between(files: &BTreeMap<Module, String>) -> Imports {
+    let known: BTreeSet<Module> = files.keys().cloned().collect();
+    let mut imports = Imports::new();
+    for (module, text) in files {
+        let paths = paths(&code(text));
+        let imported = paths.iter().filter_map(|path| target(path, module, &known));
+        imports.insert(module.clone(), imported.collect());
+    }
+    imports
 }
 
 /// The shortest import cycle through `start`, if there is one.
@@ -188,7 +194,7 @@ fn source_files_have_no_import_cycles() {
             let names: Vec<String> = cycle
                 .iter()
                 .chain(cycle.first())
-                .map(|module| module.join("::"))
+                .map(|module| format!("crate::{}", module.join("::")))
                 .collect();
             broken.push(format!("{folder}: {}", names.join(" imports ")));
         }
@@ -211,19 +217,10 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
         ),
         ("d.rs", "// use crate::b;\nfn d() { crate::a::a() }\n"),
     ];
-    let known: BTreeSet<Module> = files.iter().map(|(file, _)| module_of(Path::new(file))).collect();
-    let imports: Imports = files
-        .iter()
-        .map(|(file, text)| {
-            let module = module_of(Path::new(file));
-            let found = paths(&code(text))
-                .iter()
-                .filter_map(|path| target(path, &module, &known))
-                .collect();
-            (module, found)
-        })
-        .collect();
-    let names = |modules: &mut dyn Iterator<Item = &Module>| modules.map(|it| it.join("::")).collect::<Vec<_>>();
+    let files = files.map(|(file, text)| (module_of(Path::new(file)), text.to_owned()));
+    let imports = imports_between(&BTreeMap::from(files));
+    let names =
+        |modules: &mut dyn Iterator<Item = &Module>| modules.map(|module| module.join("::")).collect::<Vec<_>>();
     let module = |name: &str| name.split("::").map(str::to_owned).collect::<Module>();
     assert_eq!(names(&mut imports[&module("a")].iter()), ["b", "b::c", "d"]);
     assert_eq!(names(&mut imports[&module("b::c")].iter()), ["d"]);
@@ -232,6 +229,15 @@ fn cycle_check_finds_indirect_cycles_through_every_path_form() {
         ["b::c", "d", "a"]
     );
     assert_eq!(shortest_cycle(&module("b"), &imports), None);
+}
+
+#[test]
+fn cycle_check_finds_a_cycle_through_the_root_of_a_crate() {
+    let files = [("lib.rs", "mod a;\nuse self::a::A;\n"), ("a.rs", "use crate::B;\n")];
+    let files = files.map(|(file, text)| (module_of(Path::new(file)), text.to_owned()));
+    let imports = imports_between(&BTreeMap::from(files));
+    let a = vec!["a".to_owned()];
+    assert_eq!(shortest_cycle(&a, &imports), Some(vec![a, Module::new()]));
 }
 
 #[test]

@@ -22,7 +22,7 @@ fn every_known_golden_difference_has_a_documented_reason() {
     };
     let without: Vec<&str> = entries
         .iter()
-        .map(|it| it.why.as_str())
+        .map(|entry| entry.why.as_str())
         .filter(|why| !has_reason(why))
         .collect();
     assert!(

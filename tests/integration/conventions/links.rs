@@ -34,7 +34,9 @@ fn read(path: &Path) -> Document {
             }
             Event::Start(Tag::Heading { .. }) => heading = Some(String::new()),
             Event::End(TagEnd::Heading(_)) => {
-                document.anchors.extend(heading.take().map(|heading| anchor(&heading)));
+                if let Some(heading) = heading.take() {
+                    document.anchors.insert(anchor(&heading));
+                }
             }
             Event::Start(Tag::CodeBlock(_)) => in_block = true,
             Event::End(TagEnd::CodeBlock) => in_block = false,
@@ -44,9 +46,15 @@ fn read(path: &Path) -> Document {
                     .code
                     .extend(text.lines().filter(|line| line.starts_with("make ")).map(str::to_owned));
             }
-            Event::Text(text) => heading.iter_mut().for_each(|heading| heading.push_str(&text)),
+            Event::Text(text) => {
+                if let Some(heading) = &mut heading {
+                    heading.push_str(&text);
+                }
+            }
             Event::Code(text) => {
-                heading.iter_mut().for_each(|heading| heading.push_str(&text));
+                if let Some(heading) = &mut heading {
+                    heading.push_str(&text);
+                }
                 document.code.push(text.to_string());
             }
             _ => {}
@@ -70,7 +78,8 @@ pub(super) fn documents() -> Vec<PathBuf> {
     let mut found = Vec::new();
     let mut folders = vec![root()];
     while let Some(folder) = folders.pop() {
-        for entry in fs::read_dir(&folder).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(&folder).expect("a folder can be listed") {
+            let entry = entry.expect("a folder can be listed");
             let path = entry.path();
             let name = entry.file_name();
             if path.is_dir() && !name.to_string_lossy().starts_with('.') && name != "target" && name != "dist" {
@@ -87,13 +96,12 @@ pub(super) fn documents() -> Vec<PathBuf> {
 
 /// `a/{b,c}.rs` as `a/b.rs` and `a/c.rs`.
 fn expand_braces(path: &str) -> Vec<String> {
-    match path
-        .split_once('{')
-        .and_then(|(head, rest)| Some((head, rest.split_once('}')?)))
+    if let Some((head, rest)) = path.split_once('{')
+        && let Some((names, tail)) = rest.split_once('}')
     {
-        Some((head, (names, tail))) => names.split(',').map(|name| format!("{head}{name}{tail}")).collect(),
-        None => vec![path.to_owned()],
+        return names.split(',').map(|name| format!("{head}{name}{tail}")).collect();
     }
+    vec![path.to_owned()]
 }
 
 /// The file that a piece of code names, where it names one of ours.
@@ -108,7 +116,7 @@ fn named_file(code: &str) -> Option<&str> {
 }
 
 fn make_targets() -> BTreeSet<String> {
-    let text = fs::read_to_string(root().join("Makefile")).unwrap_or_default();
+    let text = fs::read_to_string(root().join("Makefile")).expect("the Makefile is text");
     let names = text
         .lines()
         .filter_map(|line| line.split_once(':'))

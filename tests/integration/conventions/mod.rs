@@ -7,6 +7,7 @@ mod dependencies;
 mod import_cycles;
 mod known_differences;
 mod links;
+mod plain_rust;
 mod validated_resources;
 
 use std::fs;
@@ -26,15 +27,23 @@ const IMPURE: &[&str] = &[
 /// Names that say nothing about what is inside.
 const BANNED_NAMES: &[&str] = &["utils", "util", "helpers", "helper", "common", "misc"];
 
+/// The folders that hold all Rust sources.
+const SOURCE_FOLDERS: [&str; 4] = ["shared", "agent", "plugin", "tests"];
+
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
 }
 
 /// The source folders of the pure crates.
 fn pure_folders() -> Vec<String> {
-    let crates = fs::read_dir(root().join("shared")).into_iter().flatten().flatten();
-    let folders = crates.map(|entry| format!("shared/{}/src", entry.file_name().display()));
-    let folders: Vec<String> = folders.filter(|folder| root().join(folder).is_dir()).collect();
+    let mut folders = Vec::new();
+    for entry in fs::read_dir(root().join("shared")).expect("shared can be listed") {
+        let name = entry.expect("shared can be listed").file_name();
+        let folder = format!("shared/{}/src", name.display());
+        if root().join(&folder).is_dir() {
+            folders.push(folder);
+        }
+    }
     assert!(
         folders.len() > 5,
         "no crates under shared: the test looks in the wrong place"
@@ -47,6 +56,7 @@ fn product_folders() -> Vec<String> {
     [pure_folders(), vec!["agent/src".to_owned(), "plugin/src".to_owned()]].concat()
 }
 
+/// The path and the text of each Rust file below `folder`.
 fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
     let folder = folder.as_ref();
     let mut found = Vec::new();
@@ -70,13 +80,36 @@ fn sources(folder: impl AsRef<str>) -> Vec<(PathBuf, String)> {
     found
 }
 
+/// The text of a source file without the unit tests at its end.
+fn without_unit_tests(text: &str) -> &str {
+    match text.split_once("#[cfg(test)]\nmod tests {") {
+        Some((code, _tests)) => code,
+        None => text,
+    }
+}
+
+/// The lines of a source file, without comments and unit tests.
+fn code_lines(text: &str) -> impl Iterator<Item = &str> {
+    let lines = without_unit_tests(text).lines();
+    lines.filter(|line| !line.trim_start().starts_with("//"))
+}
+
+/// Whether `make protos` writes the file.
+fn is_generated(path: &Path) -> bool {
+    path.parent()
+        .is_some_and(|folder| folder.ends_with("proto/src/generated"))
+}
+
+fn is_identifier(sign: char) -> bool {
+    sign.is_ascii_alphanumeric() || sign == '_'
+}
+
 #[test]
 fn shared_crates_use_no_io_clock_or_environment() {
     let mut broken = Vec::new();
     for (path, text) in pure_folders().into_iter().flat_map(sources) {
-        // Unit tests, at the end of a file, may read files.
-        let code = text.split("#[cfg(test)]").next().unwrap_or_default();
-        for line in code.lines().filter(|line| !line.trim_start().starts_with("//")) {
+        // Unit tests may read files.
+        for line in code_lines(&text) {
             for reach in IMPURE.iter().filter(|reach| line.contains(**reach)) {
                 broken.push(format!("{}: `{reach}`: shared/ is pure", path.display()));
             }
@@ -88,7 +121,7 @@ fn shared_crates_use_no_io_clock_or_environment() {
 #[test]
 fn every_source_file_has_a_module_doc_and_a_specific_name() {
     let mut broken = Vec::new();
-    for folder in ["shared", "agent", "plugin", "tests"] {
+    for folder in SOURCE_FOLDERS {
         for (path, text) in sources(folder) {
             if !text.starts_with("//!") {
                 broken.push(format!("{}: begins without a `//!` line", path.display()));
@@ -110,10 +143,7 @@ fn product_code_has_no_allow_attributes() {
     let mut broken = Vec::new();
     for folder in product_folders() {
         for (path, text) in sources(folder) {
-            let is_generated = path
-                .parent()
-                .is_some_and(|folder| folder.ends_with("proto/src/generated"));
-            if !is_generated && (text.contains("#[allow(") || text.contains("#![allow(")) {
+            if !is_generated(&path) && (text.contains("#[allow(") || text.contains("#![allow(")) {
                 broken.push(format!("{}: use `#[expect(lint, reason = \"…\")]`", path.display()));
             }
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::conventions::{pure_folders, root, sources};
+use crate::conventions::{pure_folders, root, sources, without_unit_tests};
 
 /// The files that construct resources, each with the reason why its resources are valid.
 const VALIDATING_FILES: &[(&str, &str)] = &[
@@ -32,7 +32,7 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "a validated listener only gets another route configuration name",
     ),
     (
-        "shared/explain/src/preview/resource_changes.rs",
+        "shared/preview/src/resource_changes.rs",
         "parts of two route configurations are compared, and never served",
     ),
 ];
@@ -41,8 +41,7 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
 fn xds_resources_are_constructed_only_in_files_that_validate_them() {
     let mut found = BTreeSet::new();
     for (path, text) in pure_folders().into_iter().flat_map(sources) {
-        let production = text.split("#[cfg(test)]").next().unwrap_or_default();
-        if production.contains("Resource::new(") {
+        if without_unit_tests(&text).contains("Resource::new(") {
             found.insert(path.strip_prefix(root()).unwrap_or(&path).display().to_string());
         }
     }
