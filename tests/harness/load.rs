@@ -8,12 +8,35 @@ use std::time::Duration;
 
 use tokio::task::JoinHandle;
 
-use crate::client::{Connection, TestRequest, loopback};
+use crate::client::{Connection, TestRequest, TestResponse, loopback};
 
 /// The pause of one worker between two requests: the machine is small, and what is tested needs the processor too.
 const PAUSE: Duration = Duration::from_millis(2);
 
-/// Workers that ask one question again and again, each on a connection it keeps.
+/// What one worker sends, and what it expects.
+pub trait Workload: Send + 'static {
+    /// The request to send next.
+    fn next_request(&mut self) -> TestRequest;
+
+    /// Whether this backend may respond to the last request.
+    fn allows_backend(&self, _backend: &str) -> bool {
+        true
+    }
+
+    /// How a problem with the last request appears in the [`LoadResult`].
+    fn describe(&self, problem: String) -> String {
+        problem
+    }
+}
+
+/// The same request again and again, which any backend may respond to.
+impl Workload for TestRequest {
+    fn next_request(&mut self) -> TestRequest {
+        self.clone()
+    }
+}
+
+/// Workers that send requests until they are stopped, each on a connection that it keeps.
 #[derive(Debug)]
 pub struct Load {
     progress: Arc<Progress>,
@@ -35,6 +58,8 @@ pub struct LoadResult {
     pub succeeded: BTreeMap<String, usize>,
     /// Everything else, in words.
     pub failed: Vec<String>,
+    /// The responses with 200 from a backend that the [`Workload`] doesn't allow. `succeeded` counts them too.
+    pub wrong_backend: Vec<String>,
 }
 
 impl Load {
@@ -45,10 +70,16 @@ impl Load {
 
     /// Starts `workers` that send requests to `address`.
     pub fn start_at(workers: usize, address: SocketAddr, request: &TestRequest) -> Self {
+        Self::start_workloads(address, vec![request.clone(); workers])
+    }
+
+    /// Starts one worker for each of the `workloads`.
+    pub fn start_workloads(address: SocketAddr, workloads: Vec<impl Workload>) -> Self {
         let progress = Arc::<Progress>::default();
-        let workers = (0..workers)
-            .map(|_| tokio::spawn(work(address, request.clone(), Arc::clone(&progress))))
-            .collect();
+        let mut workers = Vec::new();
+        for workload in workloads {
+            workers.push(tokio::spawn(work(address, workload, Arc::clone(&progress))));
+        }
         Self { progress, workers }
     }
 
@@ -75,6 +106,7 @@ impl Load {
                 *sum.succeeded.entry(backend).or_default() += count;
             }
             sum.failed.extend(tally.failed);
+            sum.wrong_backend.extend(tally.wrong_backend);
         }
         sum
     }
@@ -87,35 +119,48 @@ impl LoadResult {
     }
 }
 
-async fn work(address: SocketAddr, request: TestRequest, progress: Arc<Progress>) -> LoadResult {
+async fn work(address: SocketAddr, mut workload: impl Workload, progress: Arc<Progress>) -> LoadResult {
     let mut tally = LoadResult::default();
-    let mut kept: Option<Connection> = None;
+    let mut kept = None;
     while !progress.stop.load(Ordering::SeqCst) {
-        // Only a connection that is known to be closed is replaced; a request lost on an open one is a failure.
-        let connection = match kept.take().filter(|connection| !connection.is_closed()) {
-            Some(connection) => Ok(connection),
-            None => Connection::open(address).await,
-        };
-        match connection {
-            Ok(mut connection) => match connection.send(&request).await {
-                Ok(answer) => {
-                    if answer.status == 200 {
-                        progress.succeeded.fetch_add(1, Ordering::SeqCst);
-                        *tally.succeeded.entry(answer.backend()).or_default() += 1;
-                    } else {
-                        tally.failed.push(format!("{}: {}", answer.status, answer.body));
-                    }
-                    // Envoy says so when it is about to close.
-                    if answer.header("connection") != Some("close") {
-                        kept = Some(connection);
-                    }
+        let request = workload.next_request();
+        match send(&mut kept, address, &request).await {
+            Ok(response) if response.status == 200 => {
+                progress.succeeded.fetch_add(1, Ordering::SeqCst);
+                let backend = response.backend();
+                if !workload.allows_backend(&backend) {
+                    let problem = format!("response from backend {backend:?}");
+                    tally.wrong_backend.push(workload.describe(problem));
                 }
-                Err(error) => tally.failed.push(format!("{error:#}")),
-            },
-            Err(error) => tally.failed.push(format!("{error:#}")),
+                *tally.succeeded.entry(backend).or_default() += 1;
+            }
+            Ok(response) => {
+                let problem = format!("{}: {}", response.status, response.body);
+                tally.failed.push(workload.describe(problem));
+            }
+            Err(error) => tally.failed.push(workload.describe(format!("{error:#}"))),
         }
         progress.finished.fetch_add(1, Ordering::SeqCst);
         tokio::time::sleep(PAUSE).await;
     }
     tally
+}
+
+/// Sends one request on the `kept` connection, or on a new one if that is closed. It never retries, so a request that
+/// is lost on an open connection is a failure.
+async fn send(
+    kept: &mut Option<Connection>,
+    address: SocketAddr,
+    request: &TestRequest,
+) -> anyhow::Result<TestResponse> {
+    let mut connection = match kept.take() {
+        Some(connection) if !connection.is_closed() => connection,
+        _ => Connection::open(address).await?,
+    };
+    let response = connection.send(request).await?;
+    // Envoy says so when it is about to close.
+    if response.header("connection") != Some("close") {
+        *kept = Some(connection);
+    }
+    Ok(response)
 }

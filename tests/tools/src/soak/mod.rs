@@ -11,7 +11,6 @@ use gateway_tests::{envoy, ports, wait};
 use tokio::time::{MissedTickBehavior, interval};
 
 use self::objects::Objects;
-use self::traffic::Traffic;
 use crate::process::{Process, binary, last_lines, raise_file_limit};
 
 /// The time between two changes.
@@ -43,26 +42,26 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<bool> {
     let mut objects = Objects::create(host.objects(), ports::HTTP, args.seed).await;
     println!("{} changes, {} kills, seed {}", args.changes, args.kills, args.seed);
     converge(&host, &objects).await?;
-    let traffic = Traffic::start(objects.port);
+    let load = traffic::start(objects.port);
     let memory = churn(args, &mut host, &mut objects).await;
-    let tally = traffic.stop().await;
+    let tally = load.stop().await;
     for (kind, count) in &objects.changes {
         println!("{count:>8} {kind}");
     }
     println!(
         "{} requests: {} failed, {} from a wrong backend",
-        tally.sent,
+        tally.total(),
         tally.failed.len(),
-        tally.wrong.len()
+        tally.wrong_backend.len()
     );
-    for problem in tally.failed.iter().take(10).chain(tally.wrong.iter().take(10)) {
+    for problem in tally.failed.iter().take(10).chain(tally.wrong_backend.iter().take(10)) {
         println!("  {problem}");
     }
     let [first, restarted, end] = memory?;
     let growth = (end / restarted - 1.0) * 100.0;
     println!("memory after warm-up: {first:.1} MiB in the first agent, {restarted:.1} MiB in the last");
     println!("memory at the end: {end:.1} MiB ({growth:+.1} %, the limit is {GROWTH_LIMIT} %)");
-    Ok(tally.sent > 0 && tally.failed.is_empty() && tally.wrong.is_empty() && growth <= GROWTH_LIMIT)
+    Ok(tally.total() > 0 && tally.failed.is_empty() && tally.wrong_backend.is_empty() && growth <= GROWTH_LIMIT)
 }
 
 /// Makes all changes and kills. Returns the memory of the first and the last agent after warm-up, and at the end.
