@@ -16,7 +16,7 @@ use gateway_agent::xds::ledger::Ledger;
 use gateway_shared::config::Config;
 use gateway_shared::proto::v1::agent_client::AgentClient;
 use gateway_shared::proto::v1::{ExplainRequest, Target};
-use gateway_shared::translate::status::object::object_statuses;
+use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
 use serde_json::Value;
 use tempfile::TempDir;
 use tonic::transport::{Channel, Endpoint};
@@ -59,24 +59,11 @@ impl Agent {
         let objects = directory.path().join("objects");
         std::fs::create_dir(&objects).expect("a folder for the objects");
         write(&objects, "objects.yaml", documents);
-        let config = directory.path().join("envoy-gateway.yaml");
+        let config_file = directory.path().join("envoy-gateway.yaml");
         let text = configuration(&objects, infrastructure) + more;
-        std::fs::write(&config, text).expect("the configuration can be written");
-        let words = [
-            "gateway-agent",
-            "--xds-address=127.0.0.1:0",
-            "--api-address=127.0.0.1:0",
-        ];
-        let words = words.map(str::to_owned).into_iter().chain([
-            "--admin-address=127.0.0.1:0".to_owned(),
-            "--metrics-address=127.0.0.1:0".to_owned(),
-            "--wasm-address=127.0.0.1:0".to_owned(),
-            format!("--state-dir={}", directory.path().join("state").display()),
-            format!("--config={}", config.display()),
-        ]);
-        let cli = Cli::try_parse_from(words).expect("the command line is right");
-        let args = cli.agent.expect("the configuration is named");
-        let settings = Settings::read(&args, &ProcessEnvironment::default()).expect("the configuration is right");
+        std::fs::write(&config_file, text).expect("the configuration can be written");
+
+        let settings = read_settings(&config_file, &directory.path().join("state"));
         let config = settings.translation.clone();
         // It runs no Envoys, so it needs no guard program.
         let agent =
@@ -154,18 +141,12 @@ impl Agent {
             None,
             &outcome.xds_build_report(),
         );
-        let found = statuses.into_iter().find(|status| {
-            let namespace = status
-                .metadata
-                .get("namespace")
-                .map(|namespace| format!("{namespace}/"));
-            let of = status
-                .metadata
-                .get("name")
-                .map(|of| format!("{}{of}", namespace.unwrap_or_default()));
-            status.kind == kind && of.as_deref() == Some(name)
-        });
-        found.map(|found| found.status).unwrap_or_default()
+        for object in statuses {
+            if object.kind == kind && qualified_name(&object).as_deref() == Some(name) {
+                return object.status;
+            }
+        }
+        Value::Null
     }
 
     /// What the agent's API explains about that object, over real gRPC.
@@ -194,7 +175,10 @@ impl Agent {
         let expected: Value = serde_yaml::from_str(expected).expect("the expectation is YAML");
         wait::until(&format!("the status of {kind} {name}"), async || {
             let status = self.status(kind, name);
-            difference(&status, &expected).map_or(Ok(()), |difference| Err(format!("{difference}\nin {status:#}")))
+            match difference(&status, &expected) {
+                None => Ok(()),
+                Some(difference) => Err(format!("{difference}\nin {status:#}")),
+            }
         })
         .await;
     }
@@ -216,6 +200,32 @@ impl Agent {
     }
 }
 
+/// The settings of an agent whose servers listen on free ports of loopback.
+fn read_settings(config_file: &Path, state_dir: &Path) -> Settings {
+    let command_line = [
+        "gateway-agent",
+        "--xds-address=127.0.0.1:0",
+        "--api-address=127.0.0.1:0",
+        "--admin-address=127.0.0.1:0",
+        "--metrics-address=127.0.0.1:0",
+        "--wasm-address=127.0.0.1:0",
+        &format!("--state-dir={}", state_dir.display()),
+        &format!("--config={}", config_file.display()),
+    ];
+    let cli = Cli::try_parse_from(command_line).expect("the command line is right");
+    let args = cli.agent.expect("the configuration is named");
+    Settings::read(&args, &ProcessEnvironment::default()).expect("the configuration is right")
+}
+
+/// `NAMESPACE/NAME`, or `NAME` for an object without a namespace.
+fn qualified_name(object: &ObjectStatus) -> Option<String> {
+    let name = object.metadata.get("name")?;
+    match object.metadata.get("namespace") {
+        Some(namespace) => Some(format!("{namespace}/{name}")),
+        None => Some(name.to_string()),
+    }
+}
+
 /// A connection to the API at the URL `api`.
 ///
 /// # Errors
@@ -234,21 +244,16 @@ pub async fn explain(api: &str, kind: &str, namespace: &str, name: &str) -> anyh
         namespace: namespace.to_owned(),
         name: Some(name.to_owned()),
     };
+    let request = ExplainRequest {
+        targets: vec![target],
+        all: true,
+        check_freshness: false,
+    };
+
     let mut client = AgentClient::new(channel(api).await?);
-    let answer = client
-        .explain(ExplainRequest {
-            targets: vec![target],
-            all: true,
-            check_freshness: false,
-        })
-        .await?;
-    let report = answer
-        .into_inner()
-        .reports
-        .into_iter()
-        .next()
-        .context("no report for the target")?;
-    Ok(serde_json::from_slice(&report)?)
+    let response = client.explain(request).await?.into_inner();
+    let report = response.reports.first().context("no report for the target")?;
+    Ok(serde_json::from_slice(report)?)
 }
 
 /// The configuration file of an agent that reads this folder; `infrastructure` is one more member of `custom`, if any.

@@ -3,7 +3,7 @@
 #![expect(clippy::indexing_slicing, reason = "what a JSON document doesn't have is null")]
 
 use std::io::{BufRead as _, BufReader, Write as _};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 use std::time::Duration;
@@ -26,9 +26,15 @@ pub fn binary() -> PathBuf {
         return PathBuf::from(named);
     }
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let places = std::env::split_paths(&path).flat_map(|folder| NAMES.map(|name| folder.join(name)));
-    let found = places.into_iter().find(|place| place.is_file());
-    found.expect("Chromium is on PATH; run `sudo hack/get-debian.sh chromium` or set CHROMIUM_BINARY")
+    for folder in std::env::split_paths(&path) {
+        for name in NAMES {
+            let program = folder.join(name);
+            if program.is_file() {
+                return program;
+            }
+        }
+    }
+    panic!("Chromium isn't on PATH; run `sudo hack/get-debian.sh chromium` or set CHROMIUM_BINARY")
 }
 
 /// A browser with one page. It is killed when this is dropped.
@@ -51,64 +57,42 @@ impl Browser {
     ///
     /// # Panics
     /// When it can't be started.
-    pub fn start(program: &std::path::Path, flags: &[String]) -> Self {
+    pub fn start(program: &Path, flags: &[String]) -> Self {
         let profile = tempfile::tempdir().expect("a folder for its profile");
-        // It talks on the descriptors 3 and 4, which are our pipes.
-        let mut command = Command::new("sh");
-        command
-            .args(["-c", "exec \"$@\" 3<&0 4>&1 1>&2 2>/dev/null </dev/null", "sh"])
-            .arg(program);
-        command.args([
-            "--headless",
-            "--remote-debugging-pipe",
-            "--disable-gpu",
-            "--hide-scrollbars",
-            "--no-first-run",
-        ]);
-        command.args([
-            "--disable-background-networking",
-            "--disable-component-update",
-            "--disable-sync",
-        ]);
-        command.arg(format!("--user-data-dir={}", profile.path().display()));
-        command.args(flags);
-        // It refuses to run as root in a sandbox.
-        if rustix::process::geteuid().is_root() {
-            command.arg("--no-sandbox");
-        }
-        let mut process = command
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
+        let mut process = headless_command(program, profile.path(), flags)
             .spawn()
             .expect("the browser can be started");
+
         let commands = process.stdin.take().expect("a pipe to it");
         let stdout = process.stdout.take().expect("a pipe from it");
         let (sender, messages) = channel();
         std::thread::spawn(move || listen(stdout, &sender));
-        let session = String::new();
+
         let mut browser = Self {
             process,
             commands,
             messages,
-            session,
+            session: String::new(),
             last_id: 0,
             loaded: 0,
             console_errors: Vec::new(),
             _profile: profile,
         };
-        let target = browser.send("Target.createTarget", json!({"url": "about:blank"}));
-        let attached = browser.send(
+        browser.open_page();
+        browser
+    }
+
+    /// Opens an empty page, which all later commands go to, and subscribes to its events.
+    fn open_page(&mut self) {
+        let target = self.send("Target.createTarget", json!({"url": "about:blank"}));
+        let attached = self.send(
             "Target.attachToTarget",
             json!({"targetId": target["targetId"], "flatten": true}),
         );
-        attached["sessionId"]
-            .as_str()
-            .unwrap_or_default()
-            .clone_into(&mut browser.session);
+        self.session = attached["sessionId"].as_str().unwrap_or_default().to_owned();
         for domain in ["Page", "Runtime", "Log"] {
-            browser.send(&format!("{domain}.enable"), json!({}));
+            self.send(&format!("{domain}.enable"), json!({}));
         }
-        browser
     }
 
     /// Sends a command of the DevTools protocol and waits for its result.
@@ -203,6 +187,33 @@ impl Browser {
         }
         received
     }
+}
+
+/// The command for a browser without a window, which speaks the DevTools protocol on stdin and stdout.
+fn headless_command(program: &Path, profile: &Path, flags: &[String]) -> Command {
+    // Chromium uses the descriptors 3 and 4, so a shell moves our pipes there.
+    let mut command = Command::new("sh");
+    command.args(["-c", "exec \"$@\" 3<&0 4>&1 1>&2 2>/dev/null </dev/null", "sh"]);
+    command.stdin(Stdio::piped()).stdout(Stdio::piped());
+
+    command.arg(program);
+    command.args([
+        "--headless",
+        "--remote-debugging-pipe",
+        "--disable-gpu",
+        "--hide-scrollbars",
+        "--no-first-run",
+        "--disable-background-networking",
+        "--disable-component-update",
+        "--disable-sync",
+    ]);
+    command.arg(format!("--user-data-dir={}", profile.display()));
+    command.args(flags);
+    // It refuses to run as root in a sandbox.
+    if rustix::process::geteuid().is_root() {
+        command.arg("--no-sandbox");
+    }
+    command
 }
 
 /// Reads messages, which end with a zero byte, and passes them on.

@@ -24,57 +24,51 @@ impl CatalogueBackends {
     /// Starts them, with certificates that `authority` signs.
     pub async fn start(authority: &TestCa) -> Self {
         let name = "vault.example.com";
-        let backends = [
-            EchoBackend::start("cart").await,
-            EchoBackend::start_tls("cart", &authority.certificate(name), None).await,
-            EchoBackend::start_tls("cart", &authority.expired(name), None).await,
-            EchoBackend::start_tls("cart", &authority.certificate(name), Some(authority)).await,
-        ];
+        let plain = EchoBackend::start("cart").await;
+        let tls = EchoBackend::start_tls("cart", &authority.certificate(name), None).await;
+        let expired_tls = EchoBackend::start_tls("cart", &authority.expired(name), None).await;
+        let mutual_tls = EchoBackend::start_tls("cart", &authority.certificate(name), Some(authority)).await;
         let grpc = GrpcServices::start().await;
-        let response = |head: &str| format!("HTTP/1.1 {head}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
-        let mut ports: Vec<_> = [3000, 3443, 3444, 3445]
-            .into_iter()
-            .zip(backends.iter().map(|it| it.port))
-            .collect();
-        ports.extend([
-            (3001, fixed_response_server(response("200 OK"), 0).await),
-            (3008, oidc::provider(Ipv4Addr::LOCALHOST.into()).await.0),
-            (3053, udp().await),
-            (3100, fixed_response_server(response("200 OK"), 150).await),
+        let (oidc_port, _) = oidc::provider(Ipv4Addr::LOCALHOST.into()).await;
+
+        let ok = empty_response("200 OK");
+        let huge_cookie = empty_response(&format!("200 OK\r\nset-cookie: {}", "a".repeat(100_000)));
+        let internal_error = empty_response("500 Internal Server Error");
+        let unavailable = empty_response("503 Service Unavailable");
+        let ports = vec![
+            (3000, plain.port),
+            (3443, tls.port),
+            (3444, expired_tls.port),
+            (3445, mutual_tls.port),
+            (3001, fixed_response_server(&ok, 0).await),
+            (3008, oidc_port),
+            (3053, udp_echo_server().await),
+            (3100, fixed_response_server(&ok, 150).await),
             (3200, grpc.port),
-            (3300, fixed_response_server(String::new(), 0).await),
-            (
-                3301,
-                fixed_response_server("-ERR unknown command\r\n".to_owned(), 0).await,
-            ),
-            (
-                3302,
-                fixed_response_server(response(&format!("200 OK\r\nset-cookie: {}", "a".repeat(100_000))), 0).await,
-            ),
-            (
-                3500,
-                fixed_response_server(response("500 Internal Server Error"), 0).await,
-            ),
+            (3300, fixed_response_server("", 0).await),
+            (3301, fixed_response_server("-ERR unknown command\r\n", 0).await),
+            (3302, fixed_response_server(&huge_cookie, 0).await),
+            (3500, fixed_response_server(&internal_error, 0).await),
             // Envoy merges changes of health within a second.
-            (
-                3501,
-                fixed_response_server(response("500 Internal Server Error"), 1200).await,
-            ),
-            (
-                3503,
-                fixed_response_server(response("503 Service Unavailable"), 0).await,
-            ),
+            (3501, fixed_response_server(&internal_error, 1200).await),
+            (3503, fixed_response_server(&unavailable, 0).await),
             (3999, CLOSED),
-        ]);
+        ];
         Self {
             ports,
-            _servers: (backends, grpc),
+            _servers: ([plain, tls, expired_tls, mutual_tls], grpc),
         }
     }
 }
 
+/// An HTTP response without a body. `head` is its status, and any more headers.
+fn empty_response(head: &str) -> String {
+    format!("HTTP/1.1 {head}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n")
+}
+
 /// Starts a server that sends `response` some `milliseconds` after it has read anything. Returns its port.
-async fn fixed_response_server(response: String, milliseconds: u64) -> u16 {
+async fn fixed_response_server(response: &str, milliseconds: u64) -> u16 {
+    let response = response.to_owned();
     let listener = TcpListener::bind("127.0.0.1:0")
         .await
         .expect("loopback has a free port");
@@ -96,7 +90,7 @@ async fn fixed_response_server(response: String, milliseconds: u64) -> u16 {
 }
 
 /// Starts an echo over UDP. Returns its port.
-async fn udp() -> u16 {
+async fn udp_echo_server() -> u16 {
     let socket = UdpSocket::bind("127.0.0.1:0").await.expect("loopback has a free port");
     let port = socket.local_addr().expect("a bound socket has an address").port();
     tokio::spawn(async move {

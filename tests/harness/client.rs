@@ -3,7 +3,7 @@
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
-use anyhow::{Context as _, anyhow};
+use anyhow::{Context as _, anyhow, bail};
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -78,6 +78,24 @@ impl TestRequest {
         }
     }
 
+    fn to_hyper(&self) -> hyper::http::Result<hyper::Request<Full<Bytes>>> {
+        let Self {
+            method,
+            host,
+            path,
+            headers,
+            body,
+        } = self;
+        let mut request = hyper::Request::builder()
+            .method(method.as_str())
+            .uri(path)
+            .header("host", host);
+        for (name, value) in headers {
+            request = request.header(name, value);
+        }
+        request.body(Full::new(body.clone()))
+    }
+
     /// Sends it to `port` on loopback, on a new connection.
     ///
     /// # Errors
@@ -141,11 +159,10 @@ pub fn loopback(port: u16) -> SocketAddr {
 
 async fn connected(from: IpAddr, address: SocketAddr) -> anyhow::Result<TcpStream> {
     let socket = if address.is_ipv4() {
-        TcpSocket::new_v4()
+        TcpSocket::new_v4().context("a socket")?
     } else {
-        TcpSocket::new_v6()
-    }
-    .context("a socket")?;
+        TcpSocket::new_v6().context("a socket")?
+    };
     if !from.is_unspecified() {
         socket.bind(SocketAddr::new(from, 0)).context("bind")?;
     }
@@ -166,15 +183,13 @@ pub async fn raw(port: u16, sent: &str) -> anyhow::Result<String> {
     let mut stream = connected([0, 0, 0, 0].into(), loopback(port)).await?;
     stream.write_all(sent.as_bytes()).await.context("send")?;
     let mut answer = Vec::new();
-    let read = tokio::time::timeout(WAIT_TIMEOUT, stream.read_to_end(&mut answer)).await;
-    read.map_err(|_| {
-        anyhow!(
-            "still open after {WAIT_TIMEOUT:?}: {}",
-            String::from_utf8_lossy(&answer)
-        )
-    })?
-    .context("read")?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    let finished = tokio::time::timeout(WAIT_TIMEOUT, stream.read_to_end(&mut answer)).await;
+    let answer = String::from_utf8_lossy(&answer).into_owned();
+    let Ok(read) = finished else {
+        bail!("still open after {WAIT_TIMEOUT:?}: {answer}");
+    };
+    read.context("read")?;
+    Ok(answer)
 }
 
 /// One connection, for many requests one after the other.
@@ -226,13 +241,11 @@ impl Connection {
     ) -> anyhow::Result<Self> {
         let stream = connected(from, address).await?;
         let name = ServerName::try_from(name.to_owned()).context("the host is no server name")?;
-        let tls = tokio::time::timeout(WAIT_TIMEOUT, TlsConnector::from(config).connect(name, stream));
-        Self::over(
-            tls.await
-                .map_err(|_| anyhow!("no TLS within {WAIT_TIMEOUT:?}"))?
-                .context("TLS handshake")?,
-        )
-        .await
+        let tls_handshake = TlsConnector::from(config).connect(name, stream);
+        let Ok(tls) = tokio::time::timeout(WAIT_TIMEOUT, tls_handshake).await else {
+            bail!("no TLS within {WAIT_TIMEOUT:?}");
+        };
+        Self::over(tls.context("TLS handshake")?).await
     }
 
     async fn over<S: AsyncRead + AsyncWrite + Send + Unpin + 'static>(stream: S) -> anyhow::Result<Self> {
@@ -250,41 +263,29 @@ impl Connection {
     ///
     /// # Errors
     /// When no whole answer comes.
-    pub async fn send(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {
-        tokio::time::timeout(WAIT_TIMEOUT, self.exchange(ask))
+    pub async fn send(&mut self, request: &TestRequest) -> anyhow::Result<TestResponse> {
+        tokio::time::timeout(WAIT_TIMEOUT, self.exchange(request))
             .await
             .map_err(|_| anyhow!("no answer within {WAIT_TIMEOUT:?}"))?
     }
 
-    async fn exchange(&mut self, ask: &TestRequest) -> anyhow::Result<TestResponse> {
+    async fn exchange(&mut self, request: &TestRequest) -> anyhow::Result<TestResponse> {
         self.sender.ready().await.context("wait for the connection")?;
-        let TestRequest {
-            method,
-            host,
-            path,
-            headers,
-            body,
-        } = ask;
-        let mut request = hyper::Request::builder()
-            .method(method.as_str())
-            .uri(path)
-            .header("host", host);
-        for (name, value) in headers {
-            request = request.header(name, value);
-        }
         let response = self
             .sender
-            .send_request(request.body(Full::new(body.clone()))?)
+            .send_request(request.to_hyper()?)
             .await
             .context("send the request")?;
+
         let (head, body) = response.into_parts();
         let body = body.collect().await.context("read the body")?.to_bytes();
-        let header = |(name, value): (&hyper::header::HeaderName, &hyper::header::HeaderValue)| {
-            (name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned())
-        };
+        let mut headers = Vec::new();
+        for (name, value) in &head.headers {
+            headers.push((name.to_string(), String::from_utf8_lossy(value.as_bytes()).into_owned()));
+        }
         Ok(TestResponse {
             status: head.status.as_u16(),
-            headers: head.headers.iter().map(header).collect(),
+            headers,
             body: String::from_utf8_lossy(&body).into_owned(),
         })
     }
@@ -308,10 +309,12 @@ impl TestResponse {
 
     /// Which backend answered, or which pod of the conformance suite's echo server; empty for neither.
     pub fn backend(&self) -> String {
-        let named = self.echoed("backend").as_str().map(str::to_owned);
-        named
-            .or_else(|| Some(self.echoed("pod").as_str()?.to_owned()))
-            .unwrap_or_default()
+        for field in ["backend", "pod"] {
+            if let Value::String(name) = self.echoed(field) {
+                return name;
+            }
+        }
+        String::new()
     }
 
     /// A header as the backend saw it, values joined by a comma; `None` where it saw none.

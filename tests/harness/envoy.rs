@@ -78,18 +78,12 @@ impl Envoy {
     /// # Panics
     /// When it can't be started.
     pub fn start_in_zone(program: &Path, ir_key: &str, xds: SocketAddr, zone: &str) -> Self {
-        let options = BootstrapOptions::standalone(xds.ip().to_string(), xds.port());
-        let local_cluster = Some(ir_key.to_owned());
-        let zone = Some(zone.to_owned());
-        Self::spawn(
-            Command::new(program),
-            ir_key,
-            &BootstrapOptions {
-                local_cluster,
-                zone,
-                ..options
-            },
-        )
+        let options = BootstrapOptions {
+            local_cluster: Some(ir_key.to_owned()),
+            zone: Some(zone.to_owned()),
+            ..BootstrapOptions::standalone(xds.ip().to_string(), xds.port())
+        };
+        Self::spawn(Command::new(program), ir_key, &options)
     }
 
     /// Starts an Envoy of the fleet `ir_key` in its own network namespace, where every port is free and no backend is
@@ -102,7 +96,7 @@ impl Envoy {
         if !rustix::process::geteuid().is_root() {
             alone.arg("--map-root-user");
         }
-        // Without its loopback interface a network has not even an address to listen on.
+        // A new network namespace has no address to listen on until its loopback interface is up.
         alone
             .args(["--net", "--", "sh", "-c", r#"ip link set lo up && exec "$0" "$@""#])
             .arg(program);
@@ -158,7 +152,7 @@ impl Envoy {
 
     /// What it has logged.
     pub fn log(&self) -> String {
-        // Where it ends by a fault, it writes more than text.
+        // After a crash, the log may contain bytes that aren't UTF-8.
         let log = std::fs::read(self.directory.path().join("envoy.log")).unwrap_or_default();
         String::from_utf8_lossy(&log).into_owned()
     }

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use gateway_agent::program::private_files;
 use gateway_agent::xds::cache::SnapshotCache;
-use gateway_agent::xds::ledger::{Ledger, NodeDelivery};
+use gateway_agent::xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
@@ -49,6 +49,13 @@ pub struct EnvoyValidator {
     socket: TempDir,
     /// The tables that Envoy has accepted, by the versions of their types. Many inputs give the same table.
     accepted: BTreeSet<Vec<String>>,
+}
+
+/// What became of a table that was served.
+struct Served {
+    /// Whether Envoy responded to all of it in time.
+    is_answered: bool,
+    delivery: NodeDelivery,
 }
 
 impl EnvoyValidator {
@@ -95,59 +102,45 @@ impl EnvoyValidator {
     async fn ask_envoy(&mut self, table: &XdsResources) -> Vec<EnvoyRejection> {
         let table = &without_warming(table);
         let mut served = self.serve_from_empty(table).await;
-        // Envoy 1.39.0 may end when a secret of a login goes (envoyproxy/envoy#47631): what ended it has to do so again.
+        // Envoy 1.39.0 may crash when an earlier table's OIDC secret is removed (envoyproxy/envoy#47631). So a crash
+        // counts against this table only if it happens twice.
         if served.is_err() {
             self.restart();
             served = self.serve_from_empty(table).await;
         }
-        let (answered, delivery) = match served {
+        let Served { is_answered, delivery } = match served {
             Ok(served) => served,
-            Err(last_words) => {
+            Err(exit_message) => {
                 self.restart();
                 return vec![EnvoyRejection {
                     kind: ResourceType::Listener,
                     name: Arc::from(""),
-                    text: last_words.into(),
+                    text: exit_message.into(),
                 }];
             }
         };
-        let refused = delivery.types.iter().flat_map(|(kind, delivery)| {
-            let resources = delivery.rejected.iter().flat_map(|rejection| &rejection.resources);
-            resources.map(|it| EnvoyRejection {
-                kind: *kind,
-                name: Arc::clone(&it.name),
-                text: Arc::clone(&it.text),
-            })
-        });
-        let mut refusals: Vec<EnvoyRejection> = refused.collect();
-        if !answered && refusals.is_empty() {
-            let open = ResourceType::ALL
-                .into_iter()
-                .filter(|kind| !is_settled(&delivery, table, *kind));
-            refusals.extend(open.map(|kind| EnvoyRejection {
-                kind,
-                name: Arc::from(""),
-                text: format!("no answer: {:?}", delivery.types.get(&kind)).into(),
-            }));
+
+        let rejections = nacked_resources(&delivery);
+        if rejections.is_empty() && !is_answered {
+            return unanswered_types(&delivery, table);
         }
-        refusals
+        rejections
     }
 
-    /// Starts another Envoy, which doesn't meet what ended this one.
+    /// Starts another Envoy, without the resources that made this one exit.
     fn restart(&mut self) {
         self.cache.publish(&Arc::from(FLEET), Arc::default(), SystemTime::now());
         self.envoy = Envoy::start_in_network_namespace(&self.program, FLEET, &self.socket.path().join(SOCKET));
     }
 
     /// Serves `table` to an Envoy that has nothing: what an earlier one left behind must not decide about this one.
-    async fn serve_from_empty(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
+    async fn serve_from_empty(&mut self, table: &XdsResources) -> Result<Served, String> {
         self.serve(&XdsResources::default()).await?;
         self.serve(table).await
     }
 
-    /// Serves `table` until Envoy has ACKed or NACKed all of it, and returns whether it did so in time. Fails with
-    /// Envoy's error if it exits.
-    async fn serve(&mut self, table: &XdsResources) -> Result<(bool, NodeDelivery), String> {
+    /// Serves `table` until Envoy has ACKed or NACKed all of it, or time is up. Fails with Envoy's error if it exits.
+    async fn serve(&mut self, table: &XdsResources) -> Result<Served, String> {
         self.cache
             .publish(&Arc::from(FLEET), Arc::new(table.clone()), SystemTime::now());
         let version = table.version();
@@ -167,11 +160,10 @@ impl EnvoyValidator {
                 return Err("not connected");
             };
             let is_current = delivery.snapshot.as_deref() == Some(&*version);
-            if !is_current
-                || !ResourceType::ALL
-                    .into_iter()
-                    .all(|kind| is_settled(delivery, table, kind))
-            {
+            let is_answered = ResourceType::ALL
+                .into_iter()
+                .all(|kind| is_settled(delivery, table, kind));
+            if !is_current || !is_answered {
                 return Err("not all is answered");
             }
             // No request or rejection can follow the removal of everything.
@@ -183,16 +175,56 @@ impl EnvoyValidator {
             }
         })
         .await;
+
         if !self.envoy.is_running() {
-            let log = self.envoy.log();
-            let last_words = log
-                .lines()
-                .find(|line| line.contains("[critical]") || line.contains("rror: "));
-            return Err(format!("Envoy ended: {}", last_words.unwrap_or_default()));
+            return Err(self.exit_message());
         }
         let delivery = last.ok_or_else(|| format!("Envoy never asked for anything: {}", self.envoy.log()))?;
-        Ok((finished.is_ok(), delivery))
+        Ok(Served {
+            is_answered: finished.is_ok(),
+            delivery,
+        })
     }
+
+    /// Why Envoy exited, by its log.
+    fn exit_message(&self) -> String {
+        let log = self.envoy.log();
+        let first_error = log
+            .lines()
+            .find(|line| line.contains("[critical]") || line.contains("rror: "));
+        format!("Envoy ended: {}", first_error.unwrap_or_default())
+    }
+}
+
+/// The resources that Envoy has NACKed.
+fn nacked_resources(delivery: &NodeDelivery) -> Vec<EnvoyRejection> {
+    let mut rejections = Vec::new();
+    for (kind, of_kind) in &delivery.types {
+        let Some(nack) = &of_kind.rejected else { continue };
+        for resource in &nack.resources {
+            rejections.push(EnvoyRejection {
+                kind: *kind,
+                name: Arc::clone(&resource.name),
+                text: Arc::clone(&resource.text),
+            });
+        }
+    }
+    rejections
+}
+
+/// A rejection for each type of `table` that Envoy hasn't responded to.
+fn unanswered_types(delivery: &NodeDelivery, table: &XdsResources) -> Vec<EnvoyRejection> {
+    let mut rejections = Vec::new();
+    for kind in ResourceType::ALL {
+        if !is_settled(delivery, table, kind) {
+            rejections.push(EnvoyRejection {
+                kind,
+                name: Arc::from(""),
+                text: format!("no answer: {:?}", delivery.types.get(&kind)).into(),
+            });
+        }
+    }
+    rejections
 }
 
 /// Whether the proxy has ACKed the clusters and listeners of `table`, and nothing is rejected or held back.
@@ -231,25 +263,24 @@ fn without_warming(table: &XdsResources) -> XdsResources {
 fn is_settled(delivery: &NodeDelivery, table: &XdsResources, kind: ResourceType) -> bool {
     let wanted = table.of(kind);
     let Some(of_kind) = delivery.types.get(&kind) else {
-        let refused = delivery.types.values().any(|it| it.rejected.is_some());
-        return refused || kind != ResourceType::Route || wanted.is_empty();
+        let has_rejection = delivery.types.values().any(|other| other.rejected.is_some());
+        return has_rejection || kind != ResourceType::Route || wanted.is_empty();
     };
-    let answers = [
-        of_kind.acknowledged.as_ref().map(|it| it.at),
-        of_kind.rejected.as_ref().map(|it| it.at),
-    ];
-    let last_answer = answers.into_iter().max().flatten();
-    if of_kind
-        .sent
-        .as_ref()
-        .is_some_and(|sent| last_answer.is_none_or(|answer| answer < sent.at))
-    {
+    if awaits_answer(of_kind) {
         return false;
     }
-    of_kind.rejected.is_some()
-        || of_kind
-            .acknowledged
-            .as_ref()
-            .is_some_and(|it| it.version == wanted.version_info())
-        || of_kind.subscribed == 0
+
+    let is_acked = of_kind
+        .acknowledged
+        .as_ref()
+        .is_some_and(|ack| ack.version == wanted.version_info());
+    is_acked || of_kind.rejected.is_some() || of_kind.subscribed == 0
+}
+
+/// Whether a response was sent after the proxy's last ACK and NACK.
+fn awaits_answer(of_kind: &TypeDelivery) -> bool {
+    let Some(sent) = &of_kind.sent else { return false };
+    let is_acked = of_kind.acknowledged.as_ref().is_some_and(|ack| ack.at >= sent.at);
+    let is_nacked = of_kind.rejected.as_ref().is_some_and(|nack| nack.at >= sent.at);
+    !is_acked && !is_nacked
 }

@@ -104,7 +104,7 @@ impl ExtensionServer {
         let (address, accepting) = tls_terminator(plain.port(), pair.server_config(Some(clients))).await;
         let state = Arc::clone(&plain.state);
         let task = tokio::spawn(async move {
-            // It serves as long as it is here.
+            // The plain server stops when it is dropped, so this task keeps it.
             let _plain = plain;
             accepting.await;
         });
@@ -173,12 +173,24 @@ fn header(name: &str, value: &str) -> HeaderValueOption {
 
 /// The names of objects, with a comma between them.
 fn names(objects: &[ExtensionResource]) -> String {
-    let read = |object: &ExtensionResource| serde_json::from_slice::<Value>(&object.unstructured_bytes).ok();
-    let names = objects
-        .iter()
-        .filter_map(read)
-        .filter_map(|it| Some(it.pointer("/metadata/name")?.as_str()?.to_owned()));
-    names.collect::<Vec<_>>().join(",")
+    let mut names = Vec::new();
+    for object in objects {
+        if let Some(name) = string_of(object, "/metadata/name") {
+            names.push(name);
+        }
+    }
+    names.join(",")
+}
+
+/// The value at a JSON pointer in `object`.
+fn field_of(object: &ExtensionResource, pointer: &str) -> Option<Value> {
+    let json: Value = serde_json::from_slice(&object.unstructured_bytes).ok()?;
+    json.pointer(pointer).cloned()
+}
+
+/// The string at a JSON pointer in `object`.
+fn string_of(object: &ExtensionResource, pointer: &str) -> Option<String> {
+    field_of(object, pointer)?.as_str().map(str::to_owned)
 }
 
 impl Service {
@@ -246,8 +258,9 @@ impl EnvoyGatewayExtension for Service {
         let change = |host: &mut VirtualHost| {
             host.request_headers_to_add
                 .push(header("x-host", &host.domains.join(",")));
-            host.request_headers_to_add
-                .extend((!with.is_empty()).then(|| header("x-host-policies", &with)));
+            if !with.is_empty() {
+                host.request_headers_to_add.push(header("x-host-policies", &with));
+            }
         };
         let host = self.answer("host".to_owned(), &host, change).await?;
         Ok(Response::new(PostVirtualHostModifyResponse {
@@ -264,23 +277,7 @@ impl EnvoyGatewayExtension for Service {
             post_listener_context,
         } = request.into_inner();
         let with = names(&post_listener_context.unwrap_or_default().extension_resources);
-        let change = |listener: &mut Listener| {
-            let chains = listener
-                .filter_chains
-                .iter_mut()
-                .chain(&mut listener.default_filter_chain);
-            for filter in chains.flat_map(|chain| &mut chain.filters) {
-                let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else {
-                    continue;
-                };
-                if config.type_url.ends_with(".HttpConnectionManager")
-                    && let Ok(mut manager) = HttpConnectionManager::decode(config.value.as_slice())
-                {
-                    manager.via = format!("extension-{with}");
-                    config.value = manager.encode_to_vec();
-                }
-            }
-        };
+        let change = |listener: &mut Listener| set_via(listener, &format!("extension-{with}"));
         let listener = self.answer(format!("listener {with}"), &listener, change).await?;
         Ok(Response::new(PostHttpListenerModifyResponse {
             listener: Some(listener),
@@ -297,33 +294,13 @@ impl EnvoyGatewayExtension for Service {
             post_cluster_context,
         } = request.into_inner();
         let objects = post_cluster_context.unwrap_or_default().backend_extension_resources;
-        let port = objects.iter().find_map(|object| {
-            let object: Value = serde_json::from_slice(&object.unstructured_bytes).ok()?;
-            u32::try_from(object.pointer("/spec/port")?.as_u64()?).ok()
-        });
+        let port = objects
+            .iter()
+            .find_map(|object| u32::try_from(field_of(object, "/spec/port")?.as_u64()?).ok());
         let change = |cluster: &mut Cluster| {
-            let Some(port) = port else { return };
-            cluster.cluster_discovery_type = Some(ClusterDiscoveryType::Type(DiscoveryType::Static.into()));
-            cluster.eds_cluster_config = None;
-            let endpoint = Endpoint {
-                address: Some(local(port)),
-                ..Endpoint::default()
-            };
-            let endpoint = LbEndpoint {
-                host_identifier: Some(HostIdentifier::Endpoint(endpoint)),
-                ..LbEndpoint::default()
-            };
-            let locality = LocalityLbEndpoints {
-                lb_endpoints: vec![endpoint],
-                ..LocalityLbEndpoints::default()
-            };
-            let cluster_name = cluster.name.clone();
-            let endpoints = vec![locality];
-            cluster.load_assignment = Some(ClusterLoadAssignment {
-                cluster_name,
-                endpoints,
-                ..Default::default()
-            });
+            if let Some(port) = port {
+                send_to_local_port(cluster, port);
+            }
         };
         let cluster = self
             .answer(format!("cluster {}", names(&objects)), &cluster, change)
@@ -337,25 +314,7 @@ impl EnvoyGatewayExtension for Service {
         request: Request<PostEndpointsModifyRequest>,
     ) -> Result<Response<PostEndpointsModifyResponse>, Status> {
         let assignment = request.into_inner().load_assignment;
-        let change = |assignment: &mut ClusterLoadAssignment| {
-            for endpoint in assignment
-                .endpoints
-                .iter_mut()
-                .flat_map(|locality| &mut locality.lb_endpoints)
-            {
-                let Some(HostIdentifier::Endpoint(endpoint)) = &mut endpoint.host_identifier else {
-                    continue;
-                };
-                if let Some(Address {
-                    address: Some(Place::SocketAddress(place)),
-                }) = &mut endpoint.address
-                    && place.address == "127.0.0.2"
-                {
-                    "127.0.0.1".clone_into(&mut place.address);
-                }
-            }
-        };
-        let assignment = self.answer("endpoints".to_owned(), &assignment, change).await?;
+        let assignment = self.answer("endpoints".to_owned(), &assignment, move_endpoints).await?;
         Ok(Response::new(PostEndpointsModifyResponse {
             load_assignment: Some(assignment),
         }))
@@ -367,10 +326,9 @@ impl EnvoyGatewayExtension for Service {
         request: Request<PostTlsCertificateResolveRequest>,
     ) -> Result<Response<PostTlsCertificateResolveResponse>, Status> {
         let context = request.into_inner().post_tls_certificate_context.unwrap_or_default();
-        let object = context.certificate_resource.unwrap_or_default().unstructured_bytes;
-        let object: Value = serde_json::from_slice(&object).unwrap_or_default();
-        let text = |field: &str| Some(object.get("spec")?.get(field)?.as_str()?.to_owned());
-        let name = text("name").unwrap_or_default();
+        let object = context.certificate_resource.unwrap_or_default();
+        let name = string_of(&object, "/spec/name").unwrap_or_default();
+
         let ads = ConfigSource {
             config_source_specifier: Some(ConfigSourceSpecifier::Ads(AggregatedConfigSource {})),
             ..ConfigSource::default()
@@ -390,32 +348,17 @@ impl EnvoyGatewayExtension for Service {
             }
         };
         let sds_secret_config = Some(self.answer(call, &Bytes::new(), change).await?);
-        let source = |field| {
-            Some(DataSource {
-                specifier: Some(Specifier::InlineString(text(field)?)),
-                ..Default::default()
-            })
-        };
-        let pair = TlsCertificate {
-            certificate_chain: source("certificate"),
-            private_key: source("key"),
-            ..Default::default()
-        };
-        if pair.private_key.is_none() {
-            let failure_reason = "NotIssued".to_owned();
+        let Some(pair) = certificate_of(&object) else {
             return Ok(Response::new(PostTlsCertificateResolveResponse {
-                failure_reason,
+                failure_reason: "NotIssued".to_owned(),
                 ..Default::default()
             }));
-        }
-        let secrets = vec![
-            Secret {
-                name,
-                r#type: Some(secret::Type::TlsCertificate(pair)),
-            }
-            .encode_to_vec()
-            .into(),
-        ];
+        };
+        let secret = Secret {
+            name,
+            r#type: Some(secret::Type::TlsCertificate(pair)),
+        };
+        let secrets = vec![secret.encode_to_vec().into()];
         Ok(Response::new(PostTlsCertificateResolveResponse {
             sds_secret_config,
             secrets,
@@ -454,6 +397,76 @@ impl EnvoyGatewayExtension for Service {
             routes: changed,
         }))
     }
+}
+
+/// Sets `via` in each HTTP connection manager of `listener`.
+fn set_via(listener: &mut Listener, via: &str) {
+    let chains = listener
+        .filter_chains
+        .iter_mut()
+        .chain(&mut listener.default_filter_chain);
+    for filter in chains.flat_map(|chain| &mut chain.filters) {
+        if let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type
+            && config.type_url.ends_with(".HttpConnectionManager")
+            && let Ok(mut manager) = HttpConnectionManager::decode(config.value.as_slice())
+        {
+            via.clone_into(&mut manager.via);
+            config.value = manager.encode_to_vec();
+        }
+    }
+}
+
+/// Makes `cluster` a static one whose only endpoint is `port` of this host.
+fn send_to_local_port(cluster: &mut Cluster, port: u32) {
+    let endpoint = Endpoint {
+        address: Some(local(port)),
+        ..Endpoint::default()
+    };
+    let endpoint = LbEndpoint {
+        host_identifier: Some(HostIdentifier::Endpoint(endpoint)),
+        ..LbEndpoint::default()
+    };
+    let locality = LocalityLbEndpoints {
+        lb_endpoints: vec![endpoint],
+        ..LocalityLbEndpoints::default()
+    };
+
+    cluster.cluster_discovery_type = Some(ClusterDiscoveryType::Type(DiscoveryType::Static.into()));
+    cluster.eds_cluster_config = None;
+    cluster.load_assignment = Some(ClusterLoadAssignment {
+        cluster_name: cluster.name.clone(),
+        endpoints: vec![locality],
+        ..Default::default()
+    });
+}
+
+/// Moves the endpoints at 127.0.0.2 to 127.0.0.1.
+fn move_endpoints(assignment: &mut ClusterLoadAssignment) {
+    for locality in &mut assignment.endpoints {
+        for endpoint in &mut locality.lb_endpoints {
+            if let Some(HostIdentifier::Endpoint(endpoint)) = &mut endpoint.host_identifier
+                && let Some(address) = &mut endpoint.address
+                && let Some(Place::SocketAddress(socket)) = &mut address.address
+                && socket.address == "127.0.0.2"
+            {
+                "127.0.0.1".clone_into(&mut socket.address);
+            }
+        }
+    }
+}
+
+/// `spec.certificate` and `spec.key` of `object`; `None` without a key.
+fn certificate_of(object: &ExtensionResource) -> Option<TlsCertificate> {
+    let inline = |text| DataSource {
+        specifier: Some(Specifier::InlineString(text)),
+        ..Default::default()
+    };
+    let key = string_of(object, "/spec/key")?;
+    Some(TlsCertificate {
+        certificate_chain: string_of(object, "/spec/certificate").map(inline),
+        private_key: Some(inline(key)),
+        ..Default::default()
+    })
 }
 
 /// A port of this host.

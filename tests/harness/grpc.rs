@@ -92,13 +92,11 @@ impl Authorization for Service {
                 header("x-decided", &place),
                 header("x-raw-bytes", &http.raw_body.len().to_string()),
             ];
-            (
-                Code::Ok,
-                HttpResponse::OkResponse(OkHttpResponse {
-                    headers,
-                    ..OkHttpResponse::default()
-                }),
-            )
+            let allowed = OkHttpResponse {
+                headers,
+                ..OkHttpResponse::default()
+            };
+            (Code::Ok, HttpResponse::OkResponse(allowed))
         } else {
             let denied = DeniedHttpResponse {
                 status: Some(HttpStatus { code: 401 }),
@@ -134,27 +132,31 @@ impl ExternalProcessor for Service {
     }
 }
 
-fn processed(ProcessingRequest { request, .. }: ProcessingRequest) -> Result<ProcessingResponse, Status> {
-    let marked = || {
-        // Of a processor Envoy reads the raw value alone.
-        let raw = HeaderValue {
-            key: "x-processed".to_owned(),
-            raw_value: b"yes".to_vec(),
-            ..HeaderValue::default()
-        };
-        let set_headers = vec![HeaderValueOption {
-            header: Some(raw),
-            ..HeaderValueOption::default()
-        }];
-        let header_mutation = Some(HeaderMutation {
-            set_headers,
-            ..HeaderMutation::default()
-        });
-        Some(CommonResponse {
-            header_mutation,
-            ..CommonResponse::default()
-        })
+/// The instruction to add the header `x-processed`.
+fn mark_as_processed() -> HeadersResponse {
+    // Envoy reads only the raw value of a processor's header.
+    let header = HeaderValue {
+        key: "x-processed".to_owned(),
+        raw_value: b"yes".to_vec(),
+        ..HeaderValue::default()
     };
+    let mutation = HeaderMutation {
+        set_headers: vec![HeaderValueOption {
+            header: Some(header),
+            ..HeaderValueOption::default()
+        }],
+        ..HeaderMutation::default()
+    };
+    HeadersResponse {
+        response: Some(CommonResponse {
+            header_mutation: Some(mutation),
+            ..CommonResponse::default()
+        }),
+    }
+}
+
+/// The processor's response to one phase of a request.
+fn processed(ProcessingRequest { request, .. }: ProcessingRequest) -> Result<ProcessingResponse, Status> {
     let response = match request.ok_or_else(|| Status::invalid_argument("nothing is shown"))? {
         RequestPhase::RequestHeaders(headers) if has(&headers, "x-stop") => {
             ResponsePhase::ImmediateResponse(ImmediateResponse {
@@ -165,8 +167,8 @@ fn processed(ProcessingRequest { request, .. }: ProcessingRequest) -> Result<Pro
         RequestPhase::RequestHeaders(headers) if has(&headers, "x-end") => {
             return Err(Status::aborted("that is the end"));
         }
-        RequestPhase::RequestHeaders(_) => ResponsePhase::RequestHeaders(HeadersResponse { response: marked() }),
-        RequestPhase::ResponseHeaders(_) => ResponsePhase::ResponseHeaders(HeadersResponse { response: marked() }),
+        RequestPhase::RequestHeaders(_) => ResponsePhase::RequestHeaders(mark_as_processed()),
+        RequestPhase::ResponseHeaders(_) => ResponsePhase::ResponseHeaders(mark_as_processed()),
         RequestPhase::RequestBody(_) => ResponsePhase::RequestBody(BodyResponse::default()),
         RequestPhase::ResponseBody(_) => ResponsePhase::ResponseBody(BodyResponse::default()),
         RequestPhase::RequestTrailers(_) => ResponsePhase::RequestTrailers(TrailersResponse::default()),

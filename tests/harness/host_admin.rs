@@ -55,9 +55,7 @@ pub async fn get(state: &Path, path: &str) -> anyhow::Result<String> {
     while !response.ends_with(b"\r\n0\r\n\r\n") {
         anyhow::ensure!(stream.read_buf(&mut response).await? > 0, "Envoy closed the connection");
     }
-    Ok(String::from_utf8(response)?
-        .split_once("\r\n\r\n")
-        .context("no body")?
-        .1
-        .to_owned())
+    let response = String::from_utf8(response)?;
+    let (_head, body) = response.split_once("\r\n\r\n").context("no body")?;
+    Ok(body.to_owned())
 }

@@ -139,13 +139,8 @@ pub fn names() -> Vec<String> {
             continue;
         }
         for file in entries(&group) {
-            names.push(
-                file.strip_prefix(&root)
-                    .unwrap_or(&file)
-                    .with_extension("")
-                    .display()
-                    .to_string(),
-            );
+            let relative = file.strip_prefix(&root).unwrap_or(&file);
+            names.push(relative.with_extension("").display().to_string());
         }
     }
     names
@@ -193,19 +188,19 @@ fn read(name: &str) -> String {
 }
 
 fn read_case(name: &str, words: &PemPlaceholders) -> MistakeCase {
-    let base = |name: &str| read(&format!("base/{name}"));
-    MistakeCase::read(name.to_owned(), &read(name), base, words).unwrap_or_else(|why| panic!("{name}: {why}"))
+    MistakeCase::parse(name.to_owned(), &read(name), words).unwrap_or_else(|why| panic!("{name}: {why}"))
 }
 
 impl MistakeCase {
-    fn read(name: String, text: &str, base: impl Fn(&str) -> String, words: &PemPlaceholders) -> Result<Self, String> {
-        let (head, own) = text.split_once("\n---\n").unwrap_or((text, ""));
+    fn parse(name: String, text: &str, words: &PemPlaceholders) -> Result<Self, String> {
+        let (head, own_manifests) = text.split_once("\n---\n").unwrap_or((text, ""));
         let head: CaseHeader = serde_yaml::from_str(head).map_err(|error| error.to_string())?;
-        let base = head
-            .base
-            .as_ref()
-            .map_or_else(|| base("web"), |name| overlay(&base("web"), &base(name)));
-        let good = overlay(&base, own);
+
+        let mut base = read("base/web");
+        if let Some(more) = &head.base {
+            base = overlay(&base, &read(&format!("base/{more}")));
+        }
+        let good = overlay(&base, own_manifests);
         let broken = head.edit.apply_to(&good)?;
         Ok(Self {
             name,
@@ -231,9 +226,11 @@ impl MistakeCase {
 
     /// The case's request for `url`, which is `host/path`.
     pub fn request_for(&self, url: &str) -> TestRequest {
-        self.headers()
-            .fold(get(url), |ask, (name, value)| ask.header(name, &value))
-            .body(self.head.body)
+        let mut request = get(url).body(self.head.body);
+        for (name, value) in self.headers() {
+            request = request.header(name, &value);
+        }
+        request
     }
 
     /// The headers of that request.
@@ -255,57 +252,19 @@ impl MistakeCase {
     /// Each difference from the right answer.
     pub fn check_report(&self, report: &Report) -> Result<(), String> {
         let expected = &self.head.answer;
-        let layers = || serde_json::to_string_pretty(&report.layers).unwrap_or_default();
         let Some((layer, finding)) = worst(report) else {
+            let layers = serde_json::to_string_pretty(&report.layers).unwrap_or_default();
             return Err(format!(
-                "says that nothing is wrong, and expected is {}\n{}",
-                expected.code,
-                layers()
+                "says that nothing is wrong, and expected is {}\n{layers}",
+                expected.code
             ));
         };
-        let severity = match (layer.verdict, finding.severity) {
-            (Verdict::No, Severity::Error) => "error",
-            (Verdict::Yes, Severity::Warning) => "warning",
-            _ => "something between error and warning",
-        };
-        let got = [
-            (
-                "layer",
-                if layer.name == LayerName::Warming {
-                    "warming"
-                } else {
-                    layer.name.label()
-                },
-                expected.layer.as_str(),
-            ),
-            (
-                "cause",
-                if finding.cause.contains(&expected.says) {
-                    &expected.says
-                } else {
-                    "another"
-                },
-                &expected.says,
-            ),
-            ("code", &finding.code, &expected.code),
-            ("severity", severity, &expected.severity),
-            ("object", &finding.object.to_string(), &expected.object),
-            (
-                "field",
-                finding.path.as_deref().unwrap_or("none"),
-                expected.field.as_deref().unwrap_or("none"),
-            ),
-        ];
-        let wrong: Vec<String> = got
-            .iter()
-            .filter(|(_, got, expected)| got != expected)
-            .map(|(what, got, expected)| format!("{what} is {got}, and expected is {expected}"))
-            .collect();
-        if wrong.is_empty() {
-            Ok(())
-        } else {
-            Err(format!("{}\n  it says: {}", wrong.join("; "), finding.cause))
+
+        let differences = expected.differences(layer, finding);
+        if differences.is_empty() {
+            return Ok(());
         }
+        Err(format!("{}\n  it says: {}", differences.join("; "), finding.cause))
     }
 
     /// Whether the mistake is one in the configuration of the control plane.
@@ -319,7 +278,9 @@ impl MistakeCase {
         let answer = &mut self.head.answer;
         match answer.live.take() {
             Some(code) if code.starts_with("EGX-") => {
-                (answer.code, answer.layer, answer.severity) = (code, "attachment".to_owned(), "warning".to_owned());
+                answer.code = code;
+                answer.layer = "attachment".to_owned();
+                answer.severity = "warning".to_owned();
             }
             Some(severity) => answer.severity = severity,
             None => {}
@@ -337,6 +298,39 @@ impl MistakeCase {
     }
 }
 
+impl ExpectedDiagnosis {
+    /// How `finding` and its layer differ from this answer.
+    fn differences(&self, layer: &Layer, finding: &Finding) -> Vec<String> {
+        let layer_name = if layer.name == LayerName::Warming {
+            "warming"
+        } else {
+            layer.name.label()
+        };
+        let severity = match (layer.verdict, finding.severity) {
+            (Verdict::No, Severity::Error) => "error",
+            (Verdict::Yes, Severity::Warning) => "warning",
+            _ => "something between error and warning",
+        };
+        let field = finding.path.as_deref().unwrap_or("none");
+
+        let mut differences = Vec::new();
+        let mut compare = |what: &str, actual: &str, expected: &str| {
+            if actual != expected {
+                differences.push(format!("{what} is {actual}, and expected is {expected}"));
+            }
+        };
+        compare("layer", layer_name, &self.layer);
+        if !finding.cause.contains(&self.says) {
+            compare("cause", "another", &self.says);
+        }
+        compare("code", &finding.code, &self.code);
+        compare("severity", severity, &self.severity);
+        compare("object", &finding.object.to_string(), &self.object);
+        compare("field", field, self.field.as_deref().unwrap_or("none"));
+        differences
+    }
+}
+
 /// The first layer that is broken, else the first with a warning, and the finding that speaks for it.
 pub fn worst(report: &Report) -> Option<(&Layer, &Finding)> {
     let warned = || report.layers.iter().find(|layer| layer.has_warning());
@@ -344,24 +338,33 @@ pub fn worst(report: &Report) -> Option<(&Layer, &Finding)> {
     Some((layer, layer.findings.first()?))
 }
 
-/// `text` with words changed, each once: what a change brings isn't changed again.
+/// `text` with whole words replaced. A replacement isn't searched for further words.
 fn replace_words(text: &str, changes: &[(String, String)]) -> String {
-    let mut new = String::with_capacity(text.len());
+    let mut replaced = String::with_capacity(text.len());
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
-        let is_inside = new.ends_with(|last: char| last.is_ascii_alphanumeric());
-        let fits = |(from, _): &&(String, String)| {
-            let behind = rest.strip_prefix(from.as_str());
-            behind.is_some_and(|behind| !is_inside && !behind.starts_with(|next: char| next.is_ascii_alphanumeric()))
-        };
-        let (word, instead) = changes
-            .iter()
-            .find(fits)
-            .map_or((first.len_utf8(), None), |(from, to)| (from.len(), Some(to)));
-        new.push_str(instead.map_or_else(|| rest.get(..word).unwrap_or_default(), String::as_str));
-        rest = rest.get(word..).unwrap_or_default();
+        let is_inside_word = replaced.ends_with(|last: char| last.is_ascii_alphanumeric());
+        if !is_inside_word && let Some((replacement, after)) = replacement_at_start(rest, changes) {
+            replaced.push_str(replacement);
+            rest = after;
+        } else {
+            replaced.push(first);
+            rest = rest.get(first.len_utf8()..).unwrap_or_default();
+        }
     }
-    new
+    replaced
+}
+
+/// If `text` starts with a whole word of `changes`: its replacement, and the text after the word.
+fn replacement_at_start<'a>(text: &'a str, changes: &'a [(String, String)]) -> Option<(&'a str, &'a str)> {
+    for (word, replacement) in changes {
+        if let Some(after) = text.strip_prefix(word.as_str())
+            && !after.starts_with(|next: char| next.is_ascii_alphanumeric())
+        {
+            return Some((replacement, after));
+        }
+    }
+    None
 }
 
 /// The configuration of the control plane that is among `manifests`, and the others.
@@ -374,33 +377,23 @@ pub fn split_configuration(manifests: &str) -> (Option<&str>, String) {
 impl Edit {
     /// The manifests with the mistake.
     fn apply_to(&self, good: &str) -> Result<String, String> {
-        let mut made = 0;
-        let edited = documents(good).filter_map(|document| match self {
-            Self::Changed { r#in, right, wrong } => {
-                let is_meant = r#in.is_none() || identity(document) == *r#in;
-                made += if is_meant {
-                    document.matches(right.as_str()).count()
-                } else {
-                    0
-                };
-                Some(if is_meant {
-                    document.replacen(right.as_str(), wrong, 1)
-                } else {
-                    document.to_owned()
-                })
+        let mut places = 0;
+        let mut edited = Vec::new();
+        for document in documents(good) {
+            match self {
+                Self::Changed { r#in, right, wrong } if r#in.is_none() || identity(document) == *r#in => {
+                    places += document.matches(right.as_str()).count();
+                    edited.push(document.replacen(right.as_str(), wrong, 1));
+                }
+                Self::Forgotten { forgotten } if identity(document).as_ref() == Some(forgotten) => places += 1,
+                _ => edited.push(document.to_owned()),
             }
-            Self::Forgotten { forgotten } => {
-                let is_meant = identity(document).as_ref() == Some(forgotten);
-                made += usize::from(is_meant);
-                (!is_meant).then(|| document.to_owned())
-            }
-        });
-        let edited = edited.collect::<Vec<_>>().join("\n---\n");
-        if made == 1 {
-            Ok(edited)
-        } else {
-            Err(format!("the edit can be made in {made} places, not in one"))
         }
+
+        if places != 1 {
+            return Err(format!("the edit can be made in {places} places, not in one"));
+        }
+        Ok(edited.join("\n---\n"))
     }
 }
 
@@ -413,35 +406,35 @@ fn documents(text: &str) -> impl Iterator<Item = &str> {
 fn identity(document: &str) -> Option<String> {
     let value: Value = serde_yaml::from_str(document).ok()?;
     let kind = value.get("kind")?.as_str()?;
-    let metadata = value.get("metadata");
-    let text = |field: &str| {
-        metadata
-            .and_then(|metadata| metadata.get(field))
-            .and_then(Value::as_str)
-    };
-    let namespace = text("namespace")
-        .map(|namespace| format!("{namespace}/"))
-        .unwrap_or_default();
-    Some(format!("{kind} {namespace}{}", text("name").unwrap_or_default()))
+    let metadata = |field: &str| value.get("metadata")?.get(field)?.as_str();
+    let name = metadata("name").unwrap_or_default();
+    match metadata("namespace") {
+        Some(namespace) => Some(format!("{kind} {namespace}/{name}")),
+        None => Some(format!("{kind} {name}")),
+    }
 }
 
-/// The documents of `base`, with those of `own` in their places or behind them.
-fn overlay(base: &str, own: &str) -> String {
-    let mut own: Vec<(Option<String>, &str)> = documents(own).map(|document| (identity(document), document)).collect();
-    let mut all: Vec<&str> = Vec::new();
+/// The documents of `base`. Each document of `additions` replaces the one of the same object, or else comes at the end.
+fn overlay(base: &str, additions: &str) -> String {
+    let mut additions: Vec<(Option<String>, &str)> = documents(additions)
+        .map(|document| (identity(document), document))
+        .collect();
+    let mut merged = Vec::new();
     for document in documents(base) {
-        let name = identity(document);
-        let place = own.iter().position(|(other, _)| name.is_some() && *other == name);
-        all.push(place.map_or(document, |place| own.remove(place).1));
+        let object = identity(document);
+        if object.is_some()
+            && let Some(index) = additions.iter().position(|(other, _)| *other == object)
+        {
+            let (_, replacement) = additions.remove(index);
+            merged.push(replacement.trim_end());
+        } else {
+            merged.push(document.trim_end());
+        }
     }
-    all.extend(own.iter().map(|(_, document)| *document));
-    let mut text = all
-        .iter()
-        .map(|document| document.trim_end())
-        .collect::<Vec<_>>()
-        .join("\n---\n");
-    text.push('\n');
-    text
+    for (_, document) in additions {
+        merged.push(document.trim_end());
+    }
+    merged.join("\n---\n") + "\n"
 }
 
 /// The placeholders for keys and certificates, and their values as single-line YAML.
@@ -461,22 +454,19 @@ impl PemPlaceholders {
             ("$OTHER_AUTHORITY", TestCa::new().ca_pem()),
             ("$AUTHORITY", authority.ca_pem()),
         ];
-        Self(
-            values
-                .map(|(word, pem)| (word, Value::from(pem)))
-                .map(|(word, pem)| (word, quoted(&pem)))
-                .into(),
-        )
+        Self(values.map(|(word, pem)| (word, quoted(&pem))).into())
     }
 
     fn substitute(&self, text: &str) -> String {
-        self.0
-            .iter()
-            .fold(text.to_owned(), |text, (word, value)| text.replace(word, value))
+        let mut text = text.to_owned();
+        for (word, value) in &self.0 {
+            text = text.replace(word, value);
+        }
+        text
     }
 }
 
 /// A text as JSON writes it, which YAML reads, too.
-fn quoted(value: &Value) -> String {
-    serde_json::to_string(value).expect("a text can be written")
+fn quoted(text: &str) -> String {
+    serde_json::to_string(text).expect("a text can be written")
 }

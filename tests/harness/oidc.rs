@@ -36,7 +36,9 @@ pub async fn provider(host: IpAddr) -> (u16, Arc<AtomicUsize>) {
     let counted = Arc::clone(&refreshed);
     let token = async move |form: String| {
         let is_refresh = form.contains("grant_type=refresh_token") && form.contains("refresh_token=again");
-        counted.fetch_add(usize::from(is_refresh), Ordering::SeqCst);
+        if is_refresh {
+            counted.fetch_add(1, Ordering::SeqCst);
+        }
         tokens.clone()
     };
     let app = Router::new()

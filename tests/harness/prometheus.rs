@@ -113,7 +113,7 @@ impl Prometheus {
         let alerts = self.query("group by (alertname) (ALERTS)").await?;
         let mut names: Vec<String> = alerts
             .into_iter()
-            .filter_map(|mut it| it.labels.remove("alertname"))
+            .filter_map(|mut alert| alert.labels.remove("alertname"))
             .collect();
         names.sort();
         Ok(names)
@@ -164,9 +164,14 @@ pub fn dashboard_queries() -> anyhow::Result<Vec<String>> {
         .iter()
         .filter_map(|panel| panel.get("targets")?.as_array())
         .flatten();
-    let fill = |query: &str| query.replace("$namespace", NAMESPACE).replace("$__rate_interval", "1m");
-    let queries: Option<Vec<String>> = targets.map(|target| target.get("expr")?.as_str().map(fill)).collect();
-    queries
-        .filter(|queries| !queries.is_empty())
-        .context("the dashboard has no queries, or a target has no expr")
+    let mut queries = Vec::new();
+    for target in targets {
+        let query = target
+            .get("expr")
+            .and_then(Value::as_str)
+            .context("a target of the dashboard has no expr")?;
+        queries.push(query.replace("$namespace", NAMESPACE).replace("$__rate_interval", "1m"));
+    }
+    ensure!(!queries.is_empty(), "the dashboard has no queries");
+    Ok(queries)
 }

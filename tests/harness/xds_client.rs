@@ -33,11 +33,18 @@ pub type NackRule = fn(&Value) -> Option<&'static str>;
 /// What a client has.
 #[derive(Clone, Debug, Default)]
 pub struct ReceivedResources {
-    resources: BTreeMap<ResourceType, BTreeMap<String, (String, Arc<Value>)>>,
+    resources: BTreeMap<ResourceType, BTreeMap<String, AcceptedResource>>,
     /// Every response so far, in order.
     pub responses: Vec<DeltaResponse>,
     /// Why the stream ended, where it has.
     pub ended: Option<String>,
+}
+
+/// A resource that the client has accepted.
+#[derive(Clone, Debug)]
+struct AcceptedResource {
+    version: String,
+    json: Arc<Value>,
 }
 
 /// One response.
@@ -58,28 +65,64 @@ impl ReceivedResources {
             .get(&kind)
             .into_iter()
             .flatten()
-            .map(|(name, (_, value))| (name.as_str(), &**value))
+            .map(|(name, resource)| (name.as_str(), &*resource.json))
     }
 
     /// One resource.
     pub fn get(&self, kind: ResourceType, name: &str) -> Option<&Value> {
-        self.resources.get(&kind)?.get(name).map(|(_, value)| &**value)
+        self.resources.get(&kind)?.get(name).map(|resource| &*resource.json)
     }
 
     /// Whether this is all of `table`, and nothing else.
     pub fn equals(&self, table: &XdsResources) -> bool {
-        ResourceType::ALL.iter().all(|kind| {
-            let has = self.resources.get(kind).into_iter().flatten();
-            let has: BTreeSet<_> = has
-                .map(|(name, (version, _))| (name.clone(), version.clone()))
-                .collect();
-            let should: BTreeSet<_> = table
-                .of(*kind)
+        for kind in ResourceType::ALL {
+            let mut received = BTreeSet::new();
+            for (name, resource) in self.resources.get(&kind).into_iter().flatten() {
+                received.insert((name.clone(), resource.version.clone()));
+            }
+            let mut served = BTreeSet::new();
+            for resource in table.of(kind).iter() {
+                served.insert((resource.name.to_string(), resource.version_info()));
+            }
+            if received != served {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Stores the `accepted` resources of `response`, and drops those that it removes.
+    fn record(
+        &mut self,
+        kind: ResourceType,
+        response: &DeltaDiscoveryResponse,
+        accepted: BTreeMap<String, AcceptedResource>,
+    ) {
+        self.responses.push(DeltaResponse {
+            kind,
+            updated: response
+                .resources
                 .iter()
-                .map(|resource| (resource.name.to_string(), resource.version_info()))
-                .collect();
-            has == should
-        })
+                .map(|resource| resource.name.clone())
+                .collect(),
+            removed: response.removed_resources.clone(),
+        });
+        let of_kind = self.resources.entry(kind).or_default();
+        of_kind.extend(accepted);
+        for name in &response.removed_resources {
+            of_kind.remove(name);
+        }
+    }
+
+    /// Drops what no cluster or listener refers to, as Envoy does. Returns the names that they do refer to.
+    fn retain_referenced(&mut self) -> BTreeMap<ResourceType, BTreeSet<String>> {
+        let referenced = referenced_names(self.of(ResourceType::Cluster), self.of(ResourceType::Listener));
+        for (kind, names) in &referenced {
+            if let Some(of_kind) = self.resources.get_mut(kind) {
+                of_kind.retain(|name, _| names.contains(name));
+            }
+        }
+        referenced
     }
 }
 
@@ -177,76 +220,75 @@ impl DeltaStream<'_> {
 
     /// Takes a response in, subscribes to what it mentions, and acknowledges it.
     async fn response(&mut self, response: DeltaDiscoveryResponse) -> anyhow::Result<()> {
-        let kind = ResourceType::from_type_url(&response.type_url).context("a type nobody asked for")?;
-        let mut decoded = Vec::new();
-        let mut faults = Vec::new();
-        for resource in &response.resources {
-            let body = resource
-                .resource
-                .as_ref()
-                .map(|any| any.value.clone())
-                .unwrap_or_default();
-            match to_json(kind, &Resource::new(resource.name.as_str(), body)) {
-                Ok(value) => match (self.refuses)(&value) {
-                    None => decoded.push((resource.name.clone(), resource.version.clone(), value)),
-                    Some(why) => faults.push(why.to_owned()),
-                },
-                Err(error) => faults.push(format!("{}: {error}", resource.name)),
-            }
-        }
-        let error_detail = (!faults.is_empty()).then(|| Status {
-            code: 13,
-            message: faults.join("; "),
-            details: vec![],
+        let kind = ResourceType::from_type_url(&response.type_url).context("a type that wasn't requested")?;
+        let (accepted, faults) = self.validate(kind, &response);
+
+        let mut referenced = BTreeMap::new();
+        self.received.send_modify(|received| {
+            received.record(kind, &response, accepted);
+            referenced = received.retain_referenced();
         });
-        let delivered = DeltaResponse {
-            kind,
-            updated: response
-                .resources
-                .iter()
-                .map(|resource| resource.name.clone())
-                .collect(),
-            removed: response.removed_resources.clone(),
-        };
-        let wanted = {
-            let mut wanted = BTreeMap::new();
-            self.received.send_modify(|received| {
-                received.responses.push(delivered);
-                let has = received.resources.entry(kind).or_default();
-                for (name, version, value) in decoded {
-                    has.insert(name, (version, Arc::new(value)));
-                }
-                for name in &response.removed_resources {
-                    has.remove(name);
-                }
-                wanted = referenced_names(received.of(ResourceType::Cluster), received.of(ResourceType::Listener));
-                // What nothing mentions any more is forgotten, as Envoy does.
-                for (kind, names) in &wanted {
-                    if let Some(has) = received.resources.get_mut(kind) {
-                        has.retain(|name, _| names.contains(name));
-                    }
-                }
-            });
-            wanted
-        };
-        for (kind, names) in wanted {
-            let before = self.subscribed.insert(kind, names.clone()).unwrap_or_default();
-            let resource_names_subscribe: Vec<String> = names.difference(&before).cloned().collect();
-            let resource_names_unsubscribe: Vec<String> = before.difference(&names).cloned().collect();
-            if !resource_names_subscribe.is_empty() || !resource_names_unsubscribe.is_empty() {
-                let request = DeltaDiscoveryRequest {
-                    resource_names_subscribe,
-                    resource_names_unsubscribe,
-                    ..DeltaDiscoveryRequest::default()
-                };
-                self.send(kind, request).await?;
-            }
+        for (referenced_kind, names) in referenced {
+            self.subscribe_to(referenced_kind, names).await?;
         }
-        let answer = DeltaDiscoveryRequest {
+
+        let mut answer = DeltaDiscoveryRequest {
             response_nonce: response.nonce,
-            error_detail,
             ..DeltaDiscoveryRequest::default()
         };
+        if !faults.is_empty() {
+            answer.error_detail = Some(Status {
+                code: 13,
+                message: faults.join("; "),
+                details: vec![],
+            });
+        }
         self.send(kind, answer).await
+    }
+
+    /// The resources of `response` that the client accepts, and why it rejects the others.
+    fn validate(
+        &self,
+        kind: ResourceType,
+        response: &DeltaDiscoveryResponse,
+    ) -> (BTreeMap<String, AcceptedResource>, Vec<String>) {
+        let mut accepted = BTreeMap::new();
+        let mut faults = Vec::new();
+        for resource in &response.resources {
+            let body = resource.resource.clone().unwrap_or_default().value;
+            let json = match to_json(kind, &Resource::new(resource.name.as_str(), body)) {
+                Ok(json) => json,
+                Err(error) => {
+                    faults.push(format!("{}: {error}", resource.name));
+                    continue;
+                }
+            };
+            if let Some(reason) = (self.refuses)(&json) {
+                faults.push(reason.to_owned());
+                continue;
+            }
+            accepted.insert(
+                resource.name.clone(),
+                AcceptedResource {
+                    version: resource.version.clone(),
+                    json: Arc::new(json),
+                },
+            );
+        }
+        (accepted, faults)
+    }
+
+    /// Changes the subscription for `kind` to exactly `names`.
+    async fn subscribe_to(&mut self, kind: ResourceType, names: BTreeSet<String>) -> anyhow::Result<()> {
+        let before = self.subscribed.insert(kind, names.clone()).unwrap_or_default();
+        if before == names {
+            return Ok(());
+        }
+        let request = DeltaDiscoveryRequest {
+            resource_names_subscribe: names.difference(&before).cloned().collect(),
+            resource_names_unsubscribe: before.difference(&names).cloned().collect(),
+            ..DeltaDiscoveryRequest::default()
+        };
+        self.send(kind, request).await
     }
 }

@@ -36,15 +36,11 @@ pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<TranslationCa
         let entries = fs::read_dir(folder).with_context(|| folder.display().to_string())?;
         let mut cases: Vec<PathBuf> = entries.map(|entry| Ok(entry?.path())).collect::<anyhow::Result<_>>()?;
         cases.sort();
-        let named = |path: &PathBuf| {
-            path.file_name()
-                .is_some_and(|name| name.to_string_lossy().contains(only))
-        };
-        for case in cases
-            .iter()
-            .filter(|path| named(path) && path.join("in.yaml").is_file())
-        {
-            found.push(TranslationCase::read(case).with_context(|| case.display().to_string())?);
+        for case in &cases {
+            let name = case.file_name().unwrap_or_default().to_string_lossy();
+            if name.contains(only) && case.join("in.yaml").is_file() {
+                found.push(TranslationCase::read(case).with_context(|| case.display().to_string())?);
+            }
         }
     }
     if found.is_empty() {
@@ -53,25 +49,32 @@ pub fn read(folders: &[PathBuf], only: &str) -> anyhow::Result<Vec<TranslationCa
     Ok(found)
 }
 
+/// The text of a file that a case may lack.
+fn read_optional(file: &Path) -> std::io::Result<Option<String>> {
+    if !file.is_file() {
+        return Ok(None);
+    }
+    fs::read_to_string(file).map(Some)
+}
+
 impl TranslationCase {
     fn read(folder: &Path) -> anyhow::Result<Self> {
-        let beside = |name: &str| {
-            let file = folder.join(name);
-            file.is_file().then(|| fs::read_to_string(file)).transpose()
-        };
         let mut config = Config::default();
-        if let Some(text) = beside("config.yaml")? {
+        if let Some(text) = read_optional(&folder.join("config.yaml"))? {
             let decoded = decode::config("config.yaml", &text).map_err(|faults| anyhow!("{faults:?}"))?;
             config = Config::new(&decoded.config);
         }
-        let externals = beside("externals.yaml")?.map(|text| Externals::read(&text)).transpose();
+        let mut externals = None;
+        if let Some(text) = read_optional(&folder.join("externals.yaml"))? {
+            let decoded = Externals::read(&text).map_err(|error| anyhow!("externals.yaml: {error}"))?;
+            externals = Some(Arc::new(decoded));
+        }
+
         Ok(Self {
             name: folder.file_name().unwrap_or_default().to_string_lossy().into_owned(),
             manifests: fs::read_to_string(folder.join("in.yaml"))?,
             config,
-            externals: externals
-                .map_err(|wrong| anyhow!("externals.yaml: {wrong}"))?
-                .map(Arc::new),
+            externals,
         })
     }
 

@@ -41,18 +41,20 @@ impl Mutant {
         }
         let before = case.statuses(&case.applied(&case.manifests));
         let after = case.statuses(outcome);
-        let is_neighbour = |status: &&ObjectStatus| {
-            let name = status.metadata.get("name").map(|name| &**name);
-            status.kind.ends_with("Route") && (status.kind != self.kind || name != Some(&self.name))
-        };
-        let after: Vec<&ObjectStatus> = after.iter().filter(is_neighbour).collect();
-        let changed = before
-            .iter()
-            .filter(is_neighbour)
-            .filter(|status| !after.contains(status));
-        changed
-            .map(|status| format!("{} {:?}", status.kind, status.metadata))
-            .collect()
+        let mut affected = Vec::new();
+        for status in &before {
+            if self.is_other_route(status) && !after.contains(status) {
+                affected.push(format!("{} {:?}", status.kind, status.metadata));
+            }
+        }
+        affected
+    }
+
+    /// Whether `status` belongs to a route that isn't the mutated object.
+    fn is_other_route(&self, status: &ObjectStatus) -> bool {
+        let has_same_name = status.metadata.get("name").is_some_and(|name| **name == *self.name);
+        let is_mutated = status.kind == self.kind && has_same_name;
+        status.kind.ends_with("Route") && !is_mutated
     }
 }
 
@@ -172,63 +174,69 @@ pub fn mutant(manifests: &str, rng: &mut SeededRng) -> Option<Mutant> {
     let mut objects: Vec<Value> = documents
         .filter_map(|document| Value::deserialize(document).ok())
         .collect();
-    let written = |object: &Value| {
-        let version = object["apiVersion"].as_str().unwrap_or_default();
-        GROUPS.iter().any(|group| version.starts_with(group)) && object["kind"] != "Namespace"
-    };
-    let places: Vec<usize> = (0..objects.len())
-        .filter(|at| objects.get(*at).is_some_and(written))
-        .collect();
-    let object = objects.get_mut(*rng.pick(&places)?)?;
+    let mut candidates = Vec::new();
+    for (index, object) in objects.iter().enumerate() {
+        if may_be_mutated(object) {
+            candidates.push(index);
+        }
+    }
+    let object = objects.get_mut(*rng.pick(&candidates)?)?;
     let kind = object["kind"].as_str()?.to_owned();
     let name = object.pointer("/metadata/name")?.as_str()?.to_owned();
-    let mut fields = Vec::new();
-    for part in ["spec", "data", "stringData", "endpoints", "ports"] {
-        leaves(
-            object.get(part).unwrap_or(&Value::Null),
-            &format!("/{part}"),
-            &mut fields,
-        );
-    }
-    let path = rng.pick(&fields)?.clone();
-    let value = object.pointer_mut(&path)?;
-    *value = match value {
-        Value::Bool(it) => Value::Bool(!*it),
-        Value::Number(_) => (*rng.pick(NUMBERS)?).into(),
-        _ => (*rng.pick(TEXTS)?).into(),
-    };
-    let change = format!(
-        "{kind} {name} {} = {value}",
-        path.trim_start_matches('/').replace('/', ".")
-    );
-    let manifests = objects
-        .iter()
-        .map(|object| format!("{object}\n"))
-        .collect::<Vec<_>>()
-        .join("---\n");
+
+    let pointer = rng.pick(&mutable_fields(object))?.clone();
+    let value = object.pointer_mut(&pointer)?;
+    *value = unusual_value(value, rng)?;
+
+    let field = pointer.trim_start_matches('/').replace('/', ".");
+    let change = format!("{kind} {name} {field} = {value}");
+    let documents: Vec<String> = objects.iter().map(|object| format!("{object}\n")).collect();
     Some(Mutant {
-        manifests,
+        manifests: documents.join("---\n"),
         change,
         kind,
         name,
     })
 }
 
-/// The paths of all values below `value` that hold no others.
-fn leaves(value: &Value, path: &str, found: &mut Vec<String>) {
+fn may_be_mutated(object: &Value) -> bool {
+    let version = object["apiVersion"].as_str().unwrap_or_default();
+    GROUPS.iter().any(|group| version.starts_with(group)) && object["kind"] != "Namespace"
+}
+
+/// The JSON pointers of the values of `object` that may be replaced.
+fn mutable_fields(object: &Value) -> Vec<String> {
+    let mut pointers = Vec::new();
+    for part in ["spec", "data", "stringData", "endpoints", "ports"] {
+        if let Some(value) = object.get(part) {
+            collect_leaves(value, &format!("/{part}"), &mut pointers);
+        }
+    }
+    pointers
+}
+
+/// A replacement for `value`, of the same type.
+fn unusual_value(value: &Value, rng: &mut SeededRng) -> Option<Value> {
+    Some(match value {
+        Value::Bool(flag) => Value::Bool(!*flag),
+        Value::Number(_) => Value::from(*rng.pick(NUMBERS)?),
+        _ => Value::from(*rng.pick(TEXTS)?),
+    })
+}
+
+/// Adds the JSON pointers of all scalars below `value`, which is at `path`.
+fn collect_leaves(value: &Value, path: &str, found: &mut Vec<String>) {
     match value {
-        Value::Object(fields) => fields.iter().for_each(|(name, value)| {
-            leaves(
-                value,
-                &format!("{path}/{}", name.replace('~', "~0").replace('/', "~1")),
-                found,
-            );
-        }),
+        Value::Object(fields) => {
+            for (name, field) in fields {
+                let escaped = name.replace('~', "~0").replace('/', "~1");
+                collect_leaves(field, &format!("{path}/{escaped}"), found);
+            }
+        }
         Value::Array(items) => {
-            items
-                .iter()
-                .enumerate()
-                .for_each(|(at, value)| leaves(value, &format!("{path}/{at}"), found));
+            for (index, item) in items.iter().enumerate() {
+                collect_leaves(item, &format!("{path}/{index}"), found);
+            }
         }
         Value::Null => {}
         Value::Bool(_) | Value::Number(_) | Value::String(_) => found.push(path.to_owned()),

@@ -213,15 +213,12 @@ impl Client {
         };
         let handshake = TlsConnector::from(Arc::new(config)).connect(ServerName::try_from(self.host)?, stream);
         let limit = self.timeout.max(HANDSHAKE);
-        Ok(Box::new(
-            timeout(limit, handshake)
-                .await
-                .context("TLS handshake")?
-                .context("TLS handshake")?,
-        ))
+        let finished = timeout(limit, handshake).await.context("TLS handshake")?;
+        Ok(Box::new(finished.context("TLS handshake")?))
     }
 
-    async fn request(&self, stream: Box<dyn Stream>) -> anyhow::Result<Response<Incoming>> {
+    /// The HTTP request of its protocol.
+    fn build_request(&self) -> anyhow::Result<Request<Full<Bytes>>> {
         let scheme = if self.tls.is_some() { "https" } else { "http" };
         let mut head = if self.is_http2() {
             Request::builder().uri(format!("{scheme}://{}{}", self.host, self.path))
@@ -234,7 +231,9 @@ impl Client {
         let mut body = vec![0; self.body];
         head = match self.protocol {
             Protocol::Grpc => {
-                body = [&[0], u32::try_from(self.body)?.to_be_bytes().as_slice(), &body].concat();
+                // A gRPC message starts with a compression flag and its length.
+                let length = u32::try_from(self.body)?.to_be_bytes();
+                body = [&[0], length.as_slice(), &body].concat();
                 head.method("POST")
                     .header("content-type", "application/grpc")
                     .header("te", "trailers")
@@ -247,7 +246,11 @@ impl Client {
                 .header("sec-websocket-key", websocket::KEY),
             _ => head.method(if self.body == 0 { "GET" } else { "POST" }),
         };
-        let request = head.body(Full::new(Bytes::from(body)))?;
+        Ok(head.body(Full::new(Bytes::from(body)))?)
+    }
+
+    async fn request(&self, stream: Box<dyn Stream>) -> anyhow::Result<Response<Incoming>> {
+        let request = self.build_request()?;
         let stream = TokioIo::new(stream);
         let response = if self.is_http2() {
             let (mut sender, connection) = http2::handshake(TokioExecutor::new(), stream).await?;
@@ -306,9 +309,12 @@ pub fn summary(outcomes: &[AttemptResult]) -> String {
     for outcome in outcomes {
         *counts.entry(outcome).or_default() += 1;
     }
-    let line = |(outcome, count): (&AttemptResult, usize)| match outcome {
-        Ok(seen) => format!("{count} × succeeded: {seen}"),
-        Err(seen) => format!("{count} × failed: {seen}"),
-    };
-    counts.into_iter().map(line).collect::<Vec<_>>().join(", ")
+    let mut parts = Vec::new();
+    for (outcome, count) in counts {
+        match outcome {
+            Ok(seen) => parts.push(format!("{count} × succeeded: {seen}")),
+            Err(seen) => parts.push(format!("{count} × failed: {seen}")),
+        }
+    }
+    parts.join(", ")
 }

@@ -53,15 +53,17 @@ impl Drop for DnsServer {
 fn response(query: &[u8], address: u32) -> Option<Vec<u8>> {
     let (header, rest) = query.split_at_checked(12)?;
     // The name ends with a zero. The type and the class follow it.
-    let question = rest.get(..rest.iter().position(|byte| *byte == 0)? + 5)?;
+    let name_length = rest.iter().position(|byte| *byte == 0)?;
+    let question = rest.get(..name_length + 5)?;
     let is_for_a = question.ends_with(&[0, 1, 0, 1]);
-    let mut response = [
-        header.get(..2)?,
-        &[0x81, 0x80, 0, 1, 0, u8::from(is_for_a), 0, 0, 0, 0],
-        question,
-    ]
-    .concat();
+
+    let query_id = header.get(..2)?;
+    let mut response = query_id.to_vec();
+    // The flags of a successful response, then the numbers of questions, answers and two other kinds of records.
+    response.extend([0x81, 0x80, 0, 1, 0, u8::from(is_for_a), 0, 0, 0, 0]);
+    response.extend(question);
     if is_for_a {
+        // A pointer to the question's name, type A, class IN, a TTL of one second, and the address's length.
         response.extend([0xc0, 12, 0, 1, 0, 1, 0, 0, 0, 1, 0, 4]);
         response.extend(address.to_be_bytes());
     }

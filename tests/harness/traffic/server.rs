@@ -171,19 +171,21 @@ async fn listen(port: u16, behavior: Behavior) -> io::Result<Option<JoinHandle<(
     let task = match behavior {
         Behavior::Closed => return Ok(None),
         Behavior::UdpEcho | Behavior::UdpSilent => {
-            let udp = UdpSocket::bind(loopback(port)).await?;
-            tokio::spawn(async move {
-                let mut datagram = [0; 1024];
-                while let Ok((length, from)) = udp.recv_from(&mut datagram).await {
-                    if matches!(behavior, Behavior::UdpEcho) {
-                        let _ = udp.send_to(datagram.get(..length).unwrap_or_default(), from).await;
-                    }
-                }
-            })
+            let socket = UdpSocket::bind(loopback(port)).await?;
+            tokio::spawn(serve_udp(socket, behavior))
         }
         _ => tokio::spawn(accept(bind(port)?.listen(1024)?, behavior)),
     };
     Ok(Some(task))
+}
+
+async fn serve_udp(socket: UdpSocket, behavior: Behavior) {
+    let mut datagram = [0; 1024];
+    while let Ok((length, from)) = socket.recv_from(&mut datagram).await {
+        if matches!(behavior, Behavior::UdpEcho) {
+            let _ = socket.send_to(datagram.get(..length).unwrap_or_default(), from).await;
+        }
+    }
 }
 
 async fn accept(listener: TcpListener, behavior: Behavior) {
@@ -266,17 +268,13 @@ async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Res
     let is_grpc = request
         .headers()
         .get("content-type")
-        .is_some_and(|it| it == "application/grpc");
+        .is_some_and(|content_type| content_type == "application/grpc");
     let upgrade = request
         .headers()
         .contains_key("upgrade")
         .then(|| hyper::upgrade::on(&mut request));
-    let host = request
-        .headers()
-        .get("host")
-        .and_then(|host| host.to_str().ok())
-        .or(request.uri().host());
-    let location = format!("https://{}{}", host.unwrap_or_default(), request.uri().path());
+    let location = https_location(&request);
+    // The request's body is read and discarded in the background.
     tokio::spawn(request.into_body().collect());
     if let Reply::Slow(delay) = reply {
         tokio::time::sleep(delay).await;
@@ -293,14 +291,7 @@ async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Res
         (Reply::GrpcInTrailers(status), _) => head.body(streamed(1, Duration::ZERO, Some(status))),
         (Reply::Stream(messages, every), _) => head.body(streamed(messages, every, Some(0))),
         (reply, Some(upgrade)) => {
-            tokio::spawn(async move {
-                let stream = TokioIo::new(upgrade.await.map_err(io::Error::other)?);
-                if reply == Reply::Cut {
-                    tokio::time::sleep(BEFORE_CUT).await;
-                    return Ok(());
-                }
-                websocket::echo(stream).await
-            });
+            tokio::spawn(serve_websocket(upgrade, reply));
             let head = Response::builder()
                 .status(101)
                 .header("connection", "upgrade")
@@ -312,6 +303,23 @@ async fn respond(mut request: Request<Incoming>, reply: Reply) -> io::Result<Res
         (Reply::Success | Reply::Slow(_), None) => head.body(whole(BODY)),
     };
     response.map_err(io::Error::other)
+}
+
+/// The URL of `request`, with the scheme `https`.
+fn https_location(request: &Request<Incoming>) -> String {
+    let host_header = request.headers().get("host").and_then(|host| host.to_str().ok());
+    let host = host_header.or(request.uri().host()).unwrap_or_default();
+    format!("https://{host}{}", request.uri().path())
+}
+
+/// Echoes on the upgraded connection, or cuts it.
+async fn serve_websocket(upgrade: hyper::upgrade::OnUpgrade, reply: Reply) -> io::Result<()> {
+    let stream = TokioIo::new(upgrade.await.map_err(io::Error::other)?);
+    if reply == Reply::Cut {
+        tokio::time::sleep(BEFORE_CUT).await;
+        return Ok(());
+    }
+    websocket::echo(stream).await
 }
 
 fn whole(text: &'static str) -> Body {
