@@ -37,14 +37,14 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
         .await?;
     ensure!(
         printed.code == 3,
-        "explaining somebody else's route exited with {}: {}{}",
+        "explaining another namespace's route exited with {}: {}{}",
         printed.code,
         printed.out,
         printed.err
     );
     ensure!(
         !printed.out.contains("echo"),
-        "it tells of somebody else's route: {}",
+        "it tells of another namespace's route: {}",
         printed.out
     );
     print!("{}", indented(&printed.err));
@@ -118,7 +118,7 @@ pub(crate) async fn namespace_user_sees_only_own_objects_and_cannot_install(
         .await?;
     ensure!(
         sent.code == 3 && sent.out.is_empty(),
-        "somebody else's request was sent: {}{}",
+        "a request to another namespace's route was sent: {}{}",
         sent.out,
         sent.err
     );

@@ -117,17 +117,19 @@ fn route_to(name: &str, service: &str) -> String {
 }
 
 /// Waits until a command of the plugin exits with `code` and prints all `texts`.
-async fn prints(who: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyhow::Result<()> {
+async fn prints(kubectl: &Kubectl, command: &str, code: i32, texts: &[&str]) -> anyhow::Result<()> {
     let words: Vec<&str> = ["gateway"]
         .into_iter()
         .chain(command.split(' '))
         .chain(["-n", NAMESPACE])
         .collect();
     wait::within(WAIT_TIMEOUT, command, async || {
-        let printed = who.output(&words).await?;
+        let printed = kubectl.output(&words).await?;
         // Lines are wrapped, and the finding's code may be between two of them.
-        let (codes, others): (Vec<&str>, Vec<&str>) =
-            printed.out.split_whitespace().partition(|it| it.starts_with("EGX-"));
+        let (codes, others): (Vec<&str>, Vec<&str>) = printed
+            .out
+            .split_whitespace()
+            .partition(|word| word.starts_with("EGX-"));
         let all = [others, codes].concat().join(" ");
         let has_all = texts.iter().all(|text| all.contains(text));
         ensure!(

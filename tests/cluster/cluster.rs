@@ -110,7 +110,7 @@ impl Cluster {
             .flatten()
             .find(|address| address["type"] == "InternalIP");
         let node: IpAddr = internal
-            .and_then(|it| it["address"].as_str())
+            .and_then(|address| address["address"].as_str())
             .context("no node has an address")?
             .parse()?;
         // Nothing is sent: the system says which way it would go.

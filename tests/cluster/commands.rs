@@ -132,11 +132,11 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
         printed.out,
         printed.err
     );
-    for (who, sees_all) in [(&cluster.kubectl, true), (&user, false)] {
-        let page = first_page(who).await?;
+    for (kubectl, sees_all) in [(&cluster.kubectl, true), (&user, false)] {
+        let page = first_page(kubectl).await?;
         ensure!(
             page.contains(mine) && page.contains(other) == sees_all,
-            "it is for who sees all: {sees_all}: {page}"
+            "the user may see all: {sees_all}: {page}"
         );
     }
     preview_requires_update_permission(&cluster, &user, mine).await?;
@@ -145,9 +145,9 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
     cluster.delete_namespace(other).await
 }
 
-/// The first page of `dashboard` for the user `who`.
-async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
-    let mut command = who.start(&["gateway", "dashboard", "--no-open"])?;
+/// The first page of `dashboard` for the user of `kubectl`.
+async fn first_page(kubectl: &Kubectl) -> anyhow::Result<String> {
+    let mut command = kubectl.start(&["gateway", "dashboard", "--no-open"])?;
     let mut lines = BufReader::new(command.stdout.take().context("its stdout")?).lines();
     let address = lines.next_line().await?.context("it prints no address")?;
     let address = address.trim_start_matches("http://");
@@ -158,9 +158,9 @@ async fn first_page(who: &Kubectl) -> anyhow::Result<String> {
 /// Only a user who may apply a manifest can preview it.
 async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, namespace: &str) -> anyhow::Result<()> {
     let mistyped = route(namespace, "home", "one").replace("name: echo", "name: ecko");
-    let warns = async |who: &Kubectl| {
+    let warns = async |kubectl: &Kubectl| {
         for command in ["diff", "analyze"] {
-            let printed = who
+            let printed = kubectl
                 .output_with_stdin(&["gateway", command, "-f", "-", "--against", "cluster"], &mistyped)
                 .await?;
             ensure!(
@@ -173,7 +173,10 @@ async fn preview_requires_update_permission(cluster: &Cluster, user: &Kubectl, n
         Ok(())
     };
     warns(&cluster.kubectl).await?;
-    ensure!(warns(user).await.is_err(), "who may only read is told, too");
+    ensure!(
+        warns(user).await.is_err(),
+        "a user with only read access gets the preview too"
+    );
     let writes = r#"[{"op": "add", "path": "/rules/0/verbs/-", "value": "update"}]"#;
     cluster
         .kubectl

@@ -16,7 +16,7 @@ fn ingress(name: &str, url: &str, service: &str, annotations: &[&str]) -> String
     let (host, path) = url.split_at(url.find('/').unwrap_or_default());
     let annotations: String = annotations
         .iter()
-        .map(|it| format!("\n    nginx.ingress.kubernetes.io/{it}"))
+        .map(|annotation| format!("\n    nginx.ingress.kubernetes.io/{annotation}"))
         .collect();
     format!(
         "apiVersion: networking.k8s.io/v1

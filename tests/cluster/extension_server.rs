@@ -68,7 +68,7 @@ pub(crate) async fn extension_resources_change_traffic_and_get_status(cluster: A
     let untouched = wait_for_200(address, &home_request(NAMESPACE)).await?;
     ensure!(
         untouched.seen_header("X-Route").is_none(),
-        "the server was asked about somebody else's route"
+        "the server was asked about an unrelated route"
     );
 
     wait::within(WAIT_TIMEOUT, "the status of a policy", async || {

@@ -73,9 +73,9 @@ spec: {{holderIdentity: envoy-gateway-gone_1, leaseDurationSeconds: 3600, renewT
         .apply(&[&ENVOY_GATEWAY.replace("by: Helm", &format!("by: {MANAGER}")), &lease])
         .await?;
     let checks = check().await?;
-    let leader = checks.iter().find(|it| it.text.contains("envoy-gateway-gone"));
+    let leader = checks.iter().find(|check| check.text.contains("envoy-gateway-gone"));
     ensure!(
-        leader.is_some_and(|it| it.state == CheckResultState::Doubtful),
+        leader.is_some_and(|check| check.state == CheckResultState::Doubtful),
         "{checks:#?}"
     );
     Ok(())

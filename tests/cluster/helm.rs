@@ -208,7 +208,7 @@ async fn install_packaged(cluster: &Cluster, chart: &str) -> anyhow::Result<()> 
     release("install").await?;
     let created = gateway_api_definitions(cluster).await?;
     ensure!(
-        created.len() > before.len() && created.iter().all(|it| it.contains("experimental")),
+        created.len() > before.len() && created.iter().all(|crd| crd.contains("experimental")),
         "{created:#?}"
     );
     release("upgrade").await?;

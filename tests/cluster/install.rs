@@ -21,7 +21,7 @@ pub(crate) async fn install_returns_when_the_agent_is_ready(cluster: Arc<Cluster
         .await?;
     ensure!(
         printed.code != 0,
-        "a dry run has made a Deployment, or somebody else has"
+        "a dry run has made a Deployment, or one existed before"
     );
 
     let printed = cluster.install(&[]).await?;

@@ -104,7 +104,7 @@ async fn send(case: &MistakeCase, address: SocketAddr) -> usize {
             case.request_for("shop.example.com/cart")
                 .send_to(address)
                 .await
-                .is_ok_and(|it| it.status < 400),
+                .is_ok_and(|response| response.status < 400),
         );
     }
     succeeded

@@ -159,7 +159,7 @@ async fn kill_agent(cluster: &Cluster, pod: &str) -> anyhow::Result<()> {
 async fn leader(cluster: &Cluster) -> anyhow::Result<String> {
     let lease = cluster.kubectl.get(&["lease", LEASE, "-n", CONTROL_PLANE]).await?;
     let holder = lease.pointer("/spec/holderIdentity").and_then(Value::as_str);
-    holder.map(str::to_owned).context("nobody leads")
+    holder.map(str::to_owned).context("no replica holds the Lease")
 }
 
 /// Ends the load and says how it went.

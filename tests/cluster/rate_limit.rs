@@ -48,11 +48,15 @@ pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed
     );
     cluster.kubectl.apply(&[REDIS, &limited, &policy]).await?;
     let request = get(&format!("limited.{namespace}.example.com/"));
-    wait::within(WAIT_TIMEOUT, "a closed route while nobody counts", async || {
-        let answer = request.send_to(address).await?;
-        ensure!(answer.status == 500, "{}", answer.status);
-        Ok(())
-    })
+    wait::within(
+        WAIT_TIMEOUT,
+        "a closed route while no rate limit service runs",
+        async || {
+            let answer = request.send_to(address).await?;
+            ensure!(answer.status == 500, "{}", answer.status);
+            Ok(())
+        },
+    )
     .await?;
 
     let counting = "rateLimit: {backend: {type: Redis, redis: {url: 'redis.limits:6379'}}, failClosed: true}";

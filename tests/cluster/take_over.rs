@@ -16,7 +16,7 @@ use crate::outage::none_failed;
 const CA_CONFIG_MAP: &str = "envoy-gateway-ca";
 
 /// The objects have the names, labels and owner of Envoy Gateway's chart, but run our agent. The plugin only looks at
-/// who owns the objects, and the proxies only need an xDS server.
+/// the owner of the objects, and the proxies only need an xDS server.
 pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     let printed = kubectl.output(&["gateway", "uninstall", "--yes"]).await?;
@@ -27,7 +27,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
         printed.out,
         printed.err
     );
-    wait::within(WAIT_TIMEOUT, "nobody who controls", async || {
+    wait::within(WAIT_TIMEOUT, "no running agent", async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
     })
@@ -78,7 +78,7 @@ pub(crate) async fn take_over_and_restore_fail_no_request(cluster: Arc<Cluster>)
     let text = blocked.err.split_whitespace().collect::<Vec<_>>().join(" ");
     ensure!(
         blocked.code != 0 && text.contains(&words),
-        "nobody was told what would be closed: {}",
+        "the output doesn't say what would be closed: {}",
         blocked.err
     );
     kubectl
@@ -205,7 +205,7 @@ async fn accepted_by_envoy_gateway(cluster: &Cluster, namespace: &str) -> anyhow
             "--replicas=0",
         ])
         .await?;
-    wait::within(WAIT_TIMEOUT, "nobody who controls", async || {
+    wait::within(WAIT_TIMEOUT, "no running agent", async || {
         ensure!(cluster.agents().await?.is_empty(), "agents still run");
         Ok(())
     })

@@ -58,8 +58,12 @@ fn steps(page: &str) -> Vec<Step<'_>> {
                 expected: Vec::new(),
             }),
             (None, _) if is_terminal && !line.trim().is_empty() => {
-                steps.extend(steps.is_empty().then(Step::default));
-                steps.last_mut().into_iter().for_each(|step| step.expected.push(line));
+                if steps.is_empty() {
+                    steps.push(Step::default());
+                }
+                if let Some(step) = steps.last_mut() {
+                    step.expected.push(line);
+                }
             }
             _ => {}
         }

@@ -65,7 +65,10 @@ pub(crate) async fn xds_from_cluster_equals_xds_from_files(cluster: Arc<Cluster>
         cluster.kubectl.apply(&[&text]).await?;
         let decoded = decode::applied("xds_equality.yaml", &text);
         ensure!(decoded.errors.is_empty() && decoded.warnings.is_empty(), "{decoded:?}");
-        let from_files = table(&decoded.objects.into_iter().map(|it| it.object).collect(), &config)?;
+        let from_files = table(
+            &decoded.objects.into_iter().map(|decoded| decoded.object).collect(),
+            &config,
+        )?;
         ensure!(
             ResourceType::ALL
                 .iter()
@@ -118,7 +121,7 @@ fn ensure_listener_secrets_have_data(resources: &Resources) -> anyhow::Result<()
         .gateways()
         .iter()
         .flat_map(|gateway| &gateway.spec.listeners)
-        .filter_map(|it| it.tls.as_ref());
+        .filter_map(|listener| listener.tls.as_ref());
     for reference in named.flat_map(|tls| &tls.certificate_refs) {
         let secret = resources.secrets().get(&ObjectKey::new(NAMESPACE, &reference.name));
         ensure!(
@@ -149,7 +152,7 @@ fn same(ours: &XdsResources, theirs: &XdsResources) -> anyhow::Result<()> {
         for resource in ours.of(kind).iter().chain(theirs.of(kind).iter()) {
             let [cluster, files] = [ours, theirs].map(|table| table.of(kind).get(&resource.name));
             if cluster != files {
-                let [cluster, files] = [cluster, files].map(|it| it.map(|it| to_json(kind, it)));
+                let [cluster, files] = [cluster, files].map(|found| found.map(|resource| to_json(kind, resource)));
                 return Err(anyhow!(
                     "{} differs: from the cluster {cluster:#?}, from files {files:#?}",
                     resource.name

@@ -250,7 +250,7 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
             .table
             .of(ResourceType::Route)
             .iter()
-            .map(|it| it.body.len())
+            .map(|resource| resource.body.len())
             .sum(),
     )
 }

@@ -28,14 +28,15 @@ pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsiz
         stream.on_snapshot(snapshot);
         for kind in ResourceType::ALL {
             let mut request = DeltaDiscoveryRequest::default();
-            for change in old
-                .of(kind)
-                .changes(table.of(kind))
-                .filter(|_| !kind.is_wildcard_by_default())
-            {
+            for change in old.of(kind).changes(table.of(kind)) {
+                if kind.is_wildcard_by_default() {
+                    continue;
+                }
                 match change {
-                    XdsResourceChange::Updated(it) if old.of(kind).get(&it.name).is_some() => {}
-                    XdsResourceChange::Updated(it) => request.resource_names_subscribe.push(it.name.to_string()),
+                    XdsResourceChange::Updated(resource) if old.of(kind).get(&resource.name).is_some() => {}
+                    XdsResourceChange::Updated(resource) => {
+                        request.resource_names_subscribe.push(resource.name.to_string())
+                    }
                     XdsResourceChange::Removed(name) => request.resource_names_unsubscribe.push(name.to_string()),
                 }
             }
@@ -50,7 +51,10 @@ pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsiz
                 };
                 on_request(&mut stream, push.kind, &ack, Instant::now());
                 received.fetch_add(
-                    ResponseChunks::of(push, variant).unwrap().map(|it| it.len()).sum(),
+                    ResponseChunks::for_push(push, variant)
+                        .unwrap()
+                        .map(|chunk| chunk.len())
+                        .sum(),
                     Ordering::Relaxed,
                 );
             }

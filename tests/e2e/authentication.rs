@@ -270,7 +270,7 @@ async fn oidc_login_refresh_and_logout_work_with_discovered_endpoints() {
         .unwrap();
     let back = get(&format!("page.example.com/oauth2/callback?code=c&state={state}"));
     let stranger = back.send(fixture.port).await.unwrap();
-    assert_eq!(stranger.status, 401, "who was never sent there: {stranger:?}");
+    assert_eq!(stranger.status, 401, "a client that started no login: {stranger:?}");
     let logged_in = back
         .header("cookie", &cookies(&redirect))
         .send(fixture.port)
@@ -786,7 +786,7 @@ async fn denied_client_address_gets_403_instead_of_an_oidc_redirect() {
         .filter(|(name, _)| name == "set-cookie")
         .collect();
     assert!(
-        !set.is_empty() && set.iter().all(|(_, it)| it.contains("path=/oauth2/callback")),
+        !set.is_empty() && set.iter().all(|(_, cookie)| cookie.contains("path=/oauth2/callback")),
         "{redirect:?}"
     );
     let address = gateway_tests::client::loopback(fixture.port);

@@ -15,7 +15,12 @@ use crate::{GatewayFixture, policy, route_with_security_policy};
 pub(crate) async fn start_authorizer() -> String {
     let check = async |uri: Uri, request: HeaderMap| {
         let mut response = HeaderMap::new();
-        let got = |name| request.get(name).and_then(|it| it.to_str().ok()).unwrap_or("none");
+        let got = |name| {
+            request
+                .get(name)
+                .and_then(|value| value.to_str().ok())
+                .unwrap_or("none")
+        };
         let got = format!("{} {} {}", got("authorization"), got("x-group"), got("x-user"));
         response.insert("x-got", HeaderValue::from_str(&got).expect("a header value"));
         if uri.path().ends_with("/ann") {
@@ -183,7 +188,7 @@ stringData: {ann: key-of-ann}";
             .header("x-forwarded-client-cert", "Hash=1");
         let response = fixture.wait_for_success(&request).await;
         let seen =
-            ["x-user", "x-group", "x-forwarded-client-cert"].map(|it| response.seen_header(it).unwrap_or_default());
+            ["x-user", "x-group", "x-forwarded-client-cert"].map(|name| response.seen_header(name).unwrap_or_default());
         assert_eq!(seen, wanted, "{name} with {}", credential.0);
     }
 }

@@ -136,11 +136,13 @@ async fn http_listeners_apply_header_mutations_limits_and_connection_settings() 
     }
     let lifetimes: Vec<Duration> = connections.join_all().await.into_iter().map(Result::unwrap).collect();
     assert!(
-        lifetimes.iter().all(|it| *it >= Duration::from_millis(950)),
+        lifetimes.iter().all(|lifetime| *lifetime >= Duration::from_millis(950)),
         "{lifetimes:?}"
     );
     assert!(
-        lifetimes.iter().any(|it| *it >= Duration::from_millis(1300)),
+        lifetimes
+            .iter()
+            .any(|lifetime| *lifetime >= Duration::from_millis(1300)),
         "{lifetimes:?}"
     );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
@@ -191,8 +193,13 @@ async fn rate_limited_response_has_retry_after_unless_disabled() {
     let response = fixture
         .wait_for_response(&request, |response| response.status == 429)
         .await;
-    let seconds = response.header("retry-after").and_then(|it| it.parse::<u32>().ok());
-    assert!(seconds.is_some_and(|it| (1..=3600).contains(&it)), "{response:?}");
+    let seconds = response
+        .header("retry-after")
+        .and_then(|value| value.parse::<u32>().ok());
+    assert!(
+        seconds.is_some_and(|seconds| (1..=3600).contains(&seconds)),
+        "{response:?}"
+    );
 
     fixture.agent.write(
         "clients.yaml",

@@ -109,10 +109,10 @@ async fn envoy_accepts_every_client_traffic_policy_field() {
         let listeners = proxies
             .iter()
             .find_map(|proxy| proxy.types.get(&ResourceType::Listener));
-        let has_answered = listeners.is_some_and(|it| {
-            let sent = it.sent.as_ref().map(|sent| &sent.version);
-            let taken = it.acknowledged.as_ref().map(|taken| &taken.version);
-            it.rejected.is_some() || sent.is_some() && sent == taken && it.held.is_empty()
+        let has_answered = listeners.is_some_and(|delivery| {
+            let sent = delivery.sent.as_ref().map(|sent| &sent.version);
+            let taken = delivery.acknowledged.as_ref().map(|taken| &taken.version);
+            delivery.rejected.is_some() || sent.is_some() && sent == taken && delivery.held.is_empty()
         });
         if has_answered {
             Ok(())
@@ -157,7 +157,7 @@ async fn client_ip_comes_from_xff_a_custom_header_or_proxy_protocol_as_configure
     assert_eq!(
         get(URL).send(named).await.unwrap().status,
         403,
-        "nobody says who the client is"
+        "no header names the client"
     );
 
     for port in [proxied, either] {
@@ -229,8 +229,8 @@ headers: {{xForwardedClientCert: {{mode: SanitizeSet, certDetailsToAdd: [DNS]}}}
         (strict, stranger.clone(), "another authority signed it"),
         (lenient, stranger, "another authority signed it"),
         (named, ann.clone(), "it has another name"),
-        (unknown, ann, "nobody knows whom to trust"),
-        (unknown, ours.client_config(), "nobody knows whom to trust"),
+        (unknown, ann, "the listener has no CA to trust"),
+        (unknown, ours.client_config(), "the listener has no CA to trust"),
     ] {
         let response = request.over_tls(port, client).await;
         assert!(

@@ -129,10 +129,10 @@ async fn client_cannot_set_envoy_headers_or_the_request_id_with_any_detection() 
     ] {
         let response = send_from(peer, port, &request).await;
         let seen =
-            ["x-envoy-external-address", "x-forwarded-for", "x-forwarded-proto"].map(|it| response.seen_header(it));
+            ["x-envoy-external-address", "x-forwarded-for", "x-forwarded-proto"].map(|name| response.seen_header(name));
         assert_eq!(
             seen,
-            [client, forwarded_for, proto].map(|it| Some(it.to_owned())),
+            [client, forwarded_for, proto].map(|value| Some(value.to_owned())),
             "{case}"
         );
         assert_eq!(
@@ -148,7 +148,7 @@ async fn client_cannot_set_envoy_headers_or_the_request_id_with_any_detection() 
 
 #[tokio::test]
 async fn headers_that_a_policy_trusts_are_kept() {
-    let preserving = [ONE_HOP, RANGES].map(|it| format!("{it}\nheaders: {{requestID: PreserveOrGenerate}}"));
+    let preserving = [ONE_HOP, RANGES].map(|spec| format!("{spec}\nheaders: {{requestID: PreserveOrGenerate}}"));
     let [hops, ranges] = &preserving;
     let behind_envoy = "clientIPDetection: {customHeader: {name: X-Envoy-External-Address}}";
     let (fixture, ports) = start_with_client_policies(ANY_HOST, [hops, ranges, behind_envoy], &[]).await;
@@ -178,7 +178,7 @@ async fn headers_that_a_policy_trusts_are_kept() {
 #[tokio::test]
 async fn address_in_a_proxy_header_is_the_peer_of_client_ip_detection() {
     let trusted = "clientIPDetection: {xForwardedFor: {trustedCIDRs: [192.0.2.0/24]}}";
-    let specs = [NO_HOPS, ONE_HOP, trusted].map(|it| format!("{it}\nproxyProtocol: {{optional: true}}"));
+    let specs = [NO_HOPS, ONE_HOP, trusted].map(|spec| format!("{spec}\nproxyProtocol: {{optional: true}}"));
     let (fixture, ports) = start_with_client_policies(ANY_HOST, specs.each_ref().map(String::as_str), &[]).await;
     wait_until_serving(&fixture, &ports).await;
     let [no_hops, one_hop, ranges] = ports;

@@ -16,7 +16,7 @@ fn warming_verdict_and_finding(report: &Value) -> (String, String) {
     let layer = report.pointer("/layers/4").cloned().unwrap_or_default();
     let verdict = layer.get("verdict").and_then(Value::as_str).unwrap_or_default();
     let mut findings = layer.get("findings").and_then(Value::as_array).into_iter().flatten();
-    let finding = findings.find(|it| it.get("code").is_some_and(|code| code == "EGX-5105"));
+    let finding = findings.find(|finding| finding.get("code").is_some_and(|code| code == "EGX-5105"));
     (verdict.to_owned(), finding.map(ToString::to_string).unwrap_or_default())
 }
 

@@ -62,7 +62,7 @@ async fn a_feature_of_the_new_envoy_is_refused_while_an_old_one_is_connected() {
         let proxies = agent.ledger().read();
         let is_serving = proxies
             .iter()
-            .all(|it| it.node.older_envoy().is_some() && it.snapshot.is_some());
+            .all(|proxy| proxy.node.older_envoy().is_some() && proxy.snapshot.is_some());
         if is_serving && !proxies.is_empty() {
             Ok(())
         } else {

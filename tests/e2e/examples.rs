@@ -67,7 +67,7 @@ impl Example {
         let all: Vec<String> = base
             .iter()
             .chain(documents)
-            .map(|it| it.replace("port: 80\n", &listener))
+            .map(|document| document.replace("port: 80\n", &listener))
             .collect();
         let agent = Agent::start(&all.iter().map(String::as_str).collect::<Vec<_>>()).await;
         let envoy = Envoy::start(&envoy::binary(), gateway, agent.xds());

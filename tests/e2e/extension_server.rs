@@ -85,7 +85,7 @@ async fn every_extension_hook_affects_requests() {
         ),
     ];
     let fixture = start_with_config(&configuration(server.port(), hooks, false), &documents).await;
-    // Whom the server has to move, and what it has to find.
+    // A Service whose endpoint the server has to move, and an object that it has to find.
     let far = service("shop", "far", &[("127.0.0.2", fixture.cart.port)]);
     let sum = object("Function", "shop", "sum", &format!("port: {}", fixture.stock.port));
     fixture.agent.write("more.yaml", &[&far, &sum]);
@@ -331,7 +331,7 @@ async fn secret_hook_provides_a_listener_certificate_and_unresolved_listeners_fa
     let mut calls: Vec<String> = server
         .take_calls()
         .into_iter()
-        .filter(|it| it.starts_with("certificate"))
+        .filter(|call| call.starts_with("certificate"))
         .collect();
     calls.sort();
     let call = |name: &str| format!("certificate infra/edge {name} {} {name}.example.com", fixture.port);
@@ -373,7 +373,7 @@ async fn listener_with_an_unreachable_fail_open_secret_hook_is_served_only_once_
             .table
             .of(ResourceType::Listener)
             .iter()
-            .filter(|it| it.name.starts_with("infra/edge"))
+            .filter(|listener| listener.name.starts_with("infra/edge"))
             .count(),
         0
     );

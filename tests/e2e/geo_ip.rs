@@ -87,7 +87,7 @@ async fn geo_ip_rule_allows_one_country_and_ignores_a_spoofed_country_header() {
     }
 }
 
-/// Asserts who is let in, by the value of `header`. The peer, 127.0.0.1, is in Norway.
+/// Asserts which clients are allowed, by the value of `header`. The peer, 127.0.0.1, is in Norway.
 async fn assert_located(detection: &str, header: &str, allowed: &str, denied: Option<&str>) {
     let (fixture, _folder) = start(detection).await;
     let request = |value| get("north.example.com/").header(header, value);

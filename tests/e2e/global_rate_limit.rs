@@ -252,15 +252,15 @@ spec:
         host.log()
     );
     let denied = each("ann").send(port).await.unwrap();
-    let seconds = denied.header("retry-after").and_then(|it| it.parse::<u32>().ok());
+    let seconds = denied.header("retry-after").and_then(|value| value.parse::<u32>().ok());
     assert!(
-        seconds.is_some_and(|it| (1..=365 * 24 * 3600).contains(&it)),
+        seconds.is_some_and(|seconds| (1..=365 * 24 * 3600).contains(&seconds)),
         "{denied:?}"
     );
     assert_eq!(
         response_statuses(port, &each("bob"), 1).await,
         [200],
-        "everybody for themselves"
+        "each user has a separate limit"
     );
     assert_eq!(
         response_statuses(port, &get("dear.example.com/"), 3).await,

@@ -307,7 +307,7 @@ fn a_real_envoy_becomes_ready_is_replaced_and_stops() {
                     .fleets
                     .values()
                     .flat_map(|fleet| fleet.values())
-                    .all(|it| it.state.pid != Some(first[0]))
+                    .all(|instance| instance.state.pid != Some(first[0]))
         })
         .await;
         assert!(!is_alive(first[0]) && is_alive(second[0]));

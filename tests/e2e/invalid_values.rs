@@ -97,7 +97,7 @@ spec: {{directResponse: {{statusCode: 200, body: {{type: Inline, inline: '{value
 }
 
 /// Some pieces in a row, as a quoted text.
-fn text(dice: &mut SeededRng, pieces: &[&str]) -> String {
+fn quoted_text(dice: &mut SeededRng, pieces: &[&str]) -> String {
     serde_json::to_string(dice.text(pieces).trim()).unwrap_or_default()
 }
 
@@ -109,8 +109,8 @@ async fn random_regexes_and_format_strings_cause_no_nack() {
         .map(|route| {
             let rules: String = (0..16)
                 .map(|rule| {
-                    let format = text(&mut dice, FORMAT_PIECES);
-                    let expression = text(&mut dice, EXPRESSIONS);
+                    let format = quoted_text(&mut dice, FORMAT_PIECES);
+                    let expression = quoted_text(&mut dice, EXPRESSIONS);
                     // Half of the rules have one odd value, so that it is its own doing what becomes of them.
                     let header = if rule % 2 == 0 { "\"a\"" } else { &format };
                     let expression = if rule % 2 == 0 { &expression } else { "\"a\"" };

@@ -33,7 +33,10 @@ fn client_policy(namespace: &str, target: &str, spec: &str) -> String {
 
 /// The Gateway with more `listeners`, and with `more` in its spec.
 fn gateway(more: &str, listeners: &[String]) -> String {
-    let listeners: Vec<String> = listeners.iter().map(|it| format!("  - {{{it}, {ALL}}}\n")).collect();
+    let listeners: Vec<String> = listeners
+        .iter()
+        .map(|listener| format!("  - {{{listener}, {ALL}}}\n"))
+        .collect();
     let spec = format!(
         "  {more}\n  allowedListeners: {{namespaces: {{from: All}}}}\n  listeners:\n{}",
         listeners.concat()
@@ -145,7 +148,7 @@ async fn grpc_web_works_on_the_second_listener_of_a_port() {
         .method("POST")
         .header("content-type", "application/grpc-web+proto");
     let response = fixture
-        .wait_for_response(&request, |it| it.header("grpc-status") == Some("12"))
+        .wait_for_response(&request, |response| response.header("grpc-status") == Some("12"))
         .await;
     assert_eq!(
         response.header("content-type"),
@@ -278,8 +281,9 @@ async fn late_headers_apply_once_to_replaced_and_other_responses(program: &Path)
         start_with_client_policies(HTTP, [late], &documents.each_ref().map(String::as_str)).await;
     fixture.restart_envoy(program);
     for (path, status) in [("", 200), ("replaced", 503), ("local", 418), ("both", 503)] {
-        let is_expected =
-            |it: &gateway_tests::client::TestResponse| it.status == status && (status != 503 || it.body == "soon");
+        let is_expected = |response: &gateway_tests::client::TestResponse| {
+            response.status == status && (status != 503 || response.body == "soon")
+        };
         let response = get(&format!("{URL}{path}"))
             .send_until(port, is_expected, || fixture.envoy.log())
             .await;
@@ -316,7 +320,7 @@ async fn one_large_header_passes_over_http2_up_to_the_limit(program: &Path) {
     fixture.restart_envoy(program);
     for port in ports {
         get(&format!("{URL}ok"))
-            .send_until(port, |it| it.status == 200, || fixture.envoy.log())
+            .send_until(port, |response| response.status == 200, || fixture.envoy.log())
             .await;
         let stream = TokioIo::new(TcpStream::connect(loopback(port)).await.expect("a connection"));
         let (mut sender, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), stream)

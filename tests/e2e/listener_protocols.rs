@@ -90,7 +90,7 @@ async fn grpc_route_does_not_convert_the_grpc_web_requests_of_other_routes() {
     let calls = GrpcServices::start().await;
     let fixture = start_with_grpc_route("cart", &[&service("shop", "calls", &[("127.0.0.1", calls.port)])]).await;
     let response = fixture
-        .wait_for_response(&call("grpc"), |it| it.header("grpc-status") == Some("12"))
+        .wait_for_response(&call("grpc"), |response| response.header("grpc-status") == Some("12"))
         .await;
     assert_eq!(response.header("content-type"), Some(GRPC_WEB), "{response:?}");
     for host in ["shop", "www"] {
@@ -111,7 +111,7 @@ async fn enable_web_converts_the_grpc_web_requests_of_http_routes() {
     let fixture = start_with_grpc_route("calls", &[&backend, &client_policy("grpc: {enableWeb: true}")]).await;
     for host in ["shop", "www"] {
         let response = fixture
-            .wait_for_response(&call(host), |it| it.header("grpc-status") == Some("12"))
+            .wait_for_response(&call(host), |response| response.header("grpc-status") == Some("12"))
             .await;
         assert_eq!(response.header("content-type"), Some(GRPC_WEB), "{host}: {response:?}");
     }

@@ -313,7 +313,7 @@ async fn prefer_local_sends_requests_to_the_zone_of_the_proxy() {
     assert_eq!(
         shares(fixture.port, &get("any.example.com/"), 40).await.len(),
         2,
-        "nobody asked for the nearest there"
+        "that route doesn't prefer the nearest zone"
     );
     assert_eq!(fixture.nacks(), [] as [&str; 0]);
 }

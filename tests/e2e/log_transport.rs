@@ -111,7 +111,7 @@ fn random_gateway(dice: &mut SeededRng, [http, https, tcp, udp]: [u16; 4], round
     ];
     let chosen = all.iter().zip(has).filter(|(_, has)| *has);
     let listeners: Vec<String> = chosen
-        .map(|(it, _)| format!("  - {{{it}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n"))
+        .map(|(listener, _)| format!("  - {{{listener}, allowedRoutes: {{namespaces: {{from: All}}}}}}\n"))
         .collect();
     let listeners = format!(
         "  listeners:\n  - {{name: udp, protocol: UDP, port: {udp}}}\n{}#",
@@ -149,7 +149,7 @@ fn problems(host: &StandaloneAgent) -> String {
 
 /// Changes listeners and restarts the agent under traffic. `CHURN_ROUNDS` makes the run longer.
 async fn survives_listener_churn(program: &Path, seed: u64) {
-    let rounds = std::env::var("CHURN_ROUNDS").map_or(10, |it| it.parse().expect("CHURN_ROUNDS is a number"));
+    let rounds = std::env::var("CHURN_ROUNDS").map_or(10, |rounds| rounds.parse().expect("CHURN_ROUNDS is a number"));
     let cart = EchoBackend::start("cart").await;
     let authority = TestCa::new();
     let mut dice = SeededRng::new(seed);
@@ -184,7 +184,7 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
             ];
             let serves = answers
                 .each_ref()
-                .map(|it| it.as_ref().is_ok_and(|response| response.status == 200));
+                .map(|answer| answer.as_ref().is_ok_and(|response| response.status == 200));
             let warming = stat(&host.state(), "listener_manager.total_listeners_warming").await?;
             anyhow::ensure!(
                 serves == has && warming == 0,

@@ -44,15 +44,18 @@ async fn nack_message_is_recorded_and_the_previous_configuration_keeps_serving()
             .find_map(|proxy| proxy.types.get(&ResourceType::Route).cloned());
         routes.and_then(|routes| routes.rejected)
     };
-    let text = wait::until("the rejection", async || rejection().map(|it| it.text).ok_or("none")).await;
+    let text = wait::until("the rejection", async || {
+        rejection().map(|rejection| rejection.text).ok_or("none")
+    })
+    .await;
     assert_eq!(
         text,
         format!("Only a single wildcard domain is permitted in route {}", route.name)
     );
     let named: Vec<_> = rejection()
         .into_iter()
-        .flat_map(|it| it.resources)
-        .map(|it| it.name.to_string())
+        .flat_map(|rejection| rejection.resources)
+        .map(|resource| resource.name.to_string())
         .collect();
     assert_eq!(named, [route.name.to_string()]);
     assert_eq!(fixture.wait_for_success(&get("x/")).await.backend(), "cart");

@@ -31,8 +31,11 @@ pub(crate) async fn ensure_finding_on_route_and_policy(
         let json = host.explain(kind, "shop", "page").await?;
         let report: Report = serde_json::from_value(json.clone())?;
         let mut findings = report.layers.iter().flat_map(|layer| &layer.findings);
-        let is_named = findings
-            .any(|it| it.code == code && it.severity == severity && words.iter().all(|word| it.cause.contains(*word)));
+        let is_named = findings.any(|finding| {
+            finding.code == code
+                && finding.severity == severity
+                && words.iter().all(|word| finding.cause.contains(*word))
+        });
         anyhow::ensure!(
             is_named && report.verdict == verdict,
             "{kind}: expected verdict {verdict:?} and {severity:?} {code} with {words:?}, got {json:#}"

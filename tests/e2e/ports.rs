@@ -28,7 +28,7 @@ async fn port_in_use_is_reported_and_served_once_it_is_free() {
             .iter()
             .find_map(|proxy| proxy.types.get(&ResourceType::Listener));
         listeners
-            .and_then(|it| it.rejected.as_ref())
+            .and_then(|delivery| delivery.rejected.as_ref())
             .map(|_| ())
             .ok_or_else(|| format!("{proxies:?}"))
     })
@@ -98,7 +98,7 @@ spec: {{gatewayClassName: eg, listeners: [{{name: http, protocol: HTTP, port: {p
     let tally = load.stop().await;
     assert!(
         tally.failed.is_empty(),
-        "who has the port keeps it: {:?}",
+        "the Gateway that has the port keeps it: {:?}",
         tally.failed.first()
     );
 }

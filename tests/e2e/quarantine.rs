@@ -90,7 +90,7 @@ async fn nacked_patch_is_quarantined_and_other_routes_keep_updating() {
     assert_eq!(
         fixture.agent.status("HTTPRoute", "shop/r7"),
         before,
-        "nobody else hears of it"
+        "the status of another route is unchanged"
     );
 
     // Among others that come with it, it is found, too.

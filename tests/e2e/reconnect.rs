@@ -61,13 +61,15 @@ fn with_changed_clusters_and_listeners(table: &XdsResources, server: &str, secon
     };
     for resource in table.of(ResourceType::Listener).iter() {
         let mut listener = Listener::decode(&*resource.body).unwrap_or_default();
-        listener
+        for chain in listener
             .filter_chains
             .iter_mut()
             .chain(&mut listener.default_filter_chain)
-            .for_each(|chain| {
-                chain.filters.iter_mut().for_each(rename);
-            });
+        {
+            for filter in &mut chain.filters {
+                rename(filter);
+            }
+        }
         edited
             .of_mut(ResourceType::Listener)
             .insert(Arc::new(Resource::new(&*resource.name, listener.encode_to_vec())));
@@ -106,7 +108,7 @@ async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
             .read()
             .into_iter()
             .next()
-            .ok_or_else(|| "nobody is connected".to_owned())?;
+            .ok_or_else(|| "no proxy is connected".to_owned())?;
         let required_types = [
             ResourceType::Cluster,
             ResourceType::Endpoints,
@@ -117,7 +119,7 @@ async fn wait_until_acked(server: &TestXdsServer) -> NodeDelivery {
             proxy
                 .types
                 .get(kind)
-                .is_some_and(|it| it.acknowledged.is_some() && it.held.is_empty())
+                .is_some_and(|delivery| delivery.acknowledged.is_some() && delivery.held.is_empty())
         };
         if required_types.iter().all(has) {
             Ok(proxy)
@@ -295,10 +297,12 @@ fn with_secret_timeout(table: &XdsResources, timeout: Option<WireDuration>) -> X
             let secrets = tls
                 .common_tls_context
                 .iter_mut()
-                .flat_map(|it| &mut it.tls_certificate_sds_secret_configs);
-            secrets
-                .filter_map(|it| it.sds_config.as_mut())
-                .for_each(|source| source.initial_fetch_timeout = timeout);
+                .flat_map(|context| &mut context.tls_certificate_sds_secret_configs);
+            for secret in secrets {
+                if let Some(source) = &mut secret.sds_config {
+                    source.initial_fetch_timeout = timeout;
+                }
+            }
             any.value = tls.encode_to_vec();
         }
         edited
@@ -340,7 +344,7 @@ spec:
     let listener = complete
         .of(ResourceType::Listener)
         .iter()
-        .find(|it| it.name.contains("https"))
+        .find(|listener| listener.name.contains("https"))
         .unwrap();
     let patch = format!(
         "apiVersion: gateway.envoyproxy.io/v1alpha1

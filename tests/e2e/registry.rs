@@ -67,7 +67,7 @@ async fn send(method: &str, url: &str, kind: &str, body: Vec<u8>) -> anyhow::Res
     Ok(response
         .headers()
         .get("location")
-        .and_then(|it| it.to_str().ok())
+        .and_then(|value| value.to_str().ok())
         .unwrap_or_default()
         .to_owned())
 }

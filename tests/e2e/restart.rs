@@ -247,7 +247,7 @@ async fn graceful_agent_shutdown_stops_its_envoys() {
         .send_until(port, |response| response.status == 200, || host.log())
         .await;
     drop(host);
-    wait::until("nobody on the port", async || match get("x/").send(port).await {
+    wait::until("a closed port", async || match get("x/").send(port).await {
         Err(_) => Ok(()),
         Ok(response) => Err(response),
     })

@@ -149,7 +149,7 @@ async fn oidc_uses_custom_cookie_names_chunked_tokens_and_the_post_logout_redire
     let redirect = fixture.wait_for_success(&get("one.example.com/")).await;
     let cookie = |response: &TestResponse, name: &str| {
         set_cookies(response)
-            .find(|it| it.starts_with(name))
+            .find(|cookie| cookie.starts_with(name))
             .unwrap_or_default()
             .to_owned()
     };
@@ -168,7 +168,7 @@ async fn oidc_uses_custom_cookie_names_chunked_tokens_and_the_post_logout_redire
         .header("location")
         .unwrap()
         .split(['?', '&'])
-        .find_map(|it| it.strip_prefix("state="))
+        .find_map(|parameter| parameter.strip_prefix("state="))
         .unwrap();
     let callback = get(&format!("one.example.com/oauth2/callback?code=c&state={state}"));
     let logged_in = fixture
@@ -179,7 +179,10 @@ async fn oidc_uses_custom_cookie_names_chunked_tokens_and_the_post_logout_redire
         session.contains("signature=") && session.contains("AccessToken-shop_1="),
         "{session}"
     );
-    assert!(set_cookies(&logged_in).all(|it| it.len() <= 4096), "{logged_in:?}");
+    assert!(
+        set_cookies(&logged_in).all(|cookie| cookie.len() <= 4096),
+        "{logged_in:?}"
+    );
 
     for (host, page) in [
         ("one.example.com", Some("https%3A%2F%2Fone.example.com%2Fgoodbye")),
@@ -194,7 +197,7 @@ async fn oidc_uses_custom_cookie_names_chunked_tokens_and_the_post_logout_redire
         assert_eq!(
             location
                 .split('&')
-                .find_map(|it| it.strip_prefix("post_logout_redirect_uri=")),
+                .find_map(|parameter| parameter.strip_prefix("post_logout_redirect_uri=")),
             page
         );
     }
@@ -235,7 +238,7 @@ async fn assert_jwt_changes_reject_no_request(behavior: &str) {
         wait_for_more_responses(&load, 11).await;
     }
     let failed = load.stop().await.failed;
-    assert!(!failed.iter().any(|it| it.starts_with("40")), "{failed:?}");
+    assert!(!failed.iter().any(|failure| failure.starts_with("40")), "{failed:?}");
 }
 
 /// Whether a datagram from `127.0.0.host` gets a response.

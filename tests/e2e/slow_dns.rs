@@ -122,8 +122,8 @@ impl DnsFixture {
             let causes: String = report
                 .layers
                 .iter()
-                .flat_map(|it| &it.findings)
-                .map(|it| it.cause.as_str())
+                .flat_map(|layer| &layer.findings)
+                .map(|finding| finding.cause.as_str())
                 .collect();
             anyhow::ensure!(
                 report.verdict == verdict && words.iter().all(|word| causes.contains(word)),

@@ -89,7 +89,7 @@ impl Collector {
         self.received()
             .traces
             .into_iter()
-            .flat_map(|it| it.scope_spans)
+            .flat_map(|trace| trace.scope_spans)
             .flat_map(|scope| scope.spans)
             .collect()
     }
@@ -102,7 +102,7 @@ async fn export(State(collector): State<Collector>, url: Uri, headers: HeaderMap
     } else {
         "application/x-protobuf"
     };
-    if headers.get("content-type").is_none_or(|it| it != content_type) {
+    if headers.get("content-type").is_none_or(|value| value != content_type) {
         return StatusCode::UNSUPPORTED_MEDIA_TYPE.into_response();
     }
     // A gRPC message follows a flag and its length.
@@ -144,8 +144,8 @@ fn telemetry(protocol: &str, port: u16, times: &str) -> String {
 fn attribute(attributes: &[KeyValue], key: &str) -> String {
     match attributes
         .iter()
-        .find(|it| it.key == key)
-        .and_then(|it| it.value.clone()?.value)
+        .find(|attribute| attribute.key == key)
+        .and_then(|attribute| attribute.value.clone()?.value)
     {
         Some(any_value::Value::StringValue(text)) => text,
         Some(any_value::Value::IntValue(number)) => number.to_string(),
@@ -173,7 +173,7 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
     .await;
     let objects = agent.translated().loaded.resources.len();
     wait::until("the first objects", async || {
-        collector.objects().filter(|it| *it == objects).ok_or(protocol)
+        collector.objects().filter(|count| *count == objects).ok_or(protocol)
     })
     .await;
 
@@ -217,7 +217,8 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
     // Between translations, the counter and the histogram agree with the traces on their number.
     let histogram = wait::until("the metrics of the change", async || {
         let changes = collector.spans().iter().filter(|span| span.name == "change").count();
-        let found = ["watchable_publish_total", "watchable_subscribe_duration_seconds"].map(|it| collector.metric(it));
+        let found =
+            ["watchable_publish_total", "watchable_subscribe_duration_seconds"].map(|name| collector.metric(name));
         let [Some(Data::Sum(counter)), Some(Data::Histogram(histogram))] = &found else {
             return Err(format!("{found:?}"));
         };
@@ -229,10 +230,10 @@ async fn assert_metrics_and_traces_arrive(protocol: &'static str) {
             attribute(&point.attributes, "runner") == "gateway-api" && usize::try_from(point.count) == Ok(changes)
         });
         let is_current = is_counted && collector.objects() == Some(objects + 1);
-        point
-            .filter(|_| is_current)
-            .cloned()
-            .ok_or_else(|| format!("{changes} changes, {found:?}"))
+        match point {
+            Some(point) if is_current => Ok(point.clone()),
+            _ => Err(format!("{changes} changes, {found:?}")),
+        }
     })
     .await;
     assert!(histogram.count >= 2 && histogram.sum > Some(0.0), "{histogram:?}");

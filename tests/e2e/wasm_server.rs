@@ -58,7 +58,7 @@ impl WasmServer {
     }
 
     fn content(&self) -> std::sync::MutexGuard<'_, Content> {
-        self.content.lock().expect("nobody panicked with it")
+        self.content.lock().expect("the lock isn't poisoned")
     }
 
     /// Answers everything with 503, or no longer.
@@ -100,7 +100,7 @@ impl Drop for WasmServer {
 }
 
 async fn handle_request(State(content): State<Arc<Mutex<Content>>>, request: Request) -> Response {
-    let content = content.lock().expect("nobody panicked with it");
+    let content = content.lock().expect("the lock isn't poisoned");
     let path = request.uri().path();
     if content.is_down {
         return StatusCode::SERVICE_UNAVAILABLE.into_response();

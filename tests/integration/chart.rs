@@ -196,7 +196,7 @@ fn chart_test_cases_set_every_values_key() {
     let is_set = |path: &str| {
         cases
             .values()
-            .any(|values| !path.split('.').fold(values, |it, name| &it[name]).is_null())
+            .any(|values| !path.split('.').fold(values, |value, name| &value[name]).is_null())
     };
     let missing: Vec<&String> = KEYS.keys().filter(|path| !is_set(path)).collect();
     assert!(

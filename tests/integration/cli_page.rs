@@ -79,10 +79,11 @@ fn help(command: &mut clap::Command, path: &str, examples: &[(&str, String)], pa
             "\n## {path}\n\n```\n{}\n```\n",
             verb.render_help().to_string().trim_end()
         );
-        let of_it = examples
-            .iter()
-            .filter(|(line, _)| line.split(' ').next() == Some(&path));
-        of_it.for_each(|(_, shown)| page.push_str(shown));
+        for (line, shown) in examples {
+            if line.split(' ').next() == Some(&path) {
+                page.push_str(shown);
+            }
+        }
         help(verb, &format!("{path} "), examples, page);
     }
 }
@@ -101,10 +102,11 @@ fn cli_reference_page_matches_help_and_example_output() {
     command.build();
     help(&mut command, "", &examples, &mut page);
     page.push_str("\n## egctl aliases\n\nScripts that call `egctl experimental` (or `x`) with `status`, `translate`, `collect` or `validate` keep working:\n");
-    examples
-        .iter()
-        .filter(|(line, _)| line.starts_with("x "))
-        .for_each(|(_, shown)| page.push_str(shown));
+    for (line, shown) in &examples {
+        if line.starts_with("x ") {
+            page.push_str(shown);
+        }
+    }
     if std::env::var_os("BLESS").is_some() {
         std::fs::write("docs/reference/cli.md", &page).unwrap();
     }

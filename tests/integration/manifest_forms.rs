@@ -104,9 +104,9 @@ fn namespace_flag_sets_the_default_namespace_and_fixes_still_apply() {
 
 #[test]
 fn json_streams_utf16_and_byte_order_marks_are_read() {
-    let json = SHOP
-        .split("---")
-        .map(|it| serde_json::to_string_pretty(&serde_yaml::from_str::<serde_json::Value>(it).unwrap()).unwrap());
+    let json = SHOP.split("---").map(|document| {
+        serde_json::to_string_pretty(&serde_yaml::from_str::<serde_json::Value>(document).unwrap()).unwrap()
+    });
     let utf16 = |unit: fn(u16) -> [u8; 2]| {
         format!("\u{feff}{SHOP}")
             .encode_utf16()

@@ -176,8 +176,8 @@ impl DeltaClient {
 
 fn line(response: &DeltaDiscoveryResponse) -> String {
     let kind = ResourceType::from_type_url(&response.type_url).unwrap();
-    let added = response.resources.iter().map(|it| format!(" +{}", it.name));
-    let removed = response.removed_resources.iter().map(|it| format!(" -{it}"));
+    let added = response.resources.iter().map(|resource| format!(" +{}", resource.name));
+    let removed = response.removed_resources.iter().map(|name| format!(" -{name}"));
     kind.label().to_owned() + &added.chain(removed).collect::<String>()
 }
 
@@ -198,14 +198,25 @@ async fn a_proxy_waits_for_its_snapshot_and_is_in_the_ledger() {
     proxy.subscribe(Listener, &[]).await;
     assert_eq!(line(&proxy.next().await), "listener +l");
     xds_server
-        .proxy(|node| node.types.get(&Listener).is_some_and(|it| it.sent.is_some()))
+        .proxy(|node| {
+            node.types
+                .get(&Listener)
+                .is_some_and(|delivery| delivery.sent.is_some())
+        })
         .await;
     let entry = xds_server
-        .proxy(|node| node.types.get(&Cluster).is_some_and(|it| it.acknowledged.is_some()))
+        .proxy(|node| {
+            node.types
+                .get(&Cluster)
+                .is_some_and(|delivery| delivery.acknowledged.is_some())
+        })
         .await;
     assert_eq!(
         entry.snapshot,
-        xds_server.cache.get("infra/edge").map(|it| it.version.clone())
+        xds_server
+            .cache
+            .get("infra/edge")
+            .map(|snapshot| snapshot.version.clone())
     );
     assert_eq!(entry.types.get(&Cluster).unwrap().subscribed, 1);
 
@@ -226,12 +237,20 @@ async fn nack_is_counted_and_recorded_with_its_message() {
     let first = proxy.next().await;
     proxy.ack_or_nack(&first, Some("missing closing ): a(")).await;
     let entry = xds_server
-        .proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_some()))
+        .proxy(|node| {
+            node.types
+                .get(&Route)
+                .is_some_and(|delivery| delivery.rejected.is_some())
+        })
         .await;
     let rejection = entry.types.get(&Route).unwrap().rejected.clone().unwrap();
     assert_eq!(rejection.text, "missing closing ): a(");
     assert_eq!(
-        rejection.resources.iter().map(|it| &*it.name).collect::<Vec<_>>(),
+        rejection
+            .resources
+            .iter()
+            .map(|resource| &*resource.name)
+            .collect::<Vec<_>>(),
         ["r"]
     );
     proxy.expect_silence(Duration::from_millis(100)).await;
@@ -247,7 +266,11 @@ async fn nack_is_counted_and_recorded_with_its_message() {
     let second = proxy.next().await;
     proxy.ack_or_nack(&second, None).await;
     xds_server
-        .proxy(|node| node.types.get(&Route).is_some_and(|it| it.rejected.is_none()))
+        .proxy(|node| {
+            node.types
+                .get(&Route)
+                .is_some_and(|delivery| delivery.rejected.is_none())
+        })
         .await;
 }
 
@@ -262,7 +285,11 @@ async fn proxy_with_a_route(xds_server: &TestServer) -> DeltaClient {
     let routes = proxy.next().await;
     proxy.ack_or_nack(&routes, None).await;
     xds_server
-        .proxy(|node| node.types.get(&Route).is_some_and(|it| it.acknowledged.is_some()))
+        .proxy(|node| {
+            node.types
+                .get(&Route)
+                .is_some_and(|delivery| delivery.acknowledged.is_some())
+        })
         .await;
     proxy
 }
@@ -278,7 +305,7 @@ async fn route_is_held_while_its_cluster_is_unacked() {
     xds_server.publish(&[(Cluster, "b", b"1"), (Route, "r", b"\x0a\x01b")]);
     assert_eq!(line(&proxy.next().await), "cluster +b");
     let entry = xds_server
-        .proxy(|node| node.types.get(&Route).is_some_and(|it| !it.held.is_empty()))
+        .proxy(|node| node.types.get(&Route).is_some_and(|delivery| !delivery.held.is_empty()))
         .await;
     let held = entry.types.get(&Route).unwrap().held.first().unwrap().clone();
     assert_eq!(

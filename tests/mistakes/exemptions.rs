@@ -11,7 +11,7 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
         "files lose the fields that no definition knows, and an agent knows all of its own",
     ),
     ("EGX-2206", "the findings of earlier layers say it first"),
-    ("EGX-2212", "a moment until somebody outside has answered"),
+    ("EGX-2212", "a moment until an external server has answered"),
     ("EGX-2219", "only `diff` reports it"),
     (
         "EGX-2223",

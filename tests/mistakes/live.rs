@@ -327,7 +327,7 @@ async fn send_request(case: &MistakeCase, authority: &TestCa) -> Result<(), Stri
         "http" | "tcp" => ask.send(port).await,
         "https" => ask.over_tls(port, authority.client_config()).await,
         "udp" => return udp_round_trip(port).await.map_err(|error| error.to_string()),
-        _ => return Err(format!("nobody knows how to ask {scheme}")),
+        _ => return Err(format!("the test has no client for {scheme}")),
     };
     match answer {
         Ok(answer) if answer.status < 400 => Ok(()),

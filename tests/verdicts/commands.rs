@@ -119,8 +119,10 @@ impl Commands {
 
     /// Where the other commands differ from the `reports` of `explain`.
     fn disagreements(&self, reports: &Reports) -> anyhow::Result<Vec<Disagreement>> {
-        let states: BTreeMap<String, ObjectState> =
-            reports.iter().map(|(name, it)| (name.clone(), state(it))).collect();
+        let states: BTreeMap<String, ObjectState> = reports
+            .iter()
+            .map(|(name, report)| (name.clone(), state(report)))
+            .collect();
         let (exit, list) = self.json("status -A", &[])?;
         let rows = serde_json::from_value::<StatusList>(list.into_iter().next().unwrap_or_default())?.items;
         let mut found = compare_status(exit, &rows, &states);
@@ -171,7 +173,7 @@ impl Commands {
         let (_, traffic) = self.json("stats --for=1s", &[])?;
         let lists = traffic
             .iter()
-            .flat_map(|it| ["gateways", "routes"].map(|list| it.get(list)?.as_array()));
+            .flat_map(|document| ["gateways", "routes"].map(|list| document.get(list)?.as_array()));
         let flows: Vec<&Value> = lists.flatten().flatten().collect();
         let mut found = Vec::new();
         for (object, report) in reports.iter().filter(|(_, report)| has_flows(&report.object)) {
@@ -179,7 +181,7 @@ impl Commands {
                 |flow: &Value, path: &str| flow.pointer(path).and_then(Value::as_str).unwrap_or("none").to_owned();
             let own = flows
                 .iter()
-                .filter(|it| format!("{}/{}", text(it, "/object/kind"), text(it, "/object/name")) == *object);
+                .filter(|flow| format!("{}/{}", text(flow, "/object/kind"), text(flow, "/object/name")) == *object);
             let shown: Vec<String> = own.map(|flow| text(flow, "/state")).collect();
             let expected = state(report);
             let is_about_traffic = |layer: &Layer| {
@@ -204,11 +206,14 @@ impl Commands {
     /// `check` is as bad as the worst traffic of a Gateway or Route.
     fn compare_check(&self, rows: &[StatusRow]) -> anyhow::Result<Option<Disagreement>> {
         let (exit, documents) = self.json("check", &[])?;
-        let checks = documents.iter().filter_map(|it| it.get("checks")?.as_array()).flatten();
+        let checks = documents
+            .iter()
+            .filter_map(|document| document.get("checks")?.as_array())
+            .flatten();
         let has = |state: &str| {
             checks
                 .clone()
-                .any(|check| check.get("state").is_some_and(|it| it == state))
+                .any(|check| check.get("state").is_some_and(|found| found == state))
         };
         let rows = rows.iter().filter(|row| has_flows(&row.object));
         let worst = rows

@@ -41,8 +41,8 @@ pub(crate) async fn plugin_queries_the_other_replica_when_one_hangs_or_dies(
 }
 
 /// Fails unless an agent answers.
-async fn query(who: &Kubectl) -> anyhow::Result<()> {
-    let printed = who
+async fn query(kubectl: &Kubectl) -> anyhow::Result<()> {
+    let printed = kubectl
         .output(&["gateway", "status", "-n", NAMESPACE, "--request-timeout=40s"])
         .await?;
     ensure!(
@@ -62,7 +62,7 @@ fn process_of(pod: &str) -> anyhow::Result<Pid> {
         let environment = std::fs::read(entry.path().join("environ")).ok()?;
         environment
             .split(|byte| *byte == 0)
-            .any(|it| it == variable.as_bytes())
+            .any(|assignment| assignment == variable.as_bytes())
             .then_some(pid)
     });
     found.with_context(|| format!("no process of {pod}"))

@@ -157,7 +157,7 @@ async fn send_to_route(gateway: IpAddr, route: &str, port: u16) -> usize {
         let response = get(&format!("{route}.example.com/api/cart"))
             .send_to(SocketAddr::new(gateway, port))
             .await;
-        succeeded += usize::from(response.is_ok_and(|it| it.status == 200));
+        succeeded += usize::from(response.is_ok_and(|response| response.status == 200));
     }
     succeeded
 }
@@ -169,7 +169,7 @@ async fn send(gateway: IpAddr, own: IpAddr, authority: &TestCa) -> anyhow::Resul
         get(&format!("{host}.example.com/api/cart"))
             .send_to(at(port))
             .await
-            .map(|it| it.status)
+            .map(|response| response.status)
     };
     let mut failed = 0;
     for _ in 0..REQUESTS {

@@ -147,12 +147,12 @@ fn with_own_gateway_class(case: MistakeCase) -> MistakeCase {
 }
 
 /// The report for the object of `case`, cut to the layers that need no proxy.
-async fn explained(who: &Kubectl, case: &MistakeCase) -> anyhow::Result<Report> {
+async fn explained(kubectl: &Kubectl, case: &MistakeCase) -> anyhow::Result<Report> {
     let (kind, key) = case.head.ask.split_once(' ').context("no kind")?;
     let (namespace, name) = key.split_once('/').context("no namespace")?;
     let command =
         format!("explain {kind}/{name} -n {namespace} --control-plane-namespace {AGENTLESS_CONTROL_PLANE} -o json");
-    let printed = gateway(who, &command).await?;
+    let printed = gateway(kubectl, &command).await?;
     let mut answer = report(&printed).with_context(|| case.name.clone())?;
     ensure!(
         printed.code != 0 && answer.source.is_some(),
@@ -174,11 +174,8 @@ fn manifests(case: &MistakeCase) -> anyhow::Result<Vec<Value>> {
     for document in serde_yaml::Deserializer::from_str(&objects) {
         let mut object = Value::deserialize(document).with_context(|| case.name.clone())?;
         // The cluster assigns the address, and a selector would replace the endpoints.
-        let is_service = object["kind"] == "Service";
-        if let Some(spec) = object
-            .get_mut("spec")
-            .and_then(Value::as_object_mut)
-            .filter(|_| is_service)
+        if object["kind"] == "Service"
+            && let Some(Value::Object(spec)) = object.get_mut("spec")
         {
             spec.retain(|field, _| field != "clusterIP" && field != "selector");
         }
@@ -186,7 +183,14 @@ fn manifests(case: &MistakeCase) -> anyhow::Result<Vec<Value>> {
             all.push(object);
         }
     }
-    all.sort_by_key(|it| [&it["kind"], &it["metadata"]["namespace"], &it["metadata"]["name"]].map(Value::to_string));
+    all.sort_by_key(|object| {
+        [
+            &object["kind"],
+            &object["metadata"]["namespace"],
+            &object["metadata"]["name"],
+        ]
+        .map(Value::to_string)
+    });
     Ok(all)
 }
 
@@ -216,8 +220,12 @@ impl Progress {
     async fn replace(&mut self, wanted: Vec<Value>) -> anyhow::Result<bool> {
         let client = Client::try_default().await?;
         // Most kinds are the same in two cases, and are left as they are.
-        let of_kind =
-            |all: &[Value], kind: &Value| all.iter().filter(|it| it["kind"] == *kind).cloned().collect::<Vec<_>>();
+        let of_kind = |all: &[Value], kind: &Value| {
+            all.iter()
+                .filter(|object| object["kind"] == *kind)
+                .cloned()
+                .collect::<Vec<_>>()
+        };
         let all = self.objects.iter().chain(&wanted).map(|object| &object["kind"]);
         let changed = all.filter(|kind| of_kind(&self.objects, kind) != of_kind(&wanted, kind));
         let changed: BTreeSet<String> = changed.map(Value::to_string).collect();
@@ -225,7 +233,7 @@ impl Progress {
         for object in self
             .objects
             .iter()
-            .filter(|it| is_changed(it) && it["kind"] != "Namespace")
+            .filter(|object| is_changed(object) && object["kind"] != "Namespace")
         {
             let (api, name) = api_and_name(&client, object)?;
             api.delete(name, &DeleteParams::default()).await?;
@@ -255,9 +263,10 @@ fn api_and_name<'o>(client: &Client, object: &'o Value) -> anyhow::Result<(Api<D
     let version = text("/apiVersion").rsplit('/').next().unwrap_or_default();
     let resource =
         ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(names.group, version, names.kind), names.plural);
-    let api = match names.namespaced {
-        true => Api::namespaced_with(client.clone(), text("/metadata/namespace"), &resource),
-        false => Api::all_with(client.clone(), &resource),
+    let api = if names.namespaced {
+        Api::namespaced_with(client.clone(), text("/metadata/namespace"), &resource)
+    } else {
+        Api::all_with(client.clone(), &resource)
     };
     Ok((api, text("/metadata/name")))
 }

@@ -64,8 +64,9 @@ async fn scale_agent(cluster: &Cluster, replicas: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn gateway(who: &Kubectl, command: &str) -> anyhow::Result<KubectlOutput> {
-    who.output(&["gateway"].into_iter().chain(command.split(' ')).collect::<Vec<_>>())
+async fn gateway(kubectl: &Kubectl, command: &str) -> anyhow::Result<KubectlOutput> {
+    kubectl
+        .output(&["gateway"].into_iter().chain(command.split(' ')).collect::<Vec<_>>())
         .await
 }
 
@@ -77,7 +78,7 @@ fn verdicts(report: &Report) -> Vec<Verdict> {
     report.layers.iter().map(|layer| layer.verdict).collect()
 }
 
-/// It serves for those who may port-forward to its proxy, and is unknown for the others.
+/// It serves for users who may port-forward to its proxy, and is unknown for the others.
 async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -> anyhow::Result<()> {
     let admin = &cluster.kubectl;
     let (user, _kubeconfig) = namespace_user(cluster, SERVING_NAMESPACE).await?;
@@ -91,7 +92,7 @@ async fn route_is_serving_only_with_port_forward_permission(cluster: &Cluster) -
     ensure!(
         answer
             .source
-            .is_some_and(|it| it.kind == "cluster" && it.why.contains("can't be reached")),
+            .is_some_and(|source| source.kind == "cluster" && source.why.contains("can't be reached")),
         "{}",
         printed.out
     );

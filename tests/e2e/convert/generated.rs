@@ -65,9 +65,10 @@ fn generate_host(rng: &mut SeededRng) -> Vec<Generated> {
     let mut ingresses: Vec<Generated> = Vec::new();
     for index in 0..=rng.below(5) {
         let segments: String = (0..rng.below(3)).map(|_| SEGMENTS[rng.below(SEGMENTS.len())]).collect();
-        let (ends, annotations) = match is_regex {
-            true if index == 0 || rng.below(2) == 0 => (REGEX_ENDS, REGEX_ANNOTATIONS),
-            _ => (PLAIN_ENDS, PLAIN_ANNOTATIONS),
+        let (ends, annotations) = if is_regex && (index == 0 || rng.below(2) == 0) {
+            (REGEX_ENDS, REGEX_ANNOTATIONS)
+        } else {
+            (PLAIN_ENDS, PLAIN_ANNOTATIONS)
         };
         let path = if segments.is_empty() {
             "/".to_owned()
@@ -77,7 +78,7 @@ fn generate_host(rng: &mut SeededRng) -> Vec<Generated> {
         // nginx refuses two locations that are the same.
         if !ingresses
             .iter()
-            .any(|it| it.path.trim_end_matches('/') == path.trim_end_matches('/'))
+            .any(|other| other.path.trim_end_matches('/') == path.trim_end_matches('/'))
         {
             let is_exact = path != "/" && rng.below(4) == 0;
             let annotation = annotations[rng.below(annotations.len())];
@@ -127,17 +128,20 @@ fn server(host: usize, ingresses: &[Generated], ports: &[u16]) -> String {
         service: SERVICES.len(),
     };
     let mut locations: Vec<&Generated> = ingresses.iter().collect();
-    locations.extend(Some(&root).filter(|_| !ingresses.iter().any(|it| it.path == "/")));
-    locations.sort_by_key(|it| Reverse((it.path.len(), &it.path)));
-    let rewrites = |it: &Generated| it.annotation.0 == "rewrite-target" && it.annotation.1 != it.path;
+    if !ingresses.iter().any(|ingress| ingress.path == "/") {
+        locations.push(&root);
+    }
+    locations.sort_by_key(|location| Reverse((location.path.len(), &location.path)));
+    let rewrites =
+        |location: &Generated| location.annotation.0 == "rewrite-target" && location.annotation.1 != location.path;
     let is_regex = locations
         .iter()
-        .any(|it| it.annotation.0 == "use-regex" || rewrites(it));
+        .any(|location| location.annotation.0 == "use-regex" || rewrites(location));
     let mut text = format!("server {{ listen 127.0.0.1:PORT; server_name h{host}.example.com;\n");
-    if let Some(it) = ingresses.iter().find(|it| it.annotation.0 == "app-root") {
+    if let Some(ingress) = ingresses.iter().find(|ingress| ingress.annotation.0 == "app-root") {
         text += &format!(
             "if ($uri = /) {{ return 302 $scheme://$http_host{}; }}\n",
-            it.annotation.1
+            ingress.annotation.1
         );
     }
     for location @ Generated {
@@ -197,13 +201,21 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
         backends.push(EchoBackend::start(name).await);
     }
     let not_found = Nginx::start(ports::server(0), "").await;
-    let ports: Vec<u16> = backends.iter().map(|it| it.port).chain([not_found.port]).collect();
+    let ports: Vec<u16> = backends
+        .iter()
+        .map(|backend| backend.port)
+        .chain([not_found.port])
+        .collect();
     let servers: String = hosts
         .iter()
         .enumerate()
-        .map(|(host, it)| server(host, it, &ports))
+        .map(|(host, ingresses)| server(host, ingresses, &ports))
         .collect();
-    let ingresses: String = hosts.iter().enumerate().map(|(host, it)| manifests(host, it)).collect();
+    let ingresses: String = hosts
+        .iter()
+        .enumerate()
+        .map(|(host, ingresses)| manifests(host, ingresses))
+        .collect();
     let services = SERVICES
         .iter()
         .zip(&ports)
@@ -215,9 +227,13 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
     assert!(
         proof.holds(),
         "{:#?}",
-        proof.differences.iter().find(|it| it.known.is_none())
+        proof.differences.iter().find(|difference| difference.known.is_none())
     );
-    let known: BTreeSet<&str> = proof.differences.iter().map(|it| it.request.as_str()).collect();
+    let known: BTreeSet<&str> = proof
+        .differences
+        .iter()
+        .map(|difference| difference.request.as_str())
+        .collect();
     gateway_tests::wait::until("Envoy listens", async || {
         get("unknown.invalid/").send(gateway.http).await
     })
@@ -226,11 +242,12 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
     let mut wrong = Vec::new();
     let mut compared = 0;
     // Requests come from this host, which no list names.
-    for probe in conversion
-        .probes
-        .iter()
-        .filter(|it| it.request.from.is_none_or(|from| !from.to_string().starts_with("10.")))
-    {
+    for probe in conversion.probes.iter().filter(|probe| {
+        probe
+            .request
+            .from
+            .is_none_or(|from| !from.to_string().starts_with("10."))
+    }) {
         let request = get(&format!("{}{}", probe.request.host, probe.request.target));
         let predicted = &probe.prediction.outcome;
         if *predicted == Outcome::Closed {
@@ -271,7 +288,7 @@ async fn compare_lists_only_the_requests_that_the_gateways_answer_differently() 
     let server = server(0, &served, &[backend.port, 0, 0, not_found.port]);
     let gateway = ConvertedGateway::start(&ingress, &service("default", "red", &[("127.0.0.1", backend.port)]));
     get("h0.example.com/a")
-        .send_until(gateway.http, |it| it.status == 200, String::new)
+        .send_until(gateway.http, |response| response.status == 200, String::new)
         .await;
     let compare = |old: u16| {
         let addresses = [old, gateway.http].map(|port| format!("127.0.0.1:{port}"));

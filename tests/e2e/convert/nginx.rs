@@ -18,7 +18,7 @@ impl Nginx {
     pub(super) async fn start(port: u16, servers: &str) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
-            .map(|it| format!("{it}_temp_path {it};"))
+            .map(|module| format!("{module}_temp_path {module};"))
             .concat();
         let config = format!(
             "daemon off; master_process off; pid pid; error_log stderr crit; events {{}}

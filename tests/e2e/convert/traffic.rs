@@ -16,7 +16,7 @@ use super::ConvertedGateway;
 fn ingress(name: &str, annotations: &[&str], more: &str) -> String {
     let annotations: String = annotations
         .iter()
-        .map(|it| format!("\n    nginx.ingress.kubernetes.io/{it}"))
+        .map(|annotation| format!("\n    nginx.ingress.kubernetes.io/{annotation}"))
         .collect();
     format!(
         "---
@@ -41,14 +41,11 @@ async fn start_authorizer() -> String {
         let mut response = HeaderMap::from_iter([("x-url".parse().expect("a name"), url)]);
         let cookie = request
             .get("cookie")
-            .and_then(|it| it.to_str().ok())
+            .and_then(|value| value.to_str().ok())
             .unwrap_or_default();
-        response.extend((cookie == "ann").then(|| {
-            (
-                "x-user".parse::<axum::http::HeaderName>().expect("a name"),
-                "ann".parse().expect("a value"),
-            )
-        }));
+        if cookie == "ann" {
+            response.insert("x-user", "ann".parse().expect("a value"));
+        }
         (
             if ["ann", "guest"].contains(&cookie) {
                 StatusCode::OK
@@ -109,9 +106,11 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     let ann = get("sso.example.com/a?b=1")
         .header("cookie", "ann")
         .header("x-original-url", "http://forged/");
-    let admitted = ann.send_until(gateway.http, |it| it.status == 200, String::new).await;
+    let admitted = ann
+        .send_until(gateway.http, |response| response.status == 200, String::new)
+        .await;
     assert_eq!(
-        ["x-user", "x-url"].map(|it| admitted.seen_header(it).unwrap_or_default()),
+        ["x-user", "x-url"].map(|name| admitted.seen_header(name).unwrap_or_default()),
         ["ann", "http://sso.example.com/a?b=1"]
     );
     let guest = send(
@@ -135,12 +134,12 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
             .header("x-copy", "forged"),
     )
     .await;
-    let seen = ["x-real-ip", "x-forwarded-host", "x-copy"].map(|it| forged.seen_header(it).unwrap_or_default());
+    let seen = ["x-real-ip", "x-forwarded-host", "x-copy"].map(|name| forged.seen_header(name).unwrap_or_default());
     assert_eq!(seen, ["127.0.0.1", "headers.example.com", ""]);
     assert!(
         forged
             .seen_header("x-forwarded-for")
-            .is_some_and(|it| !it.contains("10.0.0.1") && !it.contains(','))
+            .is_some_and(|addresses| !addresses.contains("10.0.0.1") && !addresses.contains(','))
     );
     assert_eq!(forged.header("x-full"), Some("100%"));
     let cookie = forged.header("set-cookie").unwrap_or_default();

@@ -115,7 +115,7 @@ const SCREENSHOTS: [(&str, u32, bool, &str); 4] = [
 
 const CHECKOUT: &str = "object?kind=HTTPRoute&namespace=shop&name=checkout";
 
-/// Holds a page to what everybody can use, at two widths in both lights.
+/// Asserts that a page is accessible, at two widths and in both color schemes.
 fn assert_accessible(browser: &mut Browser, page: &str) {
     for (width, dark) in [(360, false), (360, true), (1280, false), (1280, true)] {
         browser.set_viewport(width, dark);
@@ -129,7 +129,9 @@ fn assert_accessible(browser: &mut Browser, page: &str) {
         let picture = SCREENSHOTS
             .iter()
             .find(|(of, at, light, _)| (*of, *at, *light) == (page, width, dark));
-        if let Some((_, _, _, name)) = picture.filter(|_| std::env::var_os("BLESS").is_some()) {
+        if let Some((_, _, _, name)) = picture
+            && std::env::var_os("BLESS").is_some()
+        {
             let bytes = STANDARD.decode(browser.screenshot()).expect("a picture");
             let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/pictures");
             std::fs::create_dir_all(&folder).expect("it can be made");

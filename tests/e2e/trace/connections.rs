@@ -219,7 +219,7 @@ async fn trace_counts_an_endpoint_of_two_backends_as_envoy_does() {
     let to_both = TO_APP.replace("}]", "}, {group: gateway.envoyproxy.io, kind: Backend, name: twin}]");
     let fixture = TraceFixture::start(HTTP, &[&app(&[echo.port]), &twin, &route("HTTPRoute", &[&to_both])]);
     get("shop.test/")
-        .send_until(fixture.port, |it| it.status == 200, || fixture.log())
+        .send_until(fixture.port, |response| response.status == 200, || fixture.log())
         .await;
     let output = fixture
         .expect_trace(&["http://shop.test:PORT/"], Success, &["n/app", "n/twin"])

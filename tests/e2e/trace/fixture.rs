@@ -42,7 +42,7 @@ impl TraceFixture {
     pub(super) fn apply(&self, listener: &str, documents: &[&str]) {
         let settings =
             "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: settings}}, ";
-        let settings = if documents.iter().any(|it| it.contains("kind: EnvoyProxy")) {
+        let settings = if documents.iter().any(|document| document.contains("kind: EnvoyProxy")) {
             settings
         } else {
             ""

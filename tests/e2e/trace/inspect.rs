@@ -140,7 +140,7 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     }
     let secrets = run_plugin_json(&host, "config secret").await;
     let certificate = &items(&secrets, "items")
-        .find(|it| it["name"] == "n/any")
+        .find(|secret| secret["name"] == "n/any")
         .expect("it is there")["parts"][0];
     assert_eq!(
         certificate["certificate"]["fingerprint"].as_str().map(str::len),
@@ -160,9 +160,9 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
 
     // A version is a hash of the content, wherever it is made.
     let clusters = |list: &Value| -> BTreeMap<String, String> {
-        let clusters = items(list, "items").filter(|it| it["type"] == "cluster");
+        let clusters = items(list, "items").filter(|item| item["type"] == "cluster");
         clusters
-            .map(|it| (it["name"].to_string(), it["version"].to_string()))
+            .map(|cluster| (cluster["name"].to_string(), cluster["version"].to_string()))
             .collect()
     };
     let mut served = clusters(&run_plugin_json(&host, "snapshot edge -n n").await);

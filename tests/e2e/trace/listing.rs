@@ -53,12 +53,12 @@ async fn explain_shows_the_effective_policy_and_the_ones_it_overrides_or_merges(
             .next()
             .unwrap()
             .unwrap();
-        let gist = |it: &Value| {
+        let gist = |entry: &Value| {
             json!([
-                it["policy"]["name"],
-                it["mergedWith"]["name"],
-                it["overrides"][0]["name"],
-                it["settings"]
+                entry["policy"]["name"],
+                entry["mergedWith"]["name"],
+                entry["overrides"][0]["name"],
+                entry["settings"]
             ])
         };
         assert_eq!(

@@ -119,14 +119,14 @@ fn difference(predicted: &Trace, answer: &TestResponse) -> Option<String> {
     };
     let winner = predicted
         .winner()
-        .and_then(|it| Some(format!("{}/{}", it.object.as_ref()?.name, it.rule?)));
+        .and_then(|winner| Some(format!("{}/{}", winner.object.as_ref()?.name, winner.rule?)));
     let sent = predicted.sent.clone()?;
     let answered = answer.backend();
     let goes_to = predicted
         .backends
         .iter()
-        .filter(|it| it.percent > 0)
-        .map(|it| it.name.as_str())
+        .filter(|backend| backend.percent > 0)
+        .map(|backend| backend.name.as_str())
         .collect::<Vec<_>>();
     if !goes_to.iter().any(|name| name.contains(&format!("n/{answered}:"))) {
         let came = if answered.is_empty() {
@@ -383,7 +383,7 @@ spec:
         let named = predicted
             .backends
             .iter()
-            .find(|it| it.name.contains(&format!("n/{name}:")));
+            .find(|backend| backend.name.contains(&format!("n/{name}:")));
         let percent = named.expect("it is foretold").percent as usize;
         assert!(
             (served / 10).abs_diff(percent) <= 5,
@@ -525,7 +525,7 @@ spec:
         found
             .filters
             .iter()
-            .any(|it| it.does.starts_with("adds no CORS headers")),
+            .any(|filter| filter.does.starts_with("adds no CORS headers")),
         "{found:#?}"
     );
     assert_eq!(found.answer.text, "200 from Envoy: the route responds directly");

@@ -21,7 +21,7 @@ fn jwt(more: &str) -> String {
 
 fn token(claims: &Value) -> String {
     let signed = [&json!({"alg": "HS256", "typ": "JWT"}), claims]
-        .map(|it| URL_SAFE_NO_PAD.encode(it.to_string()))
+        .map(|part| URL_SAFE_NO_PAD.encode(part.to_string()))
         .join(".");
     let signature = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, SECRET), signed.as_bytes());
     format!("{signed}.{}", URL_SAFE_NO_PAD.encode(signature))

@@ -47,8 +47,8 @@ async fn send(fixture: &TraceFixture, path: &str, count: usize) {
 
 #[tokio::test]
 async fn failures_on_one_path_are_a_warning_and_predict_no_status() {
-    let server = Server::start(Behavior::script(|it| {
-        if it.path == "/report" {
+    let server = Server::start(Behavior::script(|request| {
+        if request.path == "/report" {
             Reply::Status(500)
         } else {
             Reply::Success
@@ -79,8 +79,8 @@ async fn trace_names_the_one_failing_endpoint_of_three() {
 
 #[tokio::test]
 async fn rewrite_that_makes_every_response_404_is_neutral_and_warned_about() {
-    let server = Server::start(Behavior::script(|it| {
-        if it.path.starts_with("/api") {
+    let server = Server::start(Behavior::script(|request| {
+        if request.path.starts_with("/api") {
             Reply::Success
         } else {
             Reply::Status(404)
@@ -223,7 +223,7 @@ async fn trace_lists_the_endpoints_that_get_requests_when_some_or_all_are_unread
             let text = gateway_tests::manifests::service("n", name, &endpoints).replace(READY, "CONDITIONS");
             conditions
                 .iter()
-                .fold(text, |text, it| text.replacen("CONDITIONS", it, 1))
+                .fold(text, |text, condition| text.replacen("CONDITIONS", condition, 1))
         };
         [
             service("web", &ports[..3], &conditions[..3]),
@@ -257,7 +257,12 @@ async fn trace_lists_the_endpoints_that_get_requests_when_some_or_all_are_unread
         wait::until(&format!("{statuses:?} for {conditions:?}"), async || {
             let mut seen = BTreeSet::new();
             for _ in 0..80 {
-                seen.insert(get("shop.test/cart").send(fixture.port).await.map_or(0, |it| it.status));
+                seen.insert(
+                    get("shop.test/cart")
+                        .send(fixture.port)
+                        .await
+                        .map_or(0, |response| response.status),
+                );
             }
             if seen.iter().eq(&statuses) { Ok(()) } else { Err(seen) }
         })
@@ -331,7 +336,10 @@ fn gateway_without_an_address_is_warned_about_and_an_unqueried_proxy_is_unknown(
     let found =
         trace(&ExplainContext::new(&outcome, &sources, Some(&live)), &request, None).expect("there is one Gateway");
     assert_eq!(
-        found.other_findings().filter(|it| it.code == "EGX-6102").count(),
+        found
+            .other_findings()
+            .filter(|finding| finding.code == "EGX-6102")
+            .count(),
         1,
         "{found:#?}"
     );

@@ -65,11 +65,14 @@ libfuzzer_sys::fuzz_target!(|input: &[u8]| {
     let (split_messages, split_error) = read(bytes, usize::from(*piece_size) + 1);
     assert_eq!(
         (&messages, error.as_ref().map(Status::code)),
-        (&split_messages, split_error.map(|it| it.code()))
+        (&split_messages, split_error.map(|status| status.code()))
     );
     assert!(messages.iter().all(|message| message.len() <= LIMIT));
 
     let last = messages.last().map_or(&[][..], Vec::as_slice);
     let status = error.unwrap_or_else(|| Status::invalid_argument(String::from_utf8_lossy(last)));
-    assert_eq!(respond(last, status.clone()).map(|it| it.code()), Some(status.code()));
+    assert_eq!(
+        respond(last, status.clone()).map(|status| status.code()),
+        Some(status.code())
+    );
 });

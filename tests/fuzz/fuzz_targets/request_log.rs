@@ -3,10 +3,10 @@
 #![no_main]
 
 #[expect(dead_code, reason = "only the classification is fuzzed")]
-#[path = "../../../shared/explain/src/reports/traffic/cause.rs"]
+#[path = "../../../shared/evidence/src/cause.rs"]
 mod cause;
 #[expect(dead_code, reason = "only the classification is fuzzed")]
-#[path = "../../../shared/explain/src/grpc_status.rs"]
+#[path = "../../../shared/evidence/src/grpc_status.rs"]
 mod grpc_status;
 #[expect(dead_code, reason = "the formats are for Envoy")]
 #[path = "../../../shared/xds/src/telemetry/request_log/line.rs"]
@@ -28,7 +28,7 @@ libfuzzer_sys::fuzz_target!(|text: &str| {
         assert!(
             [line.flags, line.route, line.cluster, line.endpoint, line.details]
                 .iter()
-                .all(|it| !it.contains(' '))
+                .all(|field| !field.contains(' '))
         );
         assert!(text.ends_with(line.reason));
         black_box(Cause::of(&line).map(Cause::effect));

@@ -210,7 +210,8 @@ async fn failed_fail_open_extension_server_is_a_warning() {
     for (kind, name, layer) in [("HTTPRoute", "one", 2), ("mark", "mark", 1)] {
         wait::until("a warning", async || {
             let report = agent.explain(kind, "shop", name).await;
-            let (layer, finding) = (&report["layers"][layer], &report["layers"][layer]["findings"][0]);
+            let layer = &report["layers"][layer];
+            let finding = &layer["findings"][0];
             let cause = finding["cause"].as_str().unwrap_or_default();
             let is_warning = layer["verdict"] == "yes" && finding["severity"] == "warning";
             let is_reported = cause.contains("no licence")

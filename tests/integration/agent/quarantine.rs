@@ -109,8 +109,10 @@ async fn changed_routes_are_not_quarantined_before_a_first_ack() {
             let rejected = nodes
                 .iter()
                 .filter_map(|node| node.types.get(&Route)?.rejected.as_ref());
-            let mut versions = rejected.flat_map(|it| &it.resources).map(|it| &it.version);
-            if is_newest && versions.any(|it| *it == served.version_info()) {
+            let mut versions = rejected
+                .flat_map(|rejection| &rejection.resources)
+                .map(|resource| &resource.version);
+            if is_newest && versions.any(|version| *version == served.version_info()) {
                 Ok(())
             } else {
                 Err("not yet")
@@ -142,11 +144,12 @@ async fn nacked_tcp_route_is_quarantined() {
              spec: {{parentRefs: [{{name: edge, sectionName: db}}], rules: [{{backendRefs: [{{name: db, port: 80}}]}}]}}"
         )
     };
-    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |it| {
-        contains_text(it, "tcproute/infra/odd").then_some(NACK_MESSAGE)
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
+        contains_text(resource, "tcproute/infra/odd").then_some(NACK_MESSAGE)
     });
-    let listener =
-        |received: &ReceivedResources, port: &str| received.of(Listener).any(|(_, it)| contains_text(it, port));
+    let listener = |received: &ReceivedResources, port: &str| {
+        received.of(Listener).any(|(_, listener)| contains_text(listener, port))
+    };
     proxy
         .until("the listeners", |received| listener(received, "\"portValue\":5432"))
         .await;
@@ -179,10 +182,14 @@ async fn nacked_envoy_proxy_change_keeps_its_previous_version() {
     };
     let agent = Agent::start(&[&gateway]).await;
     agent.write("settings.yaml", &[&settings("/dev/stdout")]);
-    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |it| {
-        contains_text(it, "/no/such").then_some(NACK_MESSAGE)
+    let mut proxy = XdsClient::with_nack_rule(agent.xds(), "infra/edge", |resource| {
+        contains_text(resource, "/no/such").then_some(NACK_MESSAGE)
     });
-    let logs = |received: &ReceivedResources| received.of(Listener).any(|(_, it)| contains_text(it, "/dev/stdout"));
+    let logs = |received: &ReceivedResources| {
+        received
+            .of(Listener)
+            .any(|(_, listener)| contains_text(listener, "/dev/stdout"))
+    };
     proxy.until("the log", logs).await;
     expect_acknowledged(&agent).await;
 

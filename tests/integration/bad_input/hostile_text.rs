@@ -82,11 +82,11 @@ fn manifests(name: &str) -> String {
 
 /// `value` as a YAML document in ASCII, since a parser refuses most raw control characters.
 fn document(value: &Value) -> String {
-    let escape = |it: char| {
-        if matches!(it, ' '..='~') {
-            it.to_string()
+    let escape = |character: char| {
+        if matches!(character, ' '..='~') {
+            character.to_string()
         } else {
-            format!("\\u{:04x}", u32::from(it))
+            format!("\\u{:04x}", u32::from(character))
         }
     };
     format!("---\n{}\n", value.to_string().chars().map(escape).collect::<String>())
@@ -108,7 +108,7 @@ fn run_safely(arguments: &[&str], stdin: &str) -> (Exit, String) {
         }
     }
     for line in text.split('\n') {
-        let is_raw = |it: char| it.is_control() || "\u{202e}\u{2066}\u{2028}\u{ffff}".contains(it);
+        let is_raw = |character: char| character.is_control() || "\u{202e}\u{2066}\u{2028}\u{ffff}".contains(character);
         let is_forged = line.starts_with("FORGED") || line.trim_start().starts_with("::") || line.contains("##[");
         assert!(!line.contains(is_raw) && !is_forged, "{arguments:?} prints {line:?}");
     }

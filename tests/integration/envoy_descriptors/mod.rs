@@ -94,8 +94,12 @@ fn stripped(set: Result<FileDescriptorSet, prost::DecodeError>) -> FileDescripto
         file.options = None;
         file.service.clear();
         file.extension.clear();
-        file.message_type.iter_mut().for_each(without_options);
-        file.enum_type.iter_mut().for_each(plain_enum);
+        for message in &mut file.message_type {
+            without_options(message);
+        }
+        for enumeration in &mut file.enum_type {
+            plain_enum(enumeration);
+        }
     }
     set
 }
@@ -144,8 +148,12 @@ fn without_options(message: &mut DescriptorProto) {
     for oneof in &mut message.oneof_decl {
         oneof.options = None;
     }
-    message.enum_type.iter_mut().for_each(plain_enum);
-    message.nested_type.iter_mut().for_each(without_options);
+    for enumeration in &mut message.enum_type {
+        plain_enum(enumeration);
+    }
+    for nested in &mut message.nested_type {
+        without_options(nested);
+    }
 }
 
 fn plain_enum(kind: &mut EnumDescriptorProto) {

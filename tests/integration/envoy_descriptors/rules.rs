@@ -51,19 +51,20 @@ pub(super) fn table(descriptors: &[u8]) -> String {
         .collect();
     let mut kept: BTreeSet<&str> = messages
         .iter()
-        .filter(|(_, it)| it.has_rules)
+        .filter(|(_, message)| message.has_rules)
         .map(|(name, _)| name.as_str())
         .collect();
     kept.insert(ANY);
     loop {
-        let holds = |it: &MessageRules| {
-            it.fields
+        let holds = |message: &MessageRules| {
+            message
+                .fields
                 .iter()
                 .any(|(_, held)| held.as_deref().is_some_and(|held| kept.contains(held)))
         };
         let more: Vec<&str> = messages
             .iter()
-            .filter(|(name, it)| !kept.contains(name.as_str()) && holds(it))
+            .filter(|(name, message)| !kept.contains(name.as_str()) && holds(message))
             .map(|(name, _)| name.as_str())
             .collect();
         if more.is_empty() {
@@ -125,7 +126,10 @@ fn message_rules(
             ""
         };
         let mut line = format!("{} {} {optional}{list}{}", field.number(), field.name(), kind(&field));
-        words.iter().for_each(|word| line.extend([" ", word]));
+        for word in &words {
+            line.push(' ');
+            line.push_str(word);
+        }
         ruled.fields.push((line, held));
     }
     for choice in message.oneofs() {
@@ -219,9 +223,12 @@ fn field_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
 /// The rules of a value that is no message.
 fn scalar_rules(field: &FieldDescriptor, rules: &DynamicMessage) -> Vec<String> {
     let mut words = Vec::new();
-    let flag = |name: &str, otherwise: bool| match rules.has_field_by_name(name) {
-        true => rules.get_field_by_name(name).and_then(|value| value.as_bool()).unwrap(),
-        false => otherwise,
+    let flag = |name: &str, otherwise: bool| {
+        if rules.has_field_by_name(name) {
+            rules.get_field_by_name(name).and_then(|value| value.as_bool()).unwrap()
+        } else {
+            otherwise
+        }
     };
     let set = rules
         .fields()

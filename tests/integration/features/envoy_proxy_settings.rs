@@ -27,7 +27,7 @@ fn of_kind<'t>(made: &'t TranslatedManifests, list: &str, kind: &str) -> &'t Val
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["kind"] == kind)
+        .find(|object| object["kind"] == kind)
         .unwrap()
 }
 
@@ -51,7 +51,7 @@ fn prefer_dual_stack_leaves_the_families_to_the_cluster() {
         .map(|socket| (socket["address"].as_str(), socket["ipv4Compat"].as_bool()))
         .collect();
     assert!(
-        !sockets.is_empty() && sockets.iter().all(|it| *it == (Some("::"), Some(true))),
+        !sockets.is_empty() && sockets.iter().all(|socket| *socket == (Some("::"), Some(true))),
         "{sockets:?}"
     );
 }

@@ -191,7 +191,7 @@ fn trace_cases_reports_each_case_as_text_junit_and_json() {
         .as_array()
         .unwrap()
         .iter()
-        .map(|it| it["differences"].as_array().unwrap().len())
+        .map(|entry| entry["differences"].as_array().unwrap().len())
         .collect();
     assert_eq!(wrong, [0, 1], "{text}");
     assert_eq!(document[0]["trace"]["kind"], "Trace");

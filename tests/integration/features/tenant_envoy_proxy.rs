@@ -305,7 +305,7 @@ fn the_client_certificate_of_a_foreign_backend_needs_a_grant() {
         backend,
         &key,
     ]);
-    let has_key = |made: &TranslatedManifests| made.xds("secrets").iter().any(|it| it["name"] == "shop/client");
+    let has_key = |made: &TranslatedManifests| made.xds("secrets").iter().any(|secret| secret["name"] == "shop/client");
     let refused = translated(&[], &objects);
     assert!(
         !has_key(&refused)
@@ -331,7 +331,7 @@ fn proxies_run_a_patched_envoy_that_encrypts_cookies_with_gcm() {
         .as_array()
         .unwrap()
         .iter()
-        .skip_while(|it| *it != "--config-yaml");
+        .skip_while(|argument| *argument != "--config-yaml");
     let bootstrap: Value = serde_yaml::from_str(arguments.nth(1).unwrap().as_str().unwrap()).unwrap();
     let runtime = &bootstrap["layered_runtime"]["layers"][0]["static_layer"];
     assert_eq!((&runtime[GCM], &runtime[CBC]), (&json!(true), &json!(false)));
@@ -343,7 +343,8 @@ fn envoy_arguments_depend_on_behavior_and_image_version() {
         let deployment = format!("{{envoyDeployment: {{container: {{image: 'envoyproxy/envoy:{tag}'}}}}}}");
         let made = rendered(&deployment, &format!("behavior: {behavior}"));
         let arguments = made.pod().unwrap()["spec"]["containers"][0]["args"].to_string();
-        ["jwt_authn_sanitize_payload_headers_filter_wide", "--cpuset-threads"].map(|it| arguments.contains(it))
+        ["jwt_authn_sanitize_payload_headers_filter_wide", "--cpuset-threads"]
+            .map(|argument| arguments.contains(argument))
     };
     let tags = ["v1.39.6", "v1.40.2", "custom"];
     assert_eq!(

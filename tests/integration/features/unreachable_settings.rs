@@ -296,7 +296,9 @@ fn settings_that_work_together_have_no_finding() {
         .iter()
         .map(|(rule, policies)| format!("{rule} {policies:?}: {}", analyze(rule, policies)));
     assert_eq!(
-        reports.filter(|it| !it.contains("no findings")).collect::<Vec<_>>(),
+        reports
+            .filter(|report| !report.contains("no findings"))
+            .collect::<Vec<_>>(),
         [""; 0]
     );
 }
@@ -562,10 +564,8 @@ fn override_redirect_is_a_warning_if_its_route_refuses_the_redirected_request() 
 
 #[test]
 fn a_filter_that_a_direct_response_hides_is_a_warning() {
-    let (gone, direct) = (
-        route_filter("gone", "directResponse: {statusCode: 410}"),
-        filter_ref("gone"),
-    );
+    let gone = route_filter("gone", "directResponse: {statusCode: 410}");
+    let direct = filter_ref("gone");
     let redirect = "{type: RequestRedirect, requestRedirect: {hostname: new.example.org}}";
     let cors = "{type: CORS, cors: {allowOrigins: ['https://a.example.org']}}";
     for (first, second, expected) in [
@@ -626,7 +626,7 @@ fn a_policy_that_weakens_or_replaces_the_client_validation_of_its_gateway_is_a_w
             "{name}, {more}: {report}"
         );
         assert!(
-            expected.is_none_or(|it| report.contains(it)),
+            expected.is_none_or(|text| report.contains(text)),
             "{name}, {more}: {report}"
         );
     }

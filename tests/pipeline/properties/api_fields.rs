@@ -330,9 +330,11 @@ fn normalize_field_case(value: &mut Value, schema: &Value) {
                 })
                 .collect();
         }
-        Value::Array(items) => items
-            .iter_mut()
-            .for_each(|item| normalize_field_case(item, &schema["items"])),
+        Value::Array(items) => {
+            for item in items {
+                normalize_field_case(item, &schema["items"]);
+            }
+        }
         _ => {}
     }
 }

@@ -76,10 +76,9 @@ fn crds_accept_every_object_that_envoy_gateway_crds_accept() {
         if frame != their_frame {
             differences.push(format!("{name}: ours {frame}, theirs {their_frame}"));
         }
-        schemas
-            .iter()
-            .zip(&their_schemas)
-            .for_each(|(ours, theirs)| find_stricter_constraints(&name, ours, theirs, &mut changes));
+        for (our_schema, their_schema) in schemas.iter().zip(&their_schemas) {
+            find_stricter_constraints(&name, our_schema, their_schema, &mut changes);
+        }
         ours.insert(name);
     }
     differences.extend(
@@ -204,7 +203,8 @@ fn schema_comparison_flags_tightened_but_not_relaxed_constraints() {
         "x-kubernetes-validations": ["self.a != ''"],
     });
     let found = |change: Value| {
-        let (mut new, mut found) = (old.clone(), Vec::new());
+        let mut new = old.clone();
+        let mut found = Vec::new();
         merge(&mut new, &change, MergeType::JsonMerge, &strategic::ENVOY_PROXY).unwrap();
         find_stricter_constraints("", &new, &old, &mut found);
         found.len()
@@ -393,7 +393,8 @@ fn schemas(text: &str) -> Map<String, Value> {
     let mut found = BTreeMap::new();
     for document in serde_yaml::Deserializer::from_str(text) {
         let definition = Value::deserialize(document).unwrap();
-        let (spec, kind) = (&definition["spec"], &definition["spec"]["names"]["kind"]);
+        let spec = &definition["spec"];
+        let kind = &spec["names"]["kind"];
         if definition["kind"] != "CustomResourceDefinition" || spec["group"] != "gateway.networking.k8s.io" {
             continue;
         }

@@ -267,7 +267,7 @@ fn fields_without_effect_are_marked_on_the_fields_page() {
     let kinds = kinds();
     for (kind, field, ..) in REMARKS {
         assert!(
-            kinds[*kind].iter().any(|it| it.path == *field),
+            kinds[*kind].iter().any(|row| row.path == *field),
             "{kind} has no field {field}"
         );
     }

@@ -317,7 +317,7 @@ fn without_effect(kind: &str, plural: &str, examples: &[&str], route: &str) -> B
     let definitions = crds::all();
     let definition = definitions
         .iter()
-        .find(|it| it["metadata"]["name"] == name.as_str())
+        .find(|definition| definition["metadata"]["name"] == name.as_str())
         .expect("it is defined");
     let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut fields = Vec::new();
@@ -345,7 +345,7 @@ fn without_effect(kind: &str, plural: &str, examples: &[&str], route: &str) -> B
     };
     let fixed_value = FIXED_VALUE_FIELDS
         .iter()
-        .filter(|(it, _)| *it == kind)
+        .filter(|(fixed_kind, _)| *fixed_kind == kind)
         .flat_map(|(_, fields)| *fields);
     let fixed_value: BTreeSet<&str> = fixed_value.copied().collect();
     let idle = fields
@@ -374,13 +374,12 @@ pub(super) fn is_opaque(path: &str) -> bool {
 /// The fields without fields of their own, by their path below `spec`, with what they may hold.
 fn leaves(schema: &Value, within: &str, found: &mut Vec<(String, Value)>) {
     let inside = schema.get("items").unwrap_or(schema);
-    let Some(fields) = inside
-        .get("properties")
-        .and_then(Value::as_object)
-        .filter(|_| !is_opaque(within))
-    else {
-        found.push((within.to_owned(), inside.clone()));
-        return;
+    let fields = match inside.get("properties") {
+        Some(Value::Object(fields)) if !is_opaque(within) => fields,
+        _ => {
+            found.push((within.to_owned(), inside.clone()));
+            return;
+        }
     };
     for (name, field) in fields {
         leaves(

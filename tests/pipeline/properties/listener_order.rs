@@ -100,7 +100,7 @@ fn behavior(proxy: &ProxyConfig) -> BTreeMap<String, Value> {
                 };
                 let filters: Vec<_> = items(&manager["httpFilters"])
                     .filter(runs)
-                    .map(|it| &it["typedConfig"])
+                    .map(|filter| &filter["typedConfig"])
                     .collect();
                 let all = json!([
                     socket,
@@ -137,7 +137,7 @@ fn behavior_in_order(
     let route = |kind: &str, name: &str, sections: &[&str]| {
         let parents: Vec<Value> = sections
             .iter()
-            .map(|it| json!({"name": "edge", "namespace": "infra", "sectionName": it}))
+            .map(|section| json!({"name": "edge", "namespace": "infra", "sectionName": section}))
             .collect();
         let backend = if kind == "UDPRoute" { "dns" } else { "cart" };
         let mut spec = json!({"parentRefs": parents, "rules": [{"backendRefs": [{"name": backend, "port": 80}]}]});
@@ -153,7 +153,8 @@ fn behavior_in_order(
         service("shop", "dns", &[("10.0.0.2", 8080)]).replace("TCP", "UDP"),
         policy("ClientTrafficPolicy", "all", "", of_gateway),
     ];
-    let (mut listeners, mut by_kind) = (String::new(), BTreeMap::<&str, Vec<&str>>::new());
+    let mut listeners = String::new();
+    let mut by_kind = BTreeMap::<&str, Vec<&str>>::new();
     for index in order {
         let (name, protocol, port) = LISTENERS[*index];
         let (of_clients, of_backends, is_grpc) = settings[*index];

@@ -262,8 +262,8 @@ spec:
         );
         let of_policy: Vec<&Value> = statuses
             .iter()
-            .filter(|it| it.kind == *kind)
-            .map(|it| &it.status)
+            .filter(|status| status.kind == *kind)
+            .map(|status| &status.status)
             .collect();
         format!("{:?}\n{of_policy:?}", outcome.translation.xds)
     }
@@ -392,7 +392,7 @@ fn field_errors(full: &FullPolicies) -> Vec<String> {
     let definitions = crds::all();
     let definition = definitions
         .iter()
-        .find(|it| it["spec"]["names"]["kind"] == *kind)
+        .find(|definition| definition["spec"]["names"]["kind"] == *kind)
         .expect("a definition");
     let schema = &definition["spec"]["versions"][0]["schema"]["openAPIV3Schema"]["properties"]["spec"];
     let mut all = BTreeSet::new();

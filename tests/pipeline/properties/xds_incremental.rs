@@ -479,7 +479,7 @@ fn spliced_route_configuration_equals_prost_encoding() {
             .table
             .of(ResourceType::Route)
             .iter()
-            .find(|it| plain_name(&it.name) == "listener-0");
+            .find(|resource| plain_name(&resource.name) == "listener-0");
         let route = route.expect("both listeners share it");
         let decoded = envoy_types::pb::envoy::config::route::v3::RouteConfiguration::decode(route.body.as_ref())
             .expect("it decodes");

@@ -181,7 +181,7 @@ async fn measure_queries(documents: &[&str], size: usize) -> anyhow::Result<()> 
             agent
                 .snapshots()
                 .get("bench/edge")
-                .is_some_and(|it| received.equals(&it.table))
+                .is_some_and(|snapshot| received.equals(&snapshot.table))
         })
         .await;
     let client = AgentClient::new(agent::channel(&agent.api()).await?).max_decoding_message_size(256 << 20);

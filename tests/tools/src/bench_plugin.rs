@@ -47,7 +47,7 @@ pub(crate) fn write_routes(folder: &Path, routes: usize) {
     for first in (1..routes).step_by(ROUTES_PER_FILE) {
         let indexes = first..routes.min(first + ROUTES_PER_FILE);
         let documents: Vec<String> = indexes
-            .flat_map(|it| [route(it, "v"), service(it), endpoint_slice(it, 0)])
+            .flat_map(|index| [route(index, "v"), service(index), endpoint_slice(index, 0)])
             .collect();
         write(folder, &format!("routes-{first}.yaml"), &[&documents.join("\n---\n")]);
     }
@@ -55,7 +55,7 @@ pub(crate) fn write_routes(folder: &Path, routes: usize) {
 
 /// The wall time and CPU time in seconds, and the peak memory in MiB, of one command.
 fn measure(words: &str, folder: &Path) -> anyhow::Result<[f64; 3]> {
-    let this = Process::of(std::process::id());
+    let this = Process::from_id(std::process::id());
     let errors = tempfile::NamedTempFile::new()?;
     let mut command = Command::new(binary("kubectl-gateway")?);
     command
@@ -67,7 +67,7 @@ fn measure(words: &str, folder: &Path) -> anyhow::Result<[f64; 3]> {
     let before = this.cpu_of_children()?;
     let started = Instant::now();
     let mut child = command.spawn()?;
-    let plugin = Process::of(child.id());
+    let plugin = Process::from_id(child.id());
     let mut peak = 0.0;
     let status = loop {
         // The kernel reports the peak only while the process runs.

@@ -152,7 +152,7 @@ impl Agent {
             .stderr(log)
             .spawn()?;
         Ok(Self {
-            process: Process::of(child.id()),
+            process: Process::from_id(child.id()),
             child,
             url: format!("http://{address}"),
             directory,

@@ -234,12 +234,12 @@ impl Proxy {
             .await
             .with_context(|| last_lines(&host.log()))?;
         let envoy_id = host_admin::process_id(&host.state()).await?;
-        let agent = Process::of(host.agent_id().context("the agent has exited")?);
+        let agent = Process::from_id(host.agent_id().context("the agent has exited")?);
         Ok(Self {
             host,
             port,
             agent,
-            envoy: Process::of(envoy_id.cast_unsigned()),
+            envoy: Process::from_id(envoy_id.cast_unsigned()),
             envoy_id,
         })
     }
@@ -336,7 +336,9 @@ fn objects(first_listener: u16, backend: u16, routes: usize, listeners: u16) -> 
         )
     };
     let own = format!(r#""port":{port}}}],"allowedListeners":{{"namespaces":{{"from":"Same"}}}}"#);
-    let mut objects = BASE_OBJECTS.map(|it| it.replace(r#""port":80}]"#, &own)).to_vec();
+    let mut objects = BASE_OBJECTS
+        .map(|object| object.replace(r#""port":80}]"#, &own))
+        .to_vec();
     objects.push(secret("bench", "tls", &TestCa::new().certificate("example.com")));
     objects.extend((0..listeners).map(set));
     objects.extend((0..routes).flat_map(|index| [route(index, "v"), service(index), slice(index)]));

@@ -95,7 +95,9 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<usize> {
             println!("{what}\n  the status of {route} is another one");
             count += 1;
         }
-        if let Some(folder) = keep.as_ref().filter(|_| count > 0) {
+        if count > 0
+            && let Some(folder) = keep.as_ref()
+        {
             let file = folder.join(format!("{number}-{}.yaml", case.name));
             std::fs::write(&file, &mutant.manifests).with_context(|| file.display().to_string())?;
         }

@@ -10,7 +10,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 pub(crate) struct Process(String);
 
 impl Process {
-    pub(crate) fn of(id: u32) -> Self {
+    pub(crate) fn from_id(id: u32) -> Self {
         Self(format!("/proc/{id}"))
     }
 
@@ -20,15 +20,16 @@ impl Process {
         let mut folders =
             std::fs::read_dir("/proc")?.filter_map(|entry| Some(entry.ok()?.path().display().to_string()));
         let flag = format!("--state-dir\0{}", state.display());
-        let is_inside = |it: &str| std::fs::read_link(format!("{it}/cwd")).is_ok_and(|cwd| cwd.starts_with(state));
-        let is_ours = |it: &str| {
+        let is_inside =
+            |folder: &str| std::fs::read_link(format!("{folder}/cwd")).is_ok_and(|cwd| cwd.starts_with(state));
+        let is_ours = |folder: &str| {
             if name == "envoy" {
-                is_inside(it)
+                is_inside(folder)
             } else {
-                read(it, "cmdline").contains(&flag)
+                read(folder, "cmdline").contains(&flag)
             }
         };
-        let found = folders.find(|it| read(it, "comm").starts_with(name) && is_ours(it));
+        let found = folders.find(|folder| read(folder, "comm").starts_with(name) && is_ours(folder));
         found.map(Self).with_context(|| format!("no process {name}"))
     }
 

@@ -115,7 +115,8 @@ impl Proxy {
                 resource_names_subscribe,
                 ..request_for(kind.type_url())
             };
-            let (new, mut versions) = (request.encode_to_vec(), HashMap::new());
+            let new = request.encode_to_vec();
+            let mut versions = HashMap::new();
             self.send(&new)?;
             for encoded in self.receive(kind, least).await? {
                 let Resource {
@@ -126,10 +127,14 @@ impl Proxy {
                 } = Resource::decode(encoded)?;
                 let body = resource.unwrap_or_default().value;
                 if kind == ResourceType::Cluster {
-                    services.extend(Cluster::decode(&*body)?.eds_cluster_config.map(|it| it.service_name));
+                    services.extend(
+                        Cluster::decode(&*body)?
+                            .eds_cluster_config
+                            .map(|config| config.service_name),
+                    );
                 } else if kind == ResourceType::Listener {
                     configurations.extend(
-                        mentioned(&body, |it| it.starts_with(ROUTE_CONFIGURATION).then(|| it.into()))
+                        mentioned(&body, |name| name.starts_with(ROUTE_CONFIGURATION).then(|| name.into()))
                             .iter()
                             .map(ToString::to_string),
                     );

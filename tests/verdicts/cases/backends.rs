@@ -77,8 +77,12 @@ pub(super) fn error_page_hides_500() -> Result<()> {
 }
 
 pub(super) fn keepalive_race() -> Result<()> {
-    let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|it| {
-        if it.earlier_on_connection < 7 { Success } else { Close }
+    let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|request| {
+        if request.earlier_on_connection < 7 {
+            Success
+        } else {
+            Close
+        }
     })))?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 120, 5..20)?;
@@ -105,8 +109,12 @@ pub(super) fn keepalive_race() -> Result<()> {
 }
 
 pub(super) fn application_500_on_one_path() -> Result<()> {
-    let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|it| {
-        if it.path == "/report" { Status(500) } else { Success }
+    let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|request| {
+        if request.path == "/report" {
+            Status(500)
+        } else {
+            Success
+        }
     })))?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 400, 0..1)?;
@@ -201,8 +209,8 @@ pub(super) fn outage_then_change() -> Result<()> {
 }
 
 pub(super) fn redirect_loop_by_application() -> Result<()> {
-    let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|it| {
-        if it
+    let fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|request| {
+        if request
             .headers
             .get("x-forwarded-proto")
             .is_some_and(|proto| proto == "https")
@@ -236,8 +244,8 @@ pub(super) fn redirect_loop_by_application() -> Result<()> {
 }
 
 pub(super) fn rewrite_makes_404() -> Result<()> {
-    let backend = Behavior::script(|it| {
-        if it.path.starts_with("/api/") {
+    let backend = Behavior::script(|request| {
+        if request.path.starts_with("/api/") {
             Success
         } else {
             Status(404)
@@ -274,8 +282,8 @@ pub(super) fn rewrite_makes_404() -> Result<()> {
 }
 
 pub(super) fn three_quarters_fail() -> Result<()> {
-    let mut fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|it| {
-        if it.earlier % 4 == 0 { Success } else { Status(500) }
+    let mut fixture = CaseFixture::start(Setup::with_endpoint(Behavior::script(|request| {
+        if request.earlier % 4 == 0 { Success } else { Status(500) }
     })))?;
     let client = fixture.client(Http1);
     fixture.some_fail(&client, 80, 60..61)?;

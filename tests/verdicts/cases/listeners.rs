@@ -238,9 +238,9 @@ pub(super) fn scanners() -> Result<()> {
         anonymous.header("cookie", &"a".repeat(100_000)),
     ];
     for _ in 0..10 {
-        scanners
-            .iter()
-            .try_for_each(|scanner| fixture.some_fail(scanner, 1, 1..2))?;
+        for scanner in &scanners {
+            fixture.some_fail(scanner, 1, 1..2)?;
+        }
         fixture.all_succeed(&valid, 3)?;
     }
     // A verdict that ignores the scanners would also be right before the proxy has reported them.

@@ -28,8 +28,8 @@ const fn backend_fails<'a>(code: u16, cause: &'a [&'a str]) -> ExpectedFinding<'
 
 pub(super) fn grpc_all_unavailable() -> Result<()> {
     // Servers send the status in the headers, or in the trailers after a message.
-    let backend = Behavior::script(|it| {
-        if it.earlier % 2 == 0 {
+    let backend = Behavior::script(|request| {
+        if request.earlier % 2 == 0 {
             Reply::GrpcInHeaders(14)
         } else {
             Reply::GrpcInTrailers(14)

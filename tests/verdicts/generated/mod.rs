@@ -86,7 +86,7 @@ fn compare_with_clients(
         scenario
             .objects
             .each_ref()
-            .map(|it| reports.get(it).map_or(ObjectState::Unknown, state))
+            .map(|object| reports.get(object).map_or(ObjectState::Unknown, state))
     };
     let both = states(after);
     let plan = &scenario.plan;
@@ -99,7 +99,7 @@ fn compare_with_clients(
         .get(own_gateway)
         .into_iter()
         .flat_map(findings)
-        .any(|it| it.code != ROUTES_FAIL.code());
+        .any(|finding| finding.code != ROUTES_FAIL.code());
     let gateway_shows_it = plan.client_behavior.may_miss_route() && !plan.also_right_clients && is_warned;
     let kind = if both.contains(&ObjectState::Unknown) {
         "the verdict is unknown although the proxy reports"

@@ -244,7 +244,9 @@ impl Plan {
             Delay,
             NoParallelRequests,
         ];
-        traffic.extend(is_plain.then_some(BodyLimit));
+        if is_plain {
+            traffic.push(BodyLimit);
+        }
         self.traffic = sometimes(dice, 2, &traffic);
         self.lua = sometimes(dice, 6, &[Lua::SetsHeader, Lua::Raises, Lua::Denies]);
         if self.filter == Some(Redirect) {
@@ -307,7 +309,7 @@ impl Plan {
         let mut faults: Vec<ClientBehavior> = faults
             .iter()
             .filter(|(applies, _)| *applies)
-            .flat_map(|it| it.1)
+            .flat_map(|fault| fault.1)
             .copied()
             .collect();
         if self.traffic == Some(Traffic::BodyLimit) {

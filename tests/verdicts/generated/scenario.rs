@@ -156,11 +156,11 @@ fn policies(plan: &Plan, name: &str, [gateway, route]: &[String; 2]) -> Vec<Stri
     let policies = [
         (!of_clients.is_empty()).then(|| manifests::policy("ClientTrafficPolicy", name, gateway, &of_clients)),
         plan.security
-            .map(|it| manifests::policy("SecurityPolicy", name, target, &[&security(it)])),
+            .map(|setting| manifests::policy("SecurityPolicy", name, target, &[&security(setting)])),
         plan.traffic
-            .map(|it| manifests::policy("BackendTrafficPolicy", name, target, &[traffic(it)])),
+            .map(|setting| manifests::policy("BackendTrafficPolicy", name, target, &[traffic(setting)])),
         plan.lua
-            .map(|it| manifests::policy("EnvoyExtensionPolicy", name, target, &[&lua(it)])),
+            .map(|script| manifests::policy("EnvoyExtensionPolicy", name, target, &[&lua(script)])),
     ];
     policies.into_iter().flatten().collect()
 }

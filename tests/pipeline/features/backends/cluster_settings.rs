@@ -88,15 +88,21 @@ impl TranslatedRoute {
             None,
             &outcome.xds_build_report(),
         );
-        let found = statuses
-            .iter()
-            .find(|it| it.kind == "BackendTrafficPolicy" && it.metadata.get("name").is_some_and(|it| **it == *name));
+        let found = statuses.iter().find(|status| {
+            status.kind == "BackendTrafficPolicy" && status.metadata.get("name").is_some_and(|found| **found == *name)
+        });
         let list = |value: &Value, field: &str| value.get(field).and_then(Value::as_array).cloned().unwrap_or_default();
         let ancestors = list(&found.expect("a status").status, "ancestors");
-        let text = |it: &Value, field: &str| it.get(field).and_then(Value::as_str).unwrap_or_default().to_owned();
+        let text = |condition: &Value, field: &str| {
+            condition
+                .get(field)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+                .to_owned()
+        };
         let conditions = ancestors.iter().flat_map(|ancestor| list(ancestor, "conditions"));
         conditions
-            .map(|it| format!("{} {}", text(&it, "type"), text(&it, "reason")))
+            .map(|condition| format!("{} {}", text(&condition, "type"), text(&condition, "reason")))
             .collect()
     }
 }

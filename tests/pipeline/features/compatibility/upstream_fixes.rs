@@ -43,7 +43,7 @@ fn status<'t>(translated: &'t TranslatedManifests, kind: &str) -> &'t Value {
         .as_array()
         .unwrap()
         .iter()
-        .find(|it| it["kind"] == kind)
+        .find(|object| object["kind"] == kind)
         .unwrap()["status"]
 }
 
@@ -52,7 +52,7 @@ fn infra_objects<'t>(translated: &'t TranslatedManifests, kind: &str) -> Vec<&'t
         .as_array()
         .unwrap()
         .iter()
-        .filter(|it| it["kind"] == kind)
+        .filter(|object| object["kind"] == kind)
         .collect()
 }
 
@@ -80,7 +80,7 @@ fn invalid_access_log_setting_leaves_the_other_telemetry_in_place() {
             .as_array()
             .unwrap()
             .iter()
-            .map(|it| json!([it["path"], it["celMatches"]]))
+            .map(|log| json!([log["path"], log["celMatches"]]))
             .collect();
         assert_eq!(
             logs,
@@ -170,13 +170,13 @@ fn routing_type_of_a_listener_applies_to_a_route_without_a_section_name() {
         let routes = translated
             .xds("routes")
             .iter()
-            .find(|it| it["name"] == listener)
+            .find(|routes| routes["name"] == listener)
             .unwrap();
         let cluster = &routes["virtualHosts"][0]["routes"][0]["route"]["cluster"];
         let endpoints = translated
             .xds("endpoints")
             .iter()
-            .find(|it| it["clusterName"] == *cluster)
+            .find(|assignment| assignment["clusterName"] == *cluster)
             .unwrap();
         assert_eq!(
             endpoints["endpoints"][0]["lbEndpoints"][0]["endpoint"]["address"]["socketAddress"]["address"],
@@ -195,7 +195,7 @@ fn route_policy_has_one_ancestor_for_each_port_of_a_gateway() {
     assert_eq!(
         ancestors
             .iter()
-            .map(|it| it["ancestorRef"]["port"].as_u64())
+            .map(|ancestor| ancestor["ancestorRef"]["port"].as_u64())
             .collect::<Vec<_>>(),
         [Some(8080), Some(9090)]
     );
@@ -215,8 +215,8 @@ fn tcp_route_without_endpoints_has_resolved_references_and_no_available_backends
     let of = |kind: &str| {
         conditions
             .iter()
-            .find(|it| it["type"] == kind)
-            .map(|it| it["status"].clone())
+            .find(|condition| condition["type"] == kind)
+            .map(|condition| condition["status"].clone())
     };
     assert_eq!(
         (of("ResolvedRefs"), of("BackendsAvailable")),
@@ -231,7 +231,7 @@ fn shared_cluster_has_the_stat_name_of_its_backend_with_cluster_stat_name() {
     let cluster = translated
         .xds("clusters")
         .iter()
-        .find(|it| it["name"] == "service/shop/cart/80/http")
+        .find(|cluster| cluster["name"] == "service/shop/cart/80/http")
         .unwrap();
     assert_eq!(cluster["altStatName"], "shop/cart");
 }

@@ -18,8 +18,9 @@ fn https(owner: &str, tenant: &str) -> TranslatedManifests {
 
 /// The Envoy listener on the shared port.
 fn socket(made: &TranslatedManifests, is_quic: bool) -> &Value {
-    let is_it = |it: &&Value| {
-        it["address"]["socketAddress"]["portValue"] == 8443 && it.get("udpListenerConfig").is_some() == is_quic
+    let is_it = |listener: &&Value| {
+        listener["address"]["socketAddress"]["portValue"] == 8443
+            && listener.get("udpListenerConfig").is_some() == is_quic
     };
     made.xds("listeners").iter().find(is_it).unwrap()
 }
@@ -28,7 +29,7 @@ fn socket(made: &TranslatedManifests, is_quic: bool) -> &Value {
 fn tenant_tls(socket: &Value) -> &Value {
     let mut chains = socket["filterChains"].as_array().unwrap().iter();
     &chains
-        .find(|it| it["filterChainMatch"]["serverNames"][0] == "own.example.com")
+        .find(|chain| chain["filterChainMatch"]["serverNames"][0] == "own.example.com")
         .unwrap()["transportSocket"]["typedConfig"]
 }
 
@@ -124,18 +125,20 @@ fn http3_of_a_later_listener_opens_the_udp_port_for_that_listener_only() {
         let chains = socket(&made, true)["filterChains"].as_array().unwrap();
         let names: Vec<&Value> = chains
             .iter()
-            .map(|it| &it["filterChainMatch"]["serverNames"][0])
+            .map(|chain| &chain["filterChainMatch"]["serverNames"][0])
             .collect();
         assert_eq!(names, ["own.example.com"]);
         let service = made.document["infra"]
             .as_array()
             .unwrap()
             .iter()
-            .find(|it| it["kind"] == "Service")
+            .find(|object| object["kind"] == "Service")
             .unwrap();
         let ports = service["spec"]["ports"].as_array().unwrap();
         assert!(
-            ports.iter().any(|it| it["port"] == 8443 && it["protocol"] == "UDP"),
+            ports
+                .iter()
+                .any(|port| port["port"] == 8443 && port["protocol"] == "UDP"),
             "{first}"
         );
     }

@@ -2,8 +2,8 @@
 
 use gateway_pipeline_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_pipeline_tests::checkout::{
-    TO_BACKEND, TO_CART, checkout, envoy_cluster, fqdn_backend, gateway_policy, gateway_with_envoy_proxy, named,
-    translate,
+    TO_BACKEND, TO_CART, checkout, envoy_cluster, envoy_resource, fqdn_backend, gateway_policy,
+    gateway_with_envoy_proxy, translate,
 };
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::GATEWAY;
@@ -67,7 +67,7 @@ filterChains:
       disableStatefulSessionResumption: {disabled}
       disableStatelessSessionResumption: {disabled}"
         );
-        assert_contains(named(&output, "listeners", "infra/edge/http"), &expected);
+        assert_contains(envoy_resource(&output, "listeners", "infra/edge/http"), &expected);
     }
 }
 
@@ -93,7 +93,7 @@ filterChains:
   - typedConfig: {{maxConnections: '9'}}
   - typedConfig: {{cluster: tcproute/shop/checkout/rule/-1, idleTimeout: 90s}}"
     );
-    assert_contains(named(&output, "listeners", "infra/edge/http"), &expected);
+    assert_contains(envoy_resource(&output, "listeners", "infra/edge/http"), &expected);
 }
 
 #[test]
@@ -150,5 +150,5 @@ fn ocsp_staple_of_a_listener_certificate_is_in_its_sds_secret() {
     );
     let output = translate(&[&terminating_gateway("HTTPS"), &stapled, &checkout(TO_CART)]);
     let expected = format!("tlsCertificate: {{ocspStaple: {{inlineBytes: '{OCSP_STAPLE}'}}}}");
-    assert_contains(named(&output, "secrets", "infra/web"), &expected);
+    assert_contains(envoy_resource(&output, "secrets", "infra/web"), &expected);
 }

@@ -2,8 +2,8 @@
 
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::checkout::{
-    TO_BACKEND, TO_CART, checkout, envoy_cluster, envoy_route, fqdn_backend, gateway_policy, named, route_policy,
-    translate,
+    TO_BACKEND, TO_CART, checkout, envoy_cluster, envoy_resource, envoy_route, fqdn_backend, gateway_policy,
+    route_policy, translate,
 };
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::GATEWAY;
@@ -140,7 +140,7 @@ xdsIR:
               - {limit: {requests: 10, unit: Minute}, shared: true}",
     );
     assert_contains(
-        named(&output, "secrets", "envoy-gateway-system/envoy"),
+        envoy_resource(&output, "secrets", "envoy-gateway-system/envoy"),
         "tlsCertificate: {privateKey: {}}",
     );
 }

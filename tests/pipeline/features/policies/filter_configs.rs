@@ -1,7 +1,7 @@
 //! What Envoy's JWT, RBAC, CORS and Lua filters get from a SecurityPolicy or an EnvoyExtensionPolicy.
 
 use gateway_pipeline_tests::checkout::{
-    TO_CART, checkout, envoy_route, gateway_with_envoy_proxy, named, route_policy, translate,
+    TO_CART, checkout, envoy_resource, envoy_route, gateway_with_envoy_proxy, route_policy, translate,
 };
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::GATEWAY;
@@ -21,7 +21,7 @@ fn local_jwks_is_read_inline_or_from_the_jwks_key_or_only_key_of_a_config_map() 
         let jwt = format!("jwt: {{providers: [{{name: login, localJWKS: {{{source}}}}}]}}");
         let output = translate(&[GATEWAY, &checkout(TO_CART), &map, &route_policy("SecurityPolicy", &jwt)]);
         assert_eq!(output.responses(), [None], "{source} with {data}");
-        let listener = named(&output, "listeners", "infra/edge/http").to_string();
+        let listener = envoy_resource(&output, "listeners", "infra/edge/http").to_string();
         let expected = format!(r#""localJwks":{}"#, json!({"inlineString": JWKS}));
         assert!(listener.contains(&expected), "{source} with {data}: {listener}");
     }
@@ -86,7 +86,7 @@ fn lua_script_that_fails_at_run_time_is_served_only_with_validation_disabled() {
         let gateway = gateway_with_envoy_proxy(&format!("luaValidation: {validation}"));
         let output = translate(&[&gateway, &checkout(TO_CART), &policy]);
         assert_eq!(output.responses(), [response], "{validation}");
-        let listener = named(&output, "listeners", "infra/edge/http").to_string();
+        let listener = envoy_resource(&output, "listeners", "infra/edge/http").to_string();
         assert_eq!(
             listener.contains(script),
             response.is_none(),

@@ -101,7 +101,7 @@ fn policy_references_across_namespaces_work_only_while_granted() {
     let policies: String = REFERENCES
         .iter()
         .enumerate()
-        .map(|(number, it)| with_policy(number, it.0, it.1))
+        .map(|(number, reference)| with_policy(number, reference.0, reference.1))
         .collect();
     let mut pipeline = Pipeline::new(&[
         GATEWAY,
@@ -112,18 +112,20 @@ fn policy_references_across_namespaces_work_only_while_granted() {
         REFERENCES
             .iter()
             .enumerate()
-            .map(|(number, it)| pipeline.status(it.0, &format!("shop/p{number}")).to_string())
+            .map(|(number, reference)| pipeline.status(reference.0, &format!("shop/p{number}")).to_string())
             .collect()
     };
     let without_targets = statuses(&pipeline);
     assert!(
-        without_targets.iter().all(|it| it.contains("ReferenceGrant")),
+        without_targets.iter().all(|status| status.contains("ReferenceGrant")),
         "{without_targets:#?}"
     );
     let target = service("other", "it", &[("10.0.0.2", 8080)]);
     pipeline.write("other.yaml", &[TARGETS, &target, GRANT]);
     // The Secret lacks the keys for Wasm. That error shows that it is read, and nothing is fetched.
-    let is_read = |it: &String| !it.contains("False") || (it.contains("spec.wasm") && it.contains("other/it has no"));
+    let is_read = |status: &String| {
+        !status.contains("False") || (status.contains("spec.wasm") && status.contains("other/it has no"))
+    };
     let granted = statuses(&pipeline);
     assert!(granted.iter().all(is_read), "{granted:#?}");
     pipeline.write("other.yaml", &[TARGETS, &target]);

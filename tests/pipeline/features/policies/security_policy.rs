@@ -73,13 +73,13 @@ fn a_merged_policy_has_one_ancestor_for_each_parent_since_1_10() {
             .as_array()
             .unwrap()
             .iter()
-            .find(|it| it["metadata"]["name"] == "own");
+            .find(|object| object["metadata"]["name"] == "own");
         let ancestors = &own.unwrap()["status"]["ancestors"];
         assert_eq!(ancestors.as_array().unwrap().len(), count, "{ancestors}");
         assert!(
             ["\"Accepted\"", "\"Merged\""]
                 .iter()
-                .all(|it| ancestors.to_string().contains(it)),
+                .all(|condition| ancestors.to_string().contains(condition)),
             "{ancestors}"
         );
     }
@@ -173,7 +173,7 @@ fn http_authentication_on_one_tcp_or_udp_listener_fails_closed() {
             let forwards = made
                 .xds("endpoints")
                 .iter()
-                .any(|it| it.to_string().contains("10.0.0.1"));
+                .any(|assignment| assignment.to_string().contains("10.0.0.1"));
             (forwards, made.problems("SecurityPolicy", "login"))
         };
         // A policy on the whole Gateway is for its HTTP listeners.

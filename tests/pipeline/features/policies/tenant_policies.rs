@@ -62,7 +62,7 @@ fn a_dynamic_resolver_filters_loopback_and_metadata_addresses() {
         let mut caches = made
             .xds("clusters")
             .iter()
-            .filter_map(|it| it.pointer("/clusterType/typedConfig/dnsCacheConfig"));
+            .filter_map(|cluster| cluster.pointer("/clusterType/typedConfig/dnsCacheConfig"));
         caches.next().unwrap().clone()
     };
     let protected = cache("");
@@ -192,10 +192,10 @@ fn listener_api_key_filter_holds_no_route_settings() {
     let managers = made
         .xds("listeners")
         .iter()
-        .filter_map(|it| it.pointer("/defaultFilterChain/filters/0/typedConfig/httpFilters"));
+        .filter_map(|listener| listener.pointer("/defaultFilterChain/filters/0/typedConfig/httpFilters"));
     let mut filters = managers.filter_map(Value::as_array).flatten();
     let filter = filters
-        .find(|it| it["name"] == "envoy.filters.http.api_key_auth")
+        .find(|filter| filter["name"] == "envoy.filters.http.api_key_auth")
         .unwrap();
     assert_eq!(
         filter["typedConfig"].as_object().unwrap().keys().collect::<Vec<_>>(),
@@ -287,7 +287,7 @@ fn take_over_check_lists_policies_that_would_fail_closed() {
         let resources = decoded.objects.into_iter().map(|found| found.object).collect();
         let found = takeover_differences(resources, &[(subject.clone(), accepted.clone())].into(), &config);
         assert_eq!(
-            found.iter().any(|it| it.closes && it.object == subject),
+            found.iter().any(|problem| problem.closes && problem.object == subject),
             closes,
             "{spec}: {found:?}"
         );

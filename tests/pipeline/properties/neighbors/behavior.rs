@@ -27,7 +27,7 @@ pub(super) struct Proxy {
 }
 
 impl Proxy {
-    pub(super) fn of(resources: &Resources) -> Self {
+    pub(super) fn from_resources(resources: &Resources) -> Self {
         let config = Config {
             backend_enabled: true,
             lua_enabled: true,
@@ -66,7 +66,7 @@ impl Proxy {
                 self.describe(&place, &without(route, &[PER_FILTER]), &mut lines);
                 let active = list(&manager["httpFilters"])
                     .iter()
-                    .filter_map(|it| active_filter(it, virtual_host, route));
+                    .filter_map(|filter| active_filter(filter, virtual_host, route));
                 for (position, filter) in active.enumerate() {
                     self.describe(&format!("{place} filter {position}"), &filter, &mut lines);
                 }
@@ -108,7 +108,7 @@ impl Proxy {
         for locality in list(&assignment["endpoints"]) {
             let all = list(&locality["lbEndpoints"]).iter();
             let kept: Vec<_> = all
-                .filter(|it| seen.insert(it["endpoint"]["address"].to_string()) || eds.is_none())
+                .filter(|endpoint| seen.insert(endpoint["endpoint"]["address"].to_string()) || eds.is_none())
                 .collect();
             if !kept.is_empty() {
                 localities.push((number(&locality["loadBalancingWeight"]), kept));
@@ -129,13 +129,13 @@ impl Proxy {
         let wanted = &endpoint["metadata"]["filterMetadata"]["envoy.transport_socket_match"];
         let matched = list(&cluster["transportSocketMatches"])
             .iter()
-            .find(|it| it["match"] == *wanted);
+            .find(|socket_match| socket_match["match"] == *wanted);
         let tls = &matched.unwrap_or(cluster)["transportSocket"]["typedConfig"];
         let http = &cluster["typedExtensionProtocolOptions"]["envoy.extensions.upstreams.http.v3.HttpProtocolOptions"];
         let address = &endpoint["endpoint"]["address"]["socketAddress"];
         let is_name = address["address"]
             .as_str()
-            .is_some_and(|it| it.parse::<IpAddr>().is_err());
+            .is_some_and(|host| host.parse::<IpAddr>().is_err());
         json!({
             "address": address,
             "dns": is_name.then_some(&cluster["clusterType"]),
@@ -191,7 +191,7 @@ impl Proxy {
         filters.retain(|(_, config)| {
             config["cluster"]
                 .as_str()
-                .is_some_and(|it| it != gateway_shared::xds::EMPTY_CLUSTER)
+                .is_some_and(|cluster| cluster != gateway_shared::xds::EMPTY_CLUSTER)
         });
         filters
     }
@@ -258,7 +258,12 @@ fn by_name(table: &XdsResources, kind: ResourceType) -> BTreeMap<String, Value> 
     table
         .of(kind)
         .iter()
-        .map(|it| (it.name.to_string(), to_json(kind, it).expect("it can be decoded")))
+        .map(|resource| {
+            (
+                resource.name.to_string(),
+                to_json(kind, resource).expect("it can be decoded"),
+            )
+        })
         .collect()
 }
 

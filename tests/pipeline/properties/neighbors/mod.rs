@@ -52,8 +52,9 @@ fn plain_route(kind: &'static str, backends: &[(&'static str, u32)]) -> Route {
 /// Asserts that `neighbor`, whose name sorts before or after that of `own`, changes nothing for the host of `own`.
 fn assert_unchanged_by_route(fleet: &str, own: &Route, neighbor: &Route, neighbor_name: &str) {
     let alone = own.manifests("own");
-    let before = Proxy::of(&resources(fleet, &alone)).behavior("own.example.com");
-    let after = Proxy::of(&resources(fleet, &(alone + &neighbor.manifests(neighbor_name)))).behavior("own.example.com");
+    let before = Proxy::from_resources(&resources(fleet, &alone)).behavior("own.example.com");
+    let after = Proxy::from_resources(&resources(fleet, &(alone + &neighbor.manifests(neighbor_name))))
+        .behavior("own.example.com");
     assert!(!before.is_empty(), "{own:?} is not served");
     let changed: Vec<_> = before.symmetric_difference(&after).collect();
     assert!(changed.is_empty(), "{neighbor:?} changes {own:?}: {changed:#?}");
@@ -62,7 +63,8 @@ fn assert_unchanged_by_route(fleet: &str, own: &Route, neighbor: &Route, neighbo
 /// Asserts that the backendRefs together get the traffic that each gets alone, in proportion to their weights.
 fn assert_independent_backends(fleet: &str, kind: &'static str, backends: &[(&'static str, u32)]) {
     let shares = |backends: &[(&'static str, u32)]| {
-        Proxy::of(&resources(fleet, &plain_route(kind, backends).manifests("own"))).shares("own.example.com")
+        Proxy::from_resources(&resources(fleet, &plain_route(kind, backends).manifests("own")))
+            .shares("own.example.com")
     };
     let total: u32 = backends.iter().map(|(_, weight)| weight).sum();
     let mut expected: BTreeMap<String, f64> = BTreeMap::new();

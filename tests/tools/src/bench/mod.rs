@@ -133,7 +133,9 @@ fn journal_mib(resources: &Resources, outcome: &PipelineOutput, rss: f64) -> any
             journal.changed(&nothing, resources, now, now);
         }
         for (key, snapshot) in &outcome.snapshots {
-            (0..64).for_each(|_| journal.published(&Arc::clone(key), None, &snapshot.table, now));
+            for _ in 0..64 {
+                journal.published(&Arc::clone(key), None, &snapshot.table, now);
+            }
         }
         journal
     };

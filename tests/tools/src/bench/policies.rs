@@ -152,9 +152,9 @@ fn measure_row(row: &Row, size: usize) -> anyhow::Result<()> {
         }
     }
     print!("{size:>6}  {what:<38}{:>8.1} ms  {:>8.1} ms", millis(cold), millis(all));
-    times
-        .iter_mut()
-        .for_each(|times| print!("  {:>8.2} ms", millis(median(times))));
+    for column in &mut times {
+        print!("  {:>8.2} ms", millis(median(column)));
+    }
     println!();
     Ok(())
 }
@@ -165,9 +165,9 @@ fn status_update_time(config: &Config, old: &PipelineOutput, new: &PipelineOutpu
     let of = |outcome| statuses(config, &held, outcome);
     let started = cpu()?;
     let now = of(new);
-    now.changed_since(&of(old))
-        .iter()
-        .for_each(|subject| drop(now.of(subject)));
+    for subject in &now.changed_since(&of(old)) {
+        drop(now.of(subject));
+    }
     Ok(cpu()? - started)
 }
 

@@ -99,7 +99,7 @@ pub(super) fn check(case: &TranslationCase, text: &str) -> Option<String> {
         let differing = ResourceType::ALL
             .iter()
             .flat_map(|kind| fresh.table.of(*kind).changes(kept.of(*kind)));
-        let names: Vec<&str> = differing.map(|it| name(&it)).collect();
+        let names: Vec<&str> = differing.map(|change| name(&change)).collect();
         (!names.is_empty()).then(|| format!("{key} is served another {} after the case itself", names.join(", ")))
     })
 }

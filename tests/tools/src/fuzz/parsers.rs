@@ -173,11 +173,11 @@ impl FuzzTarget {
             &outcome.xds_build_report(),
         );
         let is_refused = serde_json::to_string(&statuses).ok()?.contains(r#""reason":"Invalid"#);
-        outcome
-            .snapshots
-            .pop_first()
-            .filter(|_| !is_refused)
-            .map(|(_, snapshot)| snapshot.table)
+        if is_refused {
+            return None;
+        }
+        let (_, snapshot) = outcome.snapshots.pop_first()?;
+        Some(snapshot.table)
     }
 
     /// The objects that have `input` in them, or ask for it.
@@ -288,10 +288,10 @@ fn damage(bytes: &mut Vec<u8>, rng: &mut SeededRng) {
     let to = bytes.len().min(from + rng.below(reach));
     let added: Vec<u8> = match rng.below(6) {
         0 | 1 => {
-            return bytes
-                .get_mut(from)
-                .into_iter()
-                .for_each(|byte| *byte ^= 1 << rng.below(8));
+            if let Some(byte) = bytes.get_mut(from) {
+                *byte ^= 1 << rng.below(8);
+            }
+            return;
         }
         2 => return drop(bytes.drain(from..to)),
         3 => rng
@@ -325,7 +325,7 @@ fn policy(kind: &str, mut spec: Value) -> Value {
 fn secret<'i>(namespace: &str, name: &str, entries: impl IntoIterator<Item = &'i Input>) -> Value {
     let data: Value = entries
         .into_iter()
-        .map(|it| (it.field, STANDARD.encode(&it.bytes)))
+        .map(|input| (input.field, STANDARD.encode(&input.bytes)))
         .collect();
     let metadata = json!({"name": name, "namespace": namespace});
     json!({"apiVersion": "v1", "kind": "Secret", "type": "kubernetes.io/tls", "metadata": metadata, "data": data})

@@ -149,8 +149,12 @@ impl Objects {
             routes,
             services,
         };
-        (0..SERVICES).for_each(|index| objects.write_service(index));
-        (0..ROUTES).for_each(|index| objects.write_route(index));
+        for index in 0..SERVICES {
+            objects.write_service(index);
+        }
+        for index in 0..ROUTES {
+            objects.write_route(index);
+        }
         objects.write_gateway(0);
         objects
     }
