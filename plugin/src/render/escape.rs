@@ -24,9 +24,9 @@ pub(crate) fn with_own_colors(text: &str) -> String {
     let mut parts = text.split(START);
     let mut marked = parts.next().unwrap_or_default().to_owned();
     for part in parts {
-        let is_color = part
-            .trim_start_matches(|it: char| it.is_ascii_digit() || it == ';')
-            .starts_with('m');
+        let after_parameters =
+            part.trim_start_matches(|character: char| character.is_ascii_digit() || character == ';');
+        let is_color = after_parameters.starts_with('m');
         marked.push_str(if is_color { OWN_START.as_str() } else { START });
         marked.push_str(part);
     }
@@ -62,12 +62,13 @@ pub(super) fn output(text: &str) -> String {
             written.push_str(part);
             continue;
         }
+        // After everything else is escaped, the key is removed from own colours.
         let escaped = line(part).replace(OWN_START.as_str(), START);
-        written.push_str(&if is_ci_command(&escaped) {
-            escaped.replacen("::", "\\::", 1)
+        if is_ci_command(&escaped) {
+            written.push_str(&escaped.replacen("::", "\\::", 1));
         } else {
-            escaped
-        });
+            written.push_str(&escaped);
+        }
     }
     written
 }

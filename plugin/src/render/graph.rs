@@ -21,57 +21,85 @@ pub fn tree(graph: &Graph, style: &Style) -> String {
         children: children_by_node(graph),
         seen: BTreeSet::new(),
         lines: Vec::new(),
-        unicode: style.unicode,
+        branches: if style.unicode {
+            UNICODE_BRANCHES
+        } else {
+            ASCII_BRANCHES
+        },
     };
-    let hanging: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
-    for root in graph.nodes.iter().filter(|node| !hanging.contains(node.id.as_str())) {
+    let children: BTreeSet<&str> = graph.edges.iter().map(|edge| edge.to.as_str()).collect();
+    for root in graph.nodes.iter().filter(|node| !children.contains(node.id.as_str())) {
         tree.add(root, "", "");
     }
-    let rows = tree.lines.into_iter().map(|(text, node)| match node {
-        Some(node) => {
-            let code = node.code.as_ref().map(|code| format!(" ({code})")).unwrap_or_default();
-            let state = state(mark(node.state), node.state.word(node.layer), style);
-            vec![Cell::new(text), state, Cell::new(format!("{}{code}", node.why))]
-        }
-        None => vec![Cell::new(text), Cell::new("above"), Cell::new("")],
-    });
+    let rows = tree.lines.into_iter().map(|(title, node)| row(title, node, style));
     table(vec!["OBJECT", "STATE", "WHY"], rows, style, false)
 }
+
+/// The cells of one line. It has no `node` if that is shown in full above.
+fn row(title: String, node: Option<&Node>, style: &Style) -> Vec<Cell> {
+    let Some(node) = node else {
+        return vec![Cell::new(title), Cell::new("above"), Cell::new("")];
+    };
+    let why = match &node.code {
+        Some(code) => format!("{} ({code})", node.why),
+        None => node.why.clone(),
+    };
+    let state = state(mark(node.state), node.state.word(node.layer), style);
+    vec![Cell::new(title), state, Cell::new(why)]
+}
+
+/// The prefixes that draw the lines of a tree.
+struct Branches {
+    /// Before a child that isn't the last.
+    middle: &'static str,
+    /// Before what is below such a child.
+    below_middle: &'static str,
+    last: &'static str,
+    below_last: &'static str,
+}
+
+const UNICODE_BRANCHES: Branches = Branches {
+    middle: "├ ",
+    below_middle: "│ ",
+    last: "└ ",
+    below_last: "  ",
+};
+
+const ASCII_BRANCHES: Branches = Branches {
+    middle: "|- ",
+    below_middle: "|  ",
+    last: "`- ",
+    below_last: "   ",
+};
 
 struct Tree<'g> {
     children: BTreeMap<&'g str, Vec<&'g Node>>,
     seen: BTreeSet<&'g str>,
     /// Each line, and the node whose state is shown beside it.
     lines: Vec<(String, Option<&'g Node>)>,
-    unicode: bool,
+    branches: Branches,
 }
 
 impl<'g> Tree<'g> {
-    /// Adds a node with the line prefix `first`, and its children with the prefix `others`.
-    fn add(&mut self, node: &'g Node, first: &str, others: &str) {
-        let is_new = self.seen.insert(&node.id);
-        self.lines
-            .push((format!("{first}{}", node_title(node)), is_new.then_some(node)));
-        if !is_new {
+    /// Adds `node` after `prefix`, and its children after `indent`.
+    fn add(&mut self, node: &'g Node, prefix: &str, indent: &str) {
+        let title = format!("{prefix}{}", node_title(node));
+        if !self.seen.insert(&node.id) {
+            self.lines.push((title, None));
             return;
         }
-        let (branch, last, line) = if self.unicode {
-            ("├ ", "└ ", "│ ")
-        } else {
-            ("|- ", "`- ", "|  ")
-        };
-        let rest = " ".repeat(line.chars().count());
-        let mut hanging = self.children.get(node.id.as_str()).cloned().unwrap_or_default();
+        self.lines.push((title, Some(node)));
+
+        let mut children = self.children.get(node.id.as_str()).cloned().unwrap_or_default();
         // Policies are about the node itself, so they come first.
-        hanging.sort_by_key(|node| node.tier != Tier::Policy);
-        let count = hanging.len();
-        for (index, node) in hanging.into_iter().enumerate() {
-            let (first, next) = if index + 1 == count {
-                (last, rest.as_str())
+        children.sort_by_key(|child| child.tier != Tier::Policy);
+        for (index, &child) in children.iter().enumerate() {
+            let (branch, below) = if index + 1 == children.len() {
+                (self.branches.last, self.branches.below_last)
             } else {
-                (branch, line)
+                (self.branches.middle, self.branches.below_middle)
             };
-            self.add(node, &format!("{others}{first}"), &format!("{others}{next}"));
+            self.add(child, &format!("{indent}{branch}"), &format!("{indent}{below}"));
         }
     }
 }
@@ -99,9 +127,9 @@ fn children_by_node(graph: &Graph) -> BTreeMap<&str, Vec<&Node>> {
     for edge in &graph.edges {
         below.entry(&edge.from).or_default().extend(nodes.get(edge.to.as_str()));
     }
-    below
-        .values_mut()
-        .for_each(|nodes| nodes.sort_by_key(|node| (node.stands_for.is_some(), node.state)));
+    for children in below.values_mut() {
+        children.sort_by_key(|child| (child.stands_for.is_some(), child.state));
+    }
     below
 }
 
@@ -118,78 +146,83 @@ const fn color(state: ObjectState) -> &'static str {
 /// The lines of a node's label.
 fn label_lines(node: &Node) -> Vec<String> {
     let state = format!("{} {}", node.state.sign(), node.state.word(node.layer));
+    let mut lines = vec![node_title(node), state];
     let is_fine = matches!(node.state, ObjectState::Serving | ObjectState::Valid) && node.stands_for.is_none();
-    let why = Some(node.why.clone()).filter(|why| !is_fine && !why.is_empty());
-    [node_title(node), state].into_iter().chain(why).collect()
+    if !is_fine && !node.why.is_empty() {
+        lines.push(node.why.clone());
+    }
+    lines
 }
 
 /// The graph in the language of Graphviz.
 pub fn dot(graph: &Graph) -> String {
-    let quoted = |text: &str| format!("\"{}\"", one_line(text).replace('\\', "\\\\").replace('"', "\\\""));
     let mut text =
         "digraph gateway {\n  rankdir=LR;\n  node [shape=box, style=rounded, fontname=\"sans-serif\"];\n".to_owned();
     for node in &graph.nodes {
-        let lines: Vec<String> = label_lines(node)
-            .iter()
-            .map(|line| line.replace(char::is_control, " "))
-            .collect();
-        let label = lines
-            .iter()
-            .map(|line| line.replace('\\', "\\\\").replace('"', "\\\""))
-            .collect::<Vec<_>>()
-            .join("\\n");
-        let dashed = if node.tier == Tier::Policy {
-            ", style=\"rounded,dashed\""
-        } else {
-            ""
-        };
-        text.push_str(&format!(
-            "  {} [label=\"{label}\", color=\"{}\"{dashed}];\n",
-            quoted(&node.id),
-            color(node.state)
-        ));
+        text.push_str(&dot_node(node));
     }
     for edge in &graph.edges {
-        text.push_str(&format!("  {} -> {};\n", quoted(&edge.from), quoted(&edge.to)));
+        text.push_str(&format!("  {} -> {};\n", dot_id(&edge.from), dot_id(&edge.to)));
     }
     text + "}\n"
 }
 
+fn dot_node(node: &Node) -> String {
+    let lines: Vec<String> = label_lines(node)
+        .iter()
+        .map(|line| dot_escaped(&line.replace(char::is_control, " ")))
+        .collect();
+    let label = lines.join("\\n");
+    let dashed = if node.tier == Tier::Policy {
+        ", style=\"rounded,dashed\""
+    } else {
+        ""
+    };
+    let id = dot_id(&node.id);
+    format!("  {id} [label=\"{label}\", color=\"{}\"{dashed}];\n", color(node.state))
+}
+
+fn dot_id(id: &str) -> String {
+    format!("\"{}\"", dot_escaped(&one_line(id)))
+}
+
+/// `text` for use between the double quotes of Graphviz.
+fn dot_escaped(text: &str) -> String {
+    text.replace('\\', "\\\\").replace('"', "\\\"")
+}
+
+/// `text` without the special characters that Mermaid or the embedding page might interpret.
+fn mermaid_escaped(text: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
+        if character.is_alphanumeric() || " /.,:-_()✗‼?✓·…".contains(character) {
+            escaped.push(character);
+        } else {
+            escaped.push_str(&format!("#{};", u32::from(character)));
+        }
+    }
+    escaped
+}
+
 /// The graph as a Mermaid flowchart.
 pub fn mermaid(graph: &Graph) -> String {
-    // Escape special characters, which Mermaid or the embedding page might interpret.
-    let escape = |text: &str| -> String {
-        let plain = |c: char| c.is_alphanumeric() || " /.,:-_()✗‼?✓·…".contains(c);
-        text.chars()
-            .map(|c| {
-                if plain(c) {
-                    c.to_string()
-                } else {
-                    format!("#{};", u32::from(c))
-                }
-            })
-            .collect()
-    };
-    let numbers: BTreeMap<&str, usize> = graph
-        .nodes
-        .iter()
-        .enumerate()
-        .map(|(number, node)| (node.id.as_str(), number))
-        .collect();
     let mut text = "flowchart LR\n".to_owned();
+    let mut numbers: BTreeMap<&str, usize> = BTreeMap::new();
     for (number, node) in graph.nodes.iter().enumerate() {
-        let label = label_lines(node)
-            .iter()
-            .map(|line| escape(line))
-            .collect::<Vec<_>>()
-            .join("<br>");
+        numbers.insert(&node.id, number);
+        let lines: Vec<String> = label_lines(node).iter().map(|line| mermaid_escaped(line)).collect();
+        let label = lines.join("<br>");
         text.push_str(&format!("  n{number}[\"{label}\"]:::{}\n", node.state.name()));
     }
+
     for edge in &graph.edges {
-        if let (Some(from), Some(to)) = (numbers.get(edge.from.as_str()), numbers.get(edge.to.as_str())) {
+        if let Some(from) = numbers.get(edge.from.as_str())
+            && let Some(to) = numbers.get(edge.to.as_str())
+        {
             text.push_str(&format!("  n{from} --> n{to}\n"));
         }
     }
+
     for state in [
         ObjectState::Broken,
         ObjectState::Warning,

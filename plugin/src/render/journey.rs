@@ -4,7 +4,6 @@ use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::trace::journey::{Journey, Propagation, ProxyArrival, Step};
 
 use super::style::{Mark, Style, Tone};
-use super::text::width;
 
 /// The changes as text; with `wide` each proxy, too.
 pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
@@ -19,7 +18,7 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
     if changes.is_empty() {
         text.push_str(&format_line!(
             "no change since {}, when the agent started",
-            time(*since)
+            timestamp(*since)
         ));
     }
     for change in changes {
@@ -39,55 +38,57 @@ pub fn change_timeline(change: &Propagation, style: &Style, wide: bool) -> Strin
         arrived,
         rejected,
     } = change;
-    let what = match (removal, generation) {
+    let mut title = match (removal, generation) {
         (true, _) => "removed".to_owned(),
         (false, Some(generation)) => format!("generation {generation}"),
         (false, None) => "change".to_owned(),
     };
-    let first = steps
-        .first()
-        .and_then(|step| step.at)
-        .map(|at| format!(" at {}", time(at)))
-        .unwrap_or_default();
-    let mut text = format_line!("{what}{first}");
-    for (index, step) in steps.iter().enumerate() {
-        let Step {
-            name,
-            done,
-            at: _,
-            took,
-            note,
-            slowest,
-        } = step;
-        let mark = match (rejected, arrived) {
-            _ if *done => Mark::Yes,
-            (true, _) => Mark::No,
-            (false, true) => Mark::NotReached,
-            (false, false) => Mark::Warning,
-        };
-        let took = match took {
-            Some(took) if index > 0 => format!("+{}", duration(*took)),
-            _ => String::new(),
-        };
-        let slowest = match (slowest, note.is_empty()) {
-            (true, false) => "slowest: ",
-            (true, true) => "slowest",
-            (false, _) => "",
-        };
-        let took = format!("{}{took}", " ".repeat(8_usize.saturating_sub(width(&took))));
-        let line = format!("{} {name:<13}{took}   {slowest}{note}", style.painted_sign(mark));
-        text.push_str(&format_line!("{}", line.trim_end()));
+    if let Some(start) = steps.first().and_then(|step| step.at) {
+        title.push_str(&format!(" at {}", timestamp(start)));
     }
+    let mut text = format_line!("{title}");
+
+    let mark_if_not_done = match (rejected, arrived) {
+        (true, _) => Mark::No,
+        (false, true) => Mark::NotReached,
+        (false, false) => Mark::Warning,
+    };
+    for (index, step) in steps.iter().enumerate() {
+        text.push_str(&step_line(step, index == 0, mark_if_not_done, style));
+    }
+
     if wide {
-        let published = steps
-            .iter()
-            .find(|step| step.name == Step::SNAPSHOT)
-            .and_then(|step| step.at);
-        proxies
-            .iter()
-            .for_each(|proxy| text.push_str(&proxy_line(proxy, published)));
+        let snapshot = steps.iter().find(|step| step.name == Step::SNAPSHOT);
+        let published = snapshot.and_then(|step| step.at);
+        for proxy in proxies {
+            text.push_str(&proxy_line(proxy, published));
+        }
     }
     text
+}
+
+/// `✓ sent            +2 ms   3 proxies, edge-1 last`. The first step has no duration.
+fn step_line(step: &Step, is_first: bool, mark_if_not_done: Mark, style: &Style) -> String {
+    let Step {
+        name,
+        done,
+        at: _,
+        took,
+        note,
+        slowest,
+    } = step;
+    let sign = style.painted_sign(if *done { Mark::Yes } else { mark_if_not_done });
+    let took = match took {
+        Some(took) if !is_first => format!("+{}", duration(*took)),
+        _ => String::new(),
+    };
+    let slowest = match (slowest, note.is_empty()) {
+        (true, false) => "slowest: ",
+        (true, true) => "slowest",
+        (false, _) => "",
+    };
+    let line = format!("{sign} {name:<13}{took:>8}   {slowest}{note}");
+    format_line!("{}", line.trim_end())
 }
 
 /// `    edge-1: sent +2 ms, acknowledged +76 ms`.
@@ -97,18 +98,23 @@ fn proxy_line(proxy: &ProxyArrival, published: Option<u64>) -> String {
         sent,
         acknowledged,
     } = proxy;
-    let passed = |what: &str, at: &Option<u64>, before: &Option<u64>| match at.zip(*before) {
-        Some((at, before)) => format!("{what} +{}", duration(at.saturating_sub(before))),
-        None => format!("not {what} yet"),
-    };
-    let answered = sent
-        .map(|_| format!(", {}", passed("acknowledged", acknowledged, sent)))
-        .unwrap_or_default();
-    format_line!("    {name}: {}{answered}", passed("sent", sent, &published))
+    let mut line = format!("    {name}: {}", elapsed("sent", published, *sent));
+    if sent.is_some() {
+        line.push_str(&format!(", {}", elapsed("acknowledged", *sent, *acknowledged)));
+    }
+    format_line!("{line}")
 }
 
-/// `2026-01-31T12:00:00.123Z`.
-fn time(milliseconds: u64) -> String {
+/// `sent +2 ms` for the time from `start` to `end`, or `not sent yet`.
+fn elapsed(event: &str, start: Option<u64>, end: Option<u64>) -> String {
+    match (start, end) {
+        (Some(start), Some(end)) => format!("{event} +{}", duration(end.saturating_sub(start))),
+        _ => format!("not {event} yet"),
+    }
+}
+
+/// `2026-01-31T12:00:00.123Z`; empty for a time that is out of range.
+pub(super) fn timestamp(milliseconds: u64) -> String {
     let at = i64::try_from(milliseconds)
         .ok()
         .and_then(Timestamp::from_unix_milliseconds);
@@ -203,7 +209,7 @@ mod tests {
         }
     }
 
-    fn of(changes: Vec<Propagation>) -> Journey {
+    fn journey_with(changes: Vec<Propagation>) -> Journey {
         let object = ReportedObject {
             kind: "HTTPRoute".to_owned(),
             namespace: "shop".to_owned(),
@@ -249,12 +255,12 @@ generation 7 at 2026-01-31T12:00:05.123Z
     #[test]
     fn journey_output_matches_snapshots() {
         check("journey", |style| {
-            journey(&of(vec![arrived(), rejected()]), style, false)
+            journey(&journey_with(vec![arrived(), rejected()]), style, false)
         });
-        check("journey-none", |style| journey(&of(Vec::new()), style, false));
-        documents("journey", &of(vec![arrived(), rejected()]));
+        check("journey-none", |style| journey(&journey_with(Vec::new()), style, false));
+        documents("journey", &journey_with(vec![arrived(), rejected()]));
         check_wide("journey-wide", |style| {
-            journey(&of(vec![arrived(), rejected()]), style, true)
+            journey(&journey_with(vec![arrived(), rejected()]), style, true)
         });
     }
 }

@@ -10,9 +10,9 @@ use serde::Serialize;
 use super::escape;
 use super::streamed::StreamedValue;
 use super::style::{Style, Tone};
-use super::yaml::yaml;
+use super::yaml::{encoding_error, yaml};
 use crate::args::output::DocumentFormat;
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 
 /// Where output goes and how it looks.
 pub struct Printer<'a> {
@@ -43,24 +43,14 @@ impl<'a> Printer<'a> {
     /// # Errors
     /// When stdout can't be written, or is closed.
     pub fn manifests(&mut self, text: &str) -> Result<(), Failure> {
-        let mut documents: Vec<String> = Vec::new();
-        for line in text.split_inclusive('\n') {
-            match documents.last_mut() {
-                Some(document) if !line.starts_with("---") => document.push_str(line),
-                _ => documents.push(line.to_owned()),
-            }
-        }
-        for document in documents {
+        for document in split_documents(text) {
             if document.lines().all(|line| escape::is_safe(&line.replace('\t', " "))) {
                 self.unescaped(&document)?;
                 continue;
             }
             self.warning("a document contains text that isn't safe to print, so it is written with escapes");
-            let value = gateway_shared::yaml::file::<serde_json::Value>(&document)
-                .ok()
-                .filter(|it| !it.is_null());
-            let encoded = value.and_then(|value| yaml(&value).ok());
-            self.data(&encoded.map_or(document, |encoded| format!("---\n{encoded}")))?;
+            // Text that has no value is escaped like any other data.
+            self.data(&encoded_again(&document).unwrap_or(document))?;
         }
         Ok(())
     }
@@ -80,13 +70,13 @@ impl<'a> Printer<'a> {
     /// When stdout can't be written, or is closed.
     pub fn names<'s>(&mut self, objects: impl IntoIterator<Item = &'s ReportedObject>) -> Result<(), Failure> {
         let mut seen = BTreeSet::new();
-        let new = objects
-            .into_iter()
-            .filter(|it| seen.insert((&it.kind, &it.namespace, &it.name)));
-        self.data(
-            &new.map(|it| format_line!("{}/{}", it.kind.to_lowercase(), it.name))
-                .collect::<String>(),
-        )
+        let mut text = String::new();
+        for object in objects {
+            if seen.insert((&object.kind, &object.namespace, &object.name)) {
+                text.push_str(&format_line!("{}/{}", object.kind.to_lowercase(), object.name));
+            }
+        }
+        self.data(&text)
     }
 
     /// Prints a single document to stdout as it is, and several as a list.
@@ -95,8 +85,8 @@ impl<'a> Printer<'a> {
     /// When stdout can't be written, or is closed.
     pub fn documents(&mut self, format: DocumentFormat, values: &[impl Serialize]) -> Result<(), Failure> {
         match values {
-            [one] => self.document(format, one),
-            many => self.document(format, &many),
+            [only] => self.document(format, only),
+            several => self.document(format, &several),
         }
     }
 
@@ -106,18 +96,13 @@ impl<'a> Printer<'a> {
     /// When stdout can't be written, or is closed.
     pub fn document(&mut self, format: DocumentFormat, value: &impl Serialize) -> Result<(), Failure> {
         let text = match format {
-            DocumentFormat::Json => serde_json::to_string_pretty(value)
-                .map(|text| json(&text).into_owned() + "\n")
-                .map_err(|e| e.to_string()),
-            DocumentFormat::Yaml => yaml(value),
+            DocumentFormat::Json => {
+                let text = serde_json::to_string_pretty(value).map_err(encoding_error)?;
+                json(&text).into_owned() + "\n"
+            }
+            DocumentFormat::Yaml => yaml(value).map_err(encoding_error)?,
         };
-        match text {
-            Ok(text) => self.data(&text),
-            Err(error) => Err(Failure::new(
-                Exit::Undetermined,
-                format!("can't encode the output: {error}"),
-            )),
-        }
+        self.data(&text)
     }
 
     /// Prints a document to stdout while it is being made.
@@ -147,4 +132,25 @@ impl<'a> Printer<'a> {
             self.note(&format!("  {hint}"));
         }
     }
+}
+
+/// Splits `text` before each `---`. The parts together are `text` again.
+fn split_documents(text: &str) -> Vec<String> {
+    let mut documents: Vec<String> = Vec::new();
+    for line in text.split_inclusive('\n') {
+        match documents.last_mut() {
+            Some(document) if !line.starts_with("---") => document.push_str(line),
+            _ => documents.push(line.to_owned()),
+        }
+    }
+    documents
+}
+
+/// The values of the YAML `document`, with escapes in its strings; `None` if it is empty or no valid YAML.
+fn encoded_again(document: &str) -> Option<String> {
+    let value: serde_json::Value = gateway_shared::yaml::file(document).ok()?;
+    if value.is_null() {
+        return None;
+    }
+    Some(format!("---\n{}", yaml(&value).ok()?))
 }

@@ -19,55 +19,60 @@ pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
         return String::new();
     }
     let text = if wide {
-        let header = vec![
-            "GATEWAY",
-            "PROXY",
-            "TYPE",
-            "RESOURCES",
-            "HAS",
-            "WANTS",
-            "ACKNOWLEDGED",
-            "STATE",
-            "WHY",
-        ];
-        rows(
-            header,
-            items.iter().flat_map(|proxy| type_rows(proxy, style)),
-            style,
-            true,
-        )
+        table_by_type(items, style)
     } else {
-        const AGENT: usize = 3;
-        // On one host there is one agent, which has no name.
-        let is_named = items.iter().any(|proxy| !proxy.agent.is_empty());
-        let shown = |mut cells: Vec<Cell>| {
-            if !is_named {
-                cells.remove(AGENT);
-            }
-            cells
-        };
-        let mut header = vec!["GATEWAY", "PROXY", "ENVOY", "AGENT", "SINCE", "STATE", "WHY"];
-        if !is_named {
-            header.remove(AGENT);
-        }
-        rows(
-            header,
-            items.iter().map(|proxy| shown(proxy_row(proxy, style))),
-            style,
-            false,
-        )
+        table_by_proxy(items, style)
     };
     text + &summary_line(items, style)
 }
 
-fn proxy_row(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
+fn table_by_proxy(items: &[ProxyRow], style: &Style) -> String {
+    const AGENT_COLUMN: usize = 3;
+    let mut header = vec!["GATEWAY", "PROXY", "ENVOY", "AGENT", "SINCE", "STATE", "WHY"];
+    let mut lines: Vec<Vec<Cell>> = items.iter().map(|proxy| proxy_cells(proxy, style)).collect();
+
+    // In standalone mode there is one agent, which has no name.
+    if items.iter().all(|proxy| proxy.agent.is_empty()) {
+        header.remove(AGENT_COLUMN);
+        for cells in &mut lines {
+            cells.remove(AGENT_COLUMN);
+        }
+    }
+    rows(header, lines, style, false)
+}
+
+fn table_by_type(items: &[ProxyRow], style: &Style) -> String {
+    let header = vec![
+        "GATEWAY",
+        "PROXY",
+        "TYPE",
+        "RESOURCES",
+        "HAS",
+        "WANTS",
+        "ACKNOWLEDGED",
+        "STATE",
+        "WHY",
+    ];
+    let mut lines = Vec::new();
+    for proxy in items {
+        if proxy.types.is_empty() {
+            lines.push(cells_without_type(proxy, style));
+        }
+        for served in &proxy.types {
+            lines.push(type_cells(proxy, served, style));
+        }
+    }
+    rows(header, lines, style, true)
+}
+
+fn proxy_cells(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
     let ProxyRow {
         gateways,
         name,
         envoy,
         agent,
         connected_seconds,
-        state: of,
+        state: proxy_state,
         why,
         types: _,
     } = proxy;
@@ -82,54 +87,56 @@ fn proxy_row(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
         Cell::new(envoy.as_deref().unwrap_or_default()),
         Cell::new(agent),
         Cell::new(since),
-        state(mark(proxy), word(*of), style),
+        state(mark(proxy), word(*proxy_state), style),
         Cell::new(why),
     ]
 }
 
-fn type_rows<'p>(proxy: &'p ProxyRow, style: &'p Style) -> Vec<Vec<Cell>> {
-    let gateways = proxy.gateways.join(",");
-    if proxy.types.is_empty() {
-        let nothing = ["", "", "", "", ""].map(Cell::new);
-        let mut cells = vec![Cell::new(gateways), Cell::new(&proxy.name)];
-        cells.extend(nothing);
-        cells.extend([state(mark(proxy), word(proxy.state), style), Cell::new(&proxy.why)]);
-        return vec![cells];
-    }
-    let row = |served: &ServedType| {
-        let ServedType {
-            name,
-            resources,
-            state: of,
-            has,
-            wants,
-            acknowledged_seconds,
-            why,
-            blame,
-            effect,
-            risk,
-        } = served;
-        let blame = blame.as_ref().filter(|_| *of == ProxyState::Rejecting);
-        let blame = blame.map(|object| format!("caused by {object}"));
-        let reasons = [Some(why.clone()), blame, Some(effect.clone()), Some(risk.clone())];
-        let reasons: Vec<String> = reasons.into_iter().flatten().filter(|part| !part.is_empty()).collect();
-        vec![
-            Cell::new(&gateways),
-            Cell::new(&proxy.name),
-            Cell::new(name),
-            Cell::new(resources),
-            Cell::new(has.as_deref().unwrap_or("nothing")),
-            Cell::new(wants),
-            Cell::new(
-                acknowledged_seconds
-                    .map(|seconds| format!("{} ago", age(seconds)))
-                    .unwrap_or_default(),
-            ),
-            state(sign(*of), word(*of), style),
-            Cell::new(reasons.join("; ")),
-        ]
+/// The wide row of a proxy that is served nothing, such as one that isn't connected.
+fn cells_without_type(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
+    let mut cells = vec![Cell::new(proxy.gateways.join(",")), Cell::new(&proxy.name)];
+    cells.extend(["", "", "", "", ""].map(Cell::new));
+    cells.push(state(mark(proxy), word(proxy.state), style));
+    cells.push(Cell::new(&proxy.why));
+    cells
+}
+
+/// The wide row for one resource type of `proxy`.
+fn type_cells(proxy: &ProxyRow, served: &ServedType, style: &Style) -> Vec<Cell> {
+    let ServedType {
+        name,
+        resources,
+        state: type_state,
+        has,
+        wants,
+        acknowledged_seconds,
+        why,
+        blame,
+        effect,
+        risk,
+    } = served;
+    let acknowledged = match acknowledged_seconds {
+        Some(seconds) => format!("{} ago", age(*seconds)),
+        None => String::new(),
     };
-    proxy.types.iter().map(row).collect()
+    let cause = match blame {
+        Some(object) if *type_state == ProxyState::Rejecting => format!("caused by {object}"),
+        _ => String::new(),
+    };
+    let mut reasons = vec![why.as_str(), cause.as_str(), effect.as_str(), risk.as_str()];
+    reasons.retain(|reason| !reason.is_empty());
+
+    vec![
+        Cell::new(proxy.gateways.join(",")),
+        Cell::new(&proxy.name),
+        Cell::new(name),
+        Cell::new(resources),
+        Cell::new(has.as_deref().unwrap_or("nothing")),
+        Cell::new(wants),
+        Cell::new(acknowledged),
+        state(sign(*type_state), word(*type_state), style),
+        Cell::new(reasons.join("; ")),
+    ]
 }
 
 const fn word(state: ProxyState) -> &'static str {
@@ -163,26 +170,27 @@ fn mark(proxy: &ProxyRow) -> Mark {
 
 /// `3 proxies: 2 current, 1 rejecting`.
 fn summary_line(items: &[ProxyRow], style: &Style) -> String {
-    let there: Vec<&ProxyRow> = items.iter().filter(|proxy| !proxy.name.is_empty()).collect();
+    // A row without a name stands for proxies that are missing.
+    let connected: Vec<&ProxyRow> = items.iter().filter(|proxy| !proxy.name.is_empty()).collect();
     let states = [
         ProxyState::Current,
         ProxyState::Behind,
         ProxyState::Warming,
         ProxyState::Rejecting,
     ];
-    let counted = states
-        .into_iter()
-        .map(|state| (there.iter().filter(|proxy| proxy.state == state).count(), state));
-    let parts: Vec<String> = counted
-        .filter(|(number, _)| *number > 0)
-        .map(|(number, state)| format!("{number} {}", word(state)))
-        .collect();
+    let mut parts = Vec::new();
+    for state in states {
+        let count = connected.iter().filter(|proxy| proxy.state == state).count();
+        if count > 0 {
+            parts.push(format!("{count} {}", word(state)));
+        }
+    }
     let parts = if parts.is_empty() {
         "none is connected".to_owned()
     } else {
         parts.join(", ")
     };
-    style.paint(Tone::Strong, &format!("{}: {parts}", proxies(there.len()))) + "\n"
+    style.paint(Tone::Strong, &format!("{}: {parts}", proxies(connected.len()))) + "\n"
 }
 
 #[cfg(test)]

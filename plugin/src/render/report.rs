@@ -1,12 +1,11 @@
 //! Renders one report: five layers, with the cause and the fix under a broken one.
 
-use std::fmt::Write as _;
-
 use gateway_shared::inspect::resources::leaves;
 use gateway_shared::reports::report::{
     EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
 use gateway_shared::reports::words::list;
+use serde_json::Value;
 
 use super::escape;
 use super::style::{Mark, Style, Tone};
@@ -30,105 +29,38 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
         policies,
         source: _,
     } = report;
-    let mut text = style.paint(Tone::Strong, &object.to_string());
-    let mut known = Vec::new();
-    known.extend(object.generation.map(|generation| format!("generation {generation}")));
-    known.extend(object.origin.clone());
-    if !known.is_empty() {
-        text.push_str(&escape::line(&format!(" ({})", known.join(", "))));
+    let mut page = Page {
+        text: title(object, style) + "\n\n",
+        style,
+        wide,
+    };
+    for layer in layers {
+        page.layer(layer, object);
     }
-    text.push_str("\n\n");
-    for one in layers {
-        layer(&mut text, one, report, style, wide);
-    }
-    for one in policies {
-        policy(&mut text, one, style, wide);
+    for policy in policies {
+        page.policy(policy);
     }
     if wide {
-        for one in became {
-            names(&mut text, one, style);
+        for names in became {
+            page.generated_names(names);
         }
     }
-    text
+    page.text
 }
 
-/// An effective policy: with the names of its settings, or if `wide` with their values.
-fn policy(text: &mut String, effective: &EffectivePolicy, style: &Style, wide: bool) {
-    let EffectivePolicy {
-        policy,
-        covers,
-        merged_with,
-        overrides,
-        settings,
-    } = effective;
-    let columns = if wide {
-        usize::MAX
-    } else {
-        style.width.saturating_sub(TEXT)
-    };
-    let called = |it: &ReportedObject| {
-        if it.name.is_empty() {
-            "(you may not list it)".to_owned()
-        } else {
-            it.key()
-        }
-    };
-    text.push('\n');
-    push_line(text, &format!("{} {}", policy.kind, called(policy)));
-    let mut write_line = |label, content: String| {
-        if !content.is_empty() {
-            labelled(text, label, &content, None, columns, style);
-        }
-    };
-    write_line("applies to", if wide { covers.join(", ") } else { list(covers, "and") });
-    write_line(
-        "merged",
-        merged_with
-            .iter()
-            .map(|above| format!("with {}", called(above)))
-            .collect(),
-    );
-    write_line("overrides", list(overrides.iter().map(called), "and"));
-    let Some(settings) = settings else { return };
-    if wide {
-        for (index, (path, value)) in leaves(settings).into_iter().enumerate() {
-            write_line(if index == 0 { "sets" } else { "" }, format!("{path}: {value}"));
-        }
-    } else {
-        write_line(
-            "sets",
-            settings
-                .as_object()
-                .into_iter()
-                .flatten()
-                .map(|(name, _)| name.as_str())
-                .collect::<Vec<_>>()
-                .join(", "),
-        );
+/// `HTTPRoute shop/cart (generation 7, cart.yaml:1)`.
+fn title(object: &ReportedObject, style: &Style) -> String {
+    let mut details = Vec::new();
+    if let Some(generation) = object.generation {
+        details.push(format!("generation {generation}"));
     }
-}
+    details.extend(object.origin.clone());
 
-/// The names of the object's Envoy resources in one fleet.
-fn names(text: &mut String, became: &GeneratedNames, style: &Style) {
-    let GeneratedNames {
-        fleet,
-        listeners,
-        route_configurations,
-        virtual_hosts,
-        clusters,
-    } = became;
-    text.push('\n');
-    push_line(text, &format!("Envoy resources in fleet {fleet}"));
-    for (label, names) in [
-        ("listener", listeners),
-        ("routes", route_configurations),
-        ("host", virtual_hosts),
-        ("cluster", clusters),
-    ] {
-        for (index, name) in names.iter().enumerate() {
-            labelled(text, if index == 0 { label } else { "" }, name, None, usize::MAX, style);
-        }
+    let mut title = style.paint(Tone::Strong, &object.to_string());
+    if !details.is_empty() {
+        title.push_str(&escape::line(&format!(" ({})", details.join(", "))));
     }
+    title
 }
 
 /// The sign of a layer.
@@ -142,141 +74,230 @@ fn mark(layer: &Layer) -> Mark {
     }
 }
 
-/// One layer: its summary line, followed by any evidence and findings.
-fn layer(text: &mut String, layer: &Layer, report: &Report, style: &Style, wide: bool) {
-    let Layer {
-        name,
-        verdict: _,
-        summary,
-        evidence,
-        findings,
-        stages,
-        code: _,
-    } = layer;
-    let mark = mark(layer);
-    let head = format!(
-        "{} {:<width$}",
-        style.painted_sign(mark),
-        name.label(),
-        width = TEXT - 2
-    );
-    let columns = if wide {
-        usize::MAX
+/// The key of `policy`. The agent removes the name of one that the user may not list.
+fn policy_name(policy: &ReportedObject) -> String {
+    if policy.name.is_empty() {
+        "(you may not list it)".to_owned()
     } else {
-        style.width.saturating_sub(TEXT)
-    };
-    let faint = |line: &str| {
-        if mark == Mark::NotReached {
-            style.paint(Tone::Faint, line)
-        } else {
-            line.to_owned()
-        }
-    };
-    for (index, line) in wrap(summary, columns).iter().enumerate() {
-        let before = if index == 0 { head.clone() } else { " ".repeat(TEXT) };
-        push_line(text, &format!("{before}{}", faint(line)));
-    }
-    for one in stages {
-        match one.listener.as_str() {
-            "" => labelled(text, "recent", &one.text(), None, columns, style),
-            name => labelled(
-                text,
-                "listener",
-                &format!("{name}, {}", one.text()),
-                None,
-                columns,
-                style,
-            ),
-        }
-    }
-    for Fact { label, text: content } in evidence {
-        labelled(text, label, content, None, columns, style);
-    }
-    for one in findings
-        .iter()
-        .filter(|finding| finding.severity != Severity::Info || wide)
-    {
-        finding(text, one, report, columns, style);
+        policy.key()
     }
 }
 
-/// One finding: its evidence, the cause with its code, the location, and the fixes.
-fn finding(text: &mut String, finding: &Finding, report: &Report, columns: usize, style: &Style) {
-    let Finding {
-        code,
-        severity: _,
-        object,
-        path,
-        cause,
-        evidence,
-        fix,
-        docs: _,
-    } = finding;
-    for Fact { label, text: content } in evidence {
-        labelled(text, label, content, None, columns, style);
-    }
-    labelled(text, "cause", cause, Some(code), columns, style);
+/// The field of `finding`, its object unless that is `subject`, and its file and line. Empty if it has none of them.
+fn finding_place(finding: &Finding, subject: &ReportedObject) -> String {
+    let object = &finding.object;
+    let path = finding.path.as_deref().unwrap_or_default();
     // Origins aren't compared: a finding's is the line of the field, the report's that of the object.
-    let elsewhere = (&object.kind, object.key()) != (&report.object.kind, report.object.key());
-    let mut place = path.clone().unwrap_or_default();
-    if elsewhere {
-        place = if place.is_empty() {
-            object.to_string()
+    let is_subject = object.kind == subject.kind && object.key() == subject.key();
+    let place = if is_subject {
+        path.to_owned()
+    } else if path.is_empty() {
+        object.to_string()
+    } else {
+        format!("{path} of {object}")
+    };
+
+    match &object.origin {
+        Some(origin) if !place.is_empty() => format!("{place} ({origin})"),
+        _ => place,
+    }
+}
+
+/// `    label      line`. A label that is too long moves the line to the right.
+fn with_label(label: &str, line: &str) -> String {
+    let head = format!("{:LABEL$}{label:<width$} ", "", width = TEXT - LABEL - 1);
+    if width(&head) > TEXT {
+        format!("{} {line}", head.trim_end())
+    } else {
+        head + line
+    }
+}
+
+/// The text of a report.
+struct Page<'s> {
+    text: String,
+    style: &'s Style,
+    wide: bool,
+}
+
+impl Page<'_> {
+    /// How many columns the text after a label has.
+    const fn columns(&self) -> usize {
+        if self.wide {
+            usize::MAX
         } else {
-            format!("{place} of {object}")
+            self.style.width.saturating_sub(TEXT)
+        }
+    }
+
+    /// One layer of the report about `subject`: its summary line, followed by any evidence and findings.
+    fn layer(&mut self, layer: &Layer, subject: &ReportedObject) {
+        let Layer {
+            name,
+            verdict: _,
+            summary,
+            evidence,
+            findings,
+            stages,
+            code: _,
+        } = layer;
+        self.summary(mark(layer), name.label(), summary);
+
+        for stage in stages {
+            match stage.listener.as_str() {
+                "" => self.labelled("recent", &stage.text()),
+                listener => self.labelled("listener", &format!("{listener}, {}", stage.text())),
+            }
+        }
+        self.evidence(evidence);
+        for finding in findings {
+            if self.wide || finding.severity != Severity::Info {
+                self.finding(finding, subject);
+            }
+        }
+    }
+
+    /// `✓ name         summary`, wrapped.
+    fn summary(&mut self, mark: Mark, name: &str, summary: &str) {
+        let sign = self.style.painted_sign(mark);
+        let mut head = format!("{sign} {name:<width$}", width = TEXT - 2);
+        for mut line in wrap(summary, self.columns()) {
+            if mark == Mark::NotReached {
+                line = self.style.paint(Tone::Faint, &line);
+            }
+            self.push_line(&format!("{head}{line}"));
+            head = " ".repeat(TEXT);
+        }
+    }
+
+    fn evidence(&mut self, evidence: &[Fact]) {
+        for Fact { label, text } in evidence {
+            self.labelled(label, text);
+        }
+    }
+
+    /// One finding: its evidence, the cause with its code, the location, and the fixes.
+    fn finding(&mut self, finding: &Finding, subject: &ReportedObject) {
+        let Finding {
+            code,
+            severity: _,
+            object: _,
+            path: _,
+            cause,
+            evidence,
+            fix: fixes,
+            docs: _,
+        } = finding;
+        self.evidence(evidence);
+        self.cause(cause, code);
+        self.labelled_unless_empty("where", &finding_place(finding, subject));
+        for (index, fix) in fixes.iter().enumerate() {
+            self.labelled(if index == 0 { "fix" } else { "or" }, &fix.text);
+        }
+    }
+
+    /// `cause`, wrapped, with `code` at the right edge of the first line that has room for it, or else after the last.
+    fn cause(&mut self, cause: &str, code: &str) {
+        const MIN_GAP: usize = 2;
+        let columns = self.columns();
+        let lines = wrap(cause, columns);
+        let has_room = |line: &String| width(line) + MIN_GAP + width(code) <= columns;
+        let code_index = lines.iter().position(has_room).unwrap_or(lines.len().saturating_sub(1));
+
+        for (index, line) in lines.iter().enumerate() {
+            let mut whole = with_label(if index == 0 { "cause" } else { "" }, line);
+            if index == code_index {
+                let gap = if self.wide {
+                    MIN_GAP
+                } else {
+                    columns.saturating_sub(width(line) + width(code)).max(MIN_GAP)
+                };
+                whole.push_str(&" ".repeat(gap));
+                whole.push_str(&self.style.paint(Tone::Faint, code));
+            }
+            self.push_line(&whole);
+        }
+    }
+
+    /// An effective policy: with the names of its settings, or with their values in wide output.
+    fn policy(&mut self, effective: &EffectivePolicy) {
+        let EffectivePolicy {
+            policy,
+            covers,
+            merged_with,
+            overrides,
+            settings,
+        } = effective;
+        self.text.push('\n');
+        self.push_line(&format!("{} {}", policy.kind, policy_name(policy)));
+
+        let targets = if self.wide {
+            covers.join(", ")
+        } else {
+            list(covers, "and")
         };
-    }
-    if let Some(origin) = &object.origin
-        && (elsewhere || !place.is_empty())
-    {
-        let _ = write!(place, " ({origin})");
-    }
-    if !place.is_empty() {
-        labelled(text, "where", &place, None, columns, style);
-    }
-    for (index, way) in fix.iter().enumerate() {
-        labelled(
-            text,
-            if index == 0 { "fix" } else { "or" },
-            &way.text,
-            None,
-            columns,
-            style,
-        );
-    }
-}
-
-/// `    label      text`, wrapped, with `code` at the right edge of the first line that has room for it.
-fn labelled(text: &mut String, label: &str, content: &str, code: Option<&str>, columns: usize, style: &Style) {
-    let mut code = code;
-    let lines = wrap(content, columns);
-    for (index, line) in lines.iter().enumerate() {
-        let label = if index == 0 { label } else { "" };
-        let mut whole = format!("{:LABEL$}{label:<width$} ", "", width = TEXT - LABEL - 1);
-        if width(&whole) > TEXT {
-            whole.truncate(whole.trim_end().len());
-            whole.push(' ');
+        self.labelled_unless_empty("applies to", &targets);
+        if let Some(parent) = merged_with {
+            self.labelled("merged", &format!("with {}", policy_name(parent)));
         }
-        whole.push_str(line);
-        let last = index + 1 == lines.len();
-        if let Some(known) = code.filter(|known| width(line) + 2 + width(known) <= columns || last) {
-            let room = if columns == usize::MAX {
-                0
-            } else {
-                columns.saturating_sub(width(line) + width(known))
-            };
-            whole.push_str(&" ".repeat(room.max(2)));
-            whole.push_str(&style.paint(Tone::Faint, known));
-            code = None;
+        self.labelled_unless_empty("overrides", &list(overrides.iter().map(policy_name), "and"));
+        if let Some(settings) = settings {
+            self.settings(settings);
         }
-        push_line(text, &whole);
     }
-}
 
-/// A line without trailing space.
-fn push_line(text: &mut String, line: &str) {
-    text.push_str(&escape::line(line.trim_end()));
-    text.push('\n');
+    fn settings(&mut self, settings: &Value) {
+        if self.wide {
+            for (index, (path, value)) in leaves(settings).into_iter().enumerate() {
+                self.labelled(if index == 0 { "sets" } else { "" }, &format!("{path}: {value}"));
+            }
+        } else if let Value::Object(fields) = settings {
+            let names: Vec<&str> = fields.keys().map(String::as_str).collect();
+            self.labelled_unless_empty("sets", &names.join(", "));
+        }
+    }
+
+    /// The names of the object's Envoy resources in one fleet.
+    fn generated_names(&mut self, generated: &GeneratedNames) {
+        let GeneratedNames {
+            fleet,
+            listeners,
+            route_configurations,
+            virtual_hosts,
+            clusters,
+        } = generated;
+        self.text.push('\n');
+        self.push_line(&format!("Envoy resources in fleet {fleet}"));
+        for (label, names) in [
+            ("listener", listeners),
+            ("routes", route_configurations),
+            ("host", virtual_hosts),
+            ("cluster", clusters),
+        ] {
+            for (index, name) in names.iter().enumerate() {
+                self.labelled(if index == 0 { label } else { "" }, name);
+            }
+        }
+    }
+
+    /// `    label      content`, wrapped.
+    fn labelled(&mut self, label: &str, content: &str) {
+        for (index, line) in wrap(content, self.columns()).iter().enumerate() {
+            self.push_line(&with_label(if index == 0 { label } else { "" }, line));
+        }
+    }
+
+    fn labelled_unless_empty(&mut self, label: &str, content: &str) {
+        if !content.is_empty() {
+            self.labelled(label, content);
+        }
+    }
+
+    /// A line without trailing space.
+    fn push_line(&mut self, line: &str) {
+        self.text.push_str(&escape::line(line.trim_end()));
+        self.text.push('\n');
+    }
 }
 
 #[cfg(test)]

@@ -1,7 +1,5 @@
 //! Findings as SARIF 2.1.0, which code scanning reads.
 
-use std::collections::BTreeMap;
-
 use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding, Suppression};
 use gateway_shared::reports::findings::{CATALOGUE, FindingType};
 use gateway_shared::reports::report::{Finding, Severity};
@@ -103,29 +101,10 @@ struct Region {
 
 /// The findings of `preview`, with their rules.
 pub fn sarif(preview: &Preview) -> Log {
-    let codes: BTreeMap<String, &FindingType> = CATALOGUE.iter().map(|it| (it.code(), it)).collect();
-    let mut rules: Vec<Rule> = Vec::new();
-    for PreviewFinding { finding, .. } in &preview.findings {
-        let Some(FindingType { title, cause, fix, .. }) = codes.get(&finding.code) else {
-            continue;
-        };
-        if rules.iter().all(|rule| rule.id != finding.code) {
-            let text = |text: &str| Text { text: text.to_owned() };
-            let short_description = text(title);
-            let full_description = text(cause);
-            let help = text(fix);
-            rules.push(Rule {
-                id: finding.code.clone(),
-                short_description,
-                full_description,
-                help,
-            });
-        }
-    }
     let driver = Driver {
         name: "kubectl-gateway",
         version: env!("CARGO_PKG_VERSION"),
-        rules,
+        rules: rules(&preview.findings),
     };
     let run = Run {
         tool: Tool { driver },
@@ -138,42 +117,46 @@ pub fn sarif(preview: &Preview) -> Log {
     }
 }
 
-fn result(judged: &PreviewFinding) -> SarifResult {
+/// One rule for each code among `findings`, in the order in which they first appear.
+fn rules(findings: &[PreviewFinding]) -> Vec<Rule> {
+    let mut rules: Vec<Rule> = Vec::new();
+    for PreviewFinding { finding, .. } in findings {
+        if rules.iter().any(|rule| rule.id == finding.code) {
+            continue;
+        }
+        if let Some(finding_type) = CATALOGUE.iter().find(|known| known.code() == finding.code) {
+            rules.push(rule(finding_type));
+        }
+    }
+    rules
+}
+
+fn rule(finding_type: &FindingType) -> Rule {
+    let text = |text: &str| Text { text: text.to_owned() };
+    Rule {
+        id: finding_type.code(),
+        short_description: text(finding_type.title),
+        full_description: text(finding_type.cause),
+        help: text(finding_type.fix),
+    }
+}
+
+fn result(found: &PreviewFinding) -> SarifResult {
     let PreviewFinding {
         state,
         suppressed,
         finding,
-    } = judged;
+    } = found;
     let Finding {
         code,
         severity,
         object,
-        path,
+        path: _,
         cause: _,
         evidence: _,
-        fix,
+        fix: _,
         docs: _,
     } = finding;
-    let cause = full_cause(finding);
-    let path = path.as_ref().map(|path| format!("{path}: ")).unwrap_or_default();
-    let fix = fix
-        .first()
-        .map(|fix| format!(". To fix it: {}", fix.text))
-        .unwrap_or_default();
-    let kind = suppressed.map(|by| match by {
-        Suppression::Flag => "external",
-        Suppression::Annotation => "inSource",
-    });
-    let place = object.origin.as_ref().and_then(|origin| origin.rsplit_once(':'));
-    let place = place.and_then(|(file, line)| {
-        let artifact_location = Artifact { uri: uri(file) };
-        Some(PhysicalLocation {
-            artifact_location,
-            region: Region {
-                start_line: line.parse().ok()?,
-            },
-        })
-    });
     SarifResult {
         rule_id: code.clone(),
         level: match severity {
@@ -181,22 +164,48 @@ fn result(judged: &PreviewFinding) -> SarifResult {
             Severity::Warning => "warning",
             Severity::Info => "note",
         },
-        message: Text {
-            text: format!("{object}: {path}{cause}{fix}"),
-        },
+        message: message(finding),
         baseline_state: match state {
             FindingState::New => "new",
             FindingState::Unchanged => "unchanged",
             FindingState::Fixed => "absent",
         },
         locations: [Location {
-            physical_location: place,
+            physical_location: object.origin.as_deref().and_then(physical_location),
             logical_locations: [LogicalLocation {
                 fully_qualified_name: object.to_string(),
             }],
         }],
-        suppressions: kind.into_iter().map(|kind| Suppressed { kind }).collect(),
+        suppressions: match suppressed {
+            Some(Suppression::Flag) => vec![Suppressed { kind: "external" }],
+            Some(Suppression::Annotation) => vec![Suppressed { kind: "inSource" }],
+            None => Vec::new(),
+        },
     }
+}
+
+/// The object, the field, the cause and the first fix.
+fn message(finding: &Finding) -> Text {
+    let mut text = format!("{}: ", finding.object);
+    if let Some(path) = &finding.path {
+        text.push_str(&format!("{path}: "));
+    }
+    text.push_str(&full_cause(finding));
+    if let Some(fix) = finding.fix.first() {
+        text.push_str(&format!(". To fix it: {}", fix.text));
+    }
+    Text { text }
+}
+
+/// The location of an `origin`, if that has the form `file:line`.
+fn physical_location(origin: &str) -> Option<PhysicalLocation> {
+    let (file, line) = origin.rsplit_once(':')?;
+    Some(PhysicalLocation {
+        artifact_location: Artifact { uri: uri(file) },
+        region: Region {
+            start_line: line.parse().ok()?,
+        },
+    })
 }
 
 /// A file name as a URI reference (RFC 3986), which is relative if the name is.

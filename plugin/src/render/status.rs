@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::reports::report::ReportedObject;
+use gateway_shared::reports::report::{LayerName, ReportedObject};
 use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 
 use super::style::{Mark, Style, Tone};
@@ -22,67 +22,74 @@ pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     if items.is_empty() {
         return String::new();
     }
-    rows(
-        header("STATE", wide),
-        items.iter().map(|row| cells(row, style, wide)),
-        style,
-        wide,
-    ) + &summary_line(items, style)
+    let lines = items.iter().map(|row| cells(row, style, wide));
+    rows(header("STATE", wide), lines, style, wide) + &summary_line(items, style)
 }
 
 /// The table header, and the rows of `list` that are already final.
 pub fn early_rows(list: &StatusList, style: &Style, wide: bool) -> String {
-    lines(
-        &list.items.iter().filter(|row| row.is_final()).collect::<Vec<_>>(),
-        list,
-        style,
-        wide,
-    )
-    .concat()
+    let final_rows: Vec<&StatusRow> = list.items.iter().filter(|row| row.is_final()).collect();
+    header_and_rows(&final_rows, list, style, wide).concat()
 }
 
 /// The rows that weren't `shown` yet, and the summary line.
 pub fn remaining_rows(shown: &[StatusRow], list: &StatusList, style: &Style, wide: bool) -> String {
-    lines(&changed_rows(shown, list), list, style, wide)
-        .into_iter()
-        .skip(1)
-        .chain([summary_line(&list.items, style)])
-        .collect()
+    let lines = header_and_rows(&changed_rows(shown, list), list, style, wide);
+    let without_header: String = lines.into_iter().skip(1).collect();
+    without_header + &summary_line(&list.items, style)
 }
 
-/// The rows of `list` that differ from those `shown`. The `why` text is ignored, because it contains ages.
+/// The rows of `list` that differ from those `shown`.
 pub fn changed_rows<'l>(shown: &[StatusRow], list: &'l StatusList) -> Vec<&'l StatusRow> {
-    let gist = |StatusRow {
-                    object,
-                    parent,
-                    state,
-                    layer,
-                    why: _,
-                    code,
-                }: &StatusRow| {
-        (
-            object.to_string(),
-            object.generation,
-            parent.clone(),
-            *state,
-            *layer,
-            code.clone(),
-        )
-    };
-    let shown: BTreeSet<_> = shown.iter().map(gist).collect();
-    list.items.iter().filter(|row| !shown.contains(&gist(row))).collect()
+    let shown: BTreeSet<ComparedRow> = shown.iter().map(ComparedRow::new).collect();
+    let rows = list.items.iter();
+    rows.filter(|row| !shown.contains(&ComparedRow::new(row))).collect()
 }
 
-/// The header and `some` rows, in columns wide enough for all of `list` in any state.
-fn lines(some: &[&StatusRow], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
-    let others = list.items.iter().filter(|_| some.len() < list.items.len());
-    let all = some.iter().copied().chain(others).map(|row| cells(row, style, wide));
-    let table = rows(header("STATE       ", wide), all, style, wide);
-    table
-        .split_inclusive('\n')
-        .take(1 + some.len())
-        .map(str::to_owned)
-        .collect()
+/// A row without its `why` text, which contains ages and so changes by itself.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ComparedRow {
+    object: String,
+    generation: Option<i64>,
+    parent: String,
+    state: ObjectState,
+    layer: Option<LayerName>,
+    code: Option<String>,
+}
+
+impl ComparedRow {
+    fn new(row: &StatusRow) -> Self {
+        let StatusRow {
+            object,
+            parent,
+            state,
+            layer,
+            why: _,
+            code,
+        } = row;
+        Self {
+            object: object.to_string(),
+            generation: object.generation,
+            parent: parent.clone(),
+            state: *state,
+            layer: *layer,
+            code: code.clone(),
+        }
+    }
+}
+
+/// The lines of the header and the `selected` rows, in columns wide enough for all of `list` in any state.
+fn header_and_rows(selected: &[&StatusRow], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
+    // The other rows are laid out too, so that they set the widths, and are then cut off.
+    let mut laid_out = selected.to_vec();
+    if selected.len() < list.items.len() {
+        laid_out.extend(&list.items);
+    }
+    let lines = laid_out.iter().map(|row| cells(row, style, wide));
+    let table = rows(header("STATE       ", wide), lines, style, wide);
+
+    let lines = table.split_inclusive('\n');
+    lines.take(1 + selected.len()).map(str::to_owned).collect()
 }
 
 fn header(state: &str, wide: bool) -> Vec<&str> {
@@ -156,20 +163,19 @@ fn summary_line(items: &[StatusRow], style: &Style) -> String {
         (ObjectState::Unused, "unused"),
         (ObjectState::Foreign, "of other controllers"),
     ];
-    let parts: Vec<String> = words
-        .into_iter()
-        .map(|(state, word)| (worst.values().filter(|other| **other == state).count(), word))
-        .filter(|(number, _)| *number > 0)
-        .map(|(number, word)| format!("{number} {word}"))
-        .collect();
+    let mut parts = Vec::new();
+    for (state, word) in words {
+        let count = worst.values().filter(|other| **other == state).count();
+        if count > 0 {
+            parts.push(format!("{count} {word}"));
+        }
+    }
     let objects = object_count(worst.len());
     style.paint(Tone::Strong, &format!("{objects}: {}", parts.join(", "))) + "\n"
 }
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::LayerName;
-
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;
 
@@ -264,9 +270,9 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     #[test]
     fn early_and_remaining_rows_together_equal_the_full_table() {
         let mut early = list();
-        early.items[1..]
-            .iter_mut()
-            .for_each(|row| row.state = ObjectState::Unknown);
+        for row in &mut early.items[1..] {
+            row.state = ObjectState::Unknown;
+        }
         let first = early_rows(&early, &STYLE, false);
         let rest = remaining_rows(&early.items[..1], &list(), &STYLE, false);
         assert_eq!(first.lines().count(), 2, "{first}");

@@ -22,14 +22,19 @@ pub struct Environment {
 impl Environment {
     /// The environment of this process.
     pub fn of_process(terminal: bool) -> Self {
+        // A variable that isn't Unicode has no value that affects the style.
         let variables = std::env::vars_os()
             .filter_map(|(name, value)| Some((name.into_string().ok()?, value.into_string().ok()?)))
             .collect();
-        let columns = terminal_size::terminal_size().map(|(width, _)| usize::from(width.0));
+        let columns = if terminal {
+            terminal_size::terminal_size().map(|(width, _)| usize::from(width.0))
+        } else {
+            None
+        };
         Self {
             variables,
             terminal,
-            columns: columns.filter(|_| terminal),
+            columns,
         }
     }
 
@@ -43,13 +48,10 @@ impl Environment {
 
     /// Whether the locale's characters are UTF-8, by the first of the variables that is set (POSIX order).
     fn is_utf8(&self) -> bool {
-        ["LC_ALL", "LC_CTYPE", "LANG"]
-            .into_iter()
-            .find_map(|name| self.get(name))
-            .is_some_and(|locale| {
-                let locale = locale.to_ascii_lowercase();
-                locale.contains("utf-8") || locale.contains("utf8")
-            })
+        let names = ["LC_ALL", "LC_CTYPE", "LANG"];
+        let locale = names.into_iter().find_map(|name| self.get(name)).unwrap_or_default();
+        let locale = locale.to_ascii_lowercase();
+        locale.contains("utf-8") || locale.contains("utf8")
     }
 }
 

@@ -10,32 +10,16 @@ use super::style::{Mark, Style, Tone};
 pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>, style: &Style, wide: bool) -> String {
     let mut table = Table::new();
     table.load_preset(presets::NOTHING);
-    let last = header.len().saturating_sub(1);
+    let last_column = header.len().saturating_sub(1);
     table.set_header(header);
     for cells in rows {
         let mut line = Row::from(cells.into_iter().map(escaped));
         line.max_height(1);
         table.add_row(line);
     }
-    for (index, column) in table.column_iter_mut().enumerate() {
-        column
-            .set_padding((0, if index == last { 0 } else { 2 }))
-            .set_cell_alignment(CellAlignment::Left);
-        if index != last {
-            column.set_constraint(ColumnConstraint::ContentWidth);
-        }
-    }
-    match style.table_width.and_then(|width| u16::try_from(width).ok()) {
-        Some(width) if !wide => {
-            table
-                .set_content_arrangement(ContentArrangement::Dynamic)
-                .set_width(width);
-            table.set_truncation_indicator(if style.unicode { "…" } else { "..." });
-        }
-        _ => {
-            table.set_content_arrangement(ContentArrangement::Disabled);
-        }
-    }
+
+    lay_out_columns(&mut table, last_column);
+    limit_width(&mut table, style, wide);
     if style.color {
         table.enforce_styling();
     } else {
@@ -45,6 +29,33 @@ pub(super) fn table(header: Vec<&str>, rows: impl IntoIterator<Item = Vec<Cell>>
         .lines()
         .map(|line| with_own_colors(line.trim_end()) + "\n")
         .collect()
+}
+
+/// Puts two spaces between the columns, and lets only the last one shrink.
+fn lay_out_columns(table: &mut Table, last: usize) {
+    for (index, column) in table.column_iter_mut().enumerate() {
+        column.set_cell_alignment(CellAlignment::Left);
+        if index == last {
+            column.set_padding((0, 0));
+        } else {
+            column.set_padding((0, 2));
+            column.set_constraint(ColumnConstraint::ContentWidth);
+        }
+    }
+}
+
+/// Truncates the lines at the terminal's width, unless the output is `wide`.
+fn limit_width(table: &mut Table, style: &Style, wide: bool) {
+    if !wide
+        && let Some(width) = style.table_width
+        && let Ok(width) = u16::try_from(width)
+    {
+        table.set_content_arrangement(ContentArrangement::Dynamic);
+        table.set_width(width);
+        table.set_truncation_indicator(if style.unicode { "…" } else { "..." });
+    } else {
+        table.set_content_arrangement(ContentArrangement::Disabled);
+    }
 }
 
 /// `cell` on one line, so that the width of its escapes counts.

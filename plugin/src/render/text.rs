@@ -30,11 +30,12 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
     let mut lines = Vec::new();
     let mut line = String::new();
     let mut rest = text.trim_start_matches(' ');
-    while let Some((word, after)) = rest
-        .split_at_checked(unbroken_length(rest))
-        .filter(|_| !rest.is_empty())
+    while !rest.is_empty()
+        && let Some((word, after)) = rest.split_at_checked(unbroken_length(rest))
     {
-        if !line.is_empty() && width(&line) + 1 + width(word) > columns && !escape::is_ci_command(word) {
+        let is_full = !line.is_empty() && width(&line) + 1 + width(word) > columns;
+        // A word such as `::error::` must not start a line, where a CI system would act on it.
+        if is_full && !escape::is_ci_command(word) {
             lines.push(std::mem::take(&mut line));
         }
         if !line.is_empty() {
@@ -49,18 +50,21 @@ pub fn wrap(text: &str, columns: usize) -> Vec<String> {
 
 /// The length in bytes of the word or the command that `text` starts with.
 fn unbroken_length(text: &str) -> usize {
-    let word = |text: &str| text.find(' ').unwrap_or(text.len());
+    let word_length = |text: &str| text.find(' ').unwrap_or(text.len());
     let start = text.trim_start_matches(['`', '(']);
     if !COMMANDS.iter().any(|command| start.starts_with(command)) {
-        return word(text);
+        return word_length(text);
     }
+
     // A command ends at its closing backtick. Without one, or with quotes that may contain one, it takes the rest.
-    match start.split_once('`').filter(|_| text.starts_with('`')) {
-        Some((command, after)) if !command.contains(['\'', '"']) && !after.starts_with(char::is_alphabetic) => {
-            text.len() - after.len() + word(after)
-        }
-        _ => text.len(),
+    if text.starts_with('`')
+        && let Some((command, after)) = start.split_once('`')
+        && !command.contains(['\'', '"'])
+        && !after.starts_with(char::is_alphabetic)
+    {
+        return text.len() - after.len() + word_length(after);
     }
+    text.len()
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! Renders the trace of one request: one line per stage, and the final response.
 
-use gateway_shared::reports::report::{ReportedObject, Severity, Verdict};
+use gateway_shared::reports::report::{Finding, Severity, Verdict};
 use gateway_shared::trace::report::{
     FilterStep, Flag, LiveResult, LoggedRequest, Rating, Response, RouteCandidate, ServedChain, Trace, TracedBackend,
 };
@@ -14,166 +14,201 @@ const TEXT: usize = 11;
 /// How many non-matching routes are shown when no route matches.
 const NEAREST: usize = 5;
 
-/// The trace as text, with `all` routes that were considered.
-pub fn trace(trace: &Trace, style: &Style, all: bool) -> String {
+/// The trace as text. With `shows_all_routes`, it has every route that was considered.
+pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
     let Trace {
         api_version: _,
         kind: _,
         request,
         fleet: _,
-        addresses,
-        gateway,
-        listener,
+        addresses: _,
+        gateway: _,
+        listener: _,
         requires,
         host,
         routes,
-        considered,
+        considered: _,
         client,
         filters,
         changes,
         backends,
         sent: _,
-        answer,
-        cause,
-        fix,
+        answer: _,
+        cause: _,
+        fix: _,
         findings: _,
         listener_findings: _,
-        unknown,
+        unknown: _,
         live,
         unsent,
-        redacted,
+        redacted: _,
         source: _,
     } = trace;
-    let from = request.from.map(|from| format!(" from {from}")).unwrap_or_default();
-    let mut text = style.paint(Tone::Strong, &format!("{request}{from}")) + "\n\n";
-    let mut write_line = |label: &str, content: &str| line(&mut text, label, content, style);
-    let at = gateway.as_ref().map_or_else(
-        || {
-            if host.is_some() || !considered.is_empty() {
-                "a Gateway you may not read"
-            } else {
-                "no Gateway"
-            }
-            .to_owned()
-        },
-        |gateway| {
-            let listener = if listener.is_empty() {
-                String::new()
-            } else {
-                format!(", listener {listener}")
-            };
-            format!("{gateway}{listener}")
-        },
-    );
-    let address = match addresses.as_slice() {
-        [] => format!("port {}", request.port),
-        [address, ..] if address.contains(':') => format!("[{address}]:{}", request.port),
-        [address, ..] => format!("{address}:{}", request.port),
+    let title = match request.from {
+        Some(from) => format!("{request} from {from}"),
+        None => request.to_string(),
     };
-    write_line("address", &format!("{address} → {at}"));
-    for (index, requirement) in requires.iter().enumerate() {
-        write_line(if index == 0 { "requires" } else { "" }, &requirement.text);
-    }
+    let mut page = Page {
+        text: style.paint(Tone::Strong, &title) + "\n\n",
+        style,
+    };
+
+    page.line("address", &format!("{} → {}", address(trace), entry_point(trace)));
+    page.lines("requires", requires.iter().map(|requirement| &requirement.text));
     if let Some(host) = host {
-        let routes = if *routes == 1 {
-            "1 route".to_owned()
-        } else {
-            format!("{routes} routes")
+        let noun = if *routes == 1 { "route" } else { "routes" };
+        page.line("host", &format!("{host}, with {routes} {noun}"));
+    }
+    let shown_routes = shown_routes(trace, shows_all_routes);
+    page.lines("route", shown_routes.iter().map(|route| route_line(route, style)));
+    page.lines("client", client);
+    page.lines("filters", filter_lines(filters, style));
+    page.lines("changes", changes);
+    page.lines("backend", backend_lines(backends, style));
+
+    page.answer(trace);
+    for finding in trace.other_findings() {
+        page.finding(finding);
+    }
+
+    for result in live {
+        page.lines("live", live_result_lines(result, trace, style));
+        page.lines("differs", &result.differences);
+    }
+    if let Some(why) = unsent {
+        let sign = style.painted_sign(Mark::Unknown);
+        page.line("live", &format!("{sign} not sent: {why}"));
+    }
+    page.text
+}
+
+/// Text with a column of labels.
+struct Page<'s> {
+    text: String,
+    style: &'s Style,
+}
+
+impl Page<'_> {
+    /// `label      content`, wrapped.
+    fn line(&mut self, label: &str, content: &str) {
+        let mut label = label;
+        for part in wrap(content, self.style.width.saturating_sub(TEXT)) {
+            self.text.push_str(format!("{label:<TEXT$}{part}").trim_end());
+            self.text.push('\n');
+            label = "";
+        }
+    }
+
+    /// A line for each of `contents`. Only the first has the label.
+    fn lines(&mut self, label: &str, contents: impl IntoIterator<Item = impl AsRef<str>>) {
+        let mut label = label;
+        for content in contents {
+            self.line(label, content.as_ref());
+            label = "";
+        }
+    }
+
+    /// The expected response, with its reservations, its cause and its fixes.
+    fn answer(&mut self, trace: &Trace) {
+        let sign = sign(trace.rating(), self.style);
+        self.line("answer", &format!("{sign} {}", trace.conditional_answer()));
+        if let Some(why) = &trace.unknown {
+            self.line("", &format!("not confirmed, because {why}"));
+        }
+        self.lines("", &trace.redacted);
+
+        if let Some(cause) = &trace.cause
+            && *cause != trace.answer.text
+        {
+            self.line("cause", cause);
+        }
+        for (index, fix) in trace.fix.iter().enumerate() {
+            self.line(if index == 0 { "fix" } else { "or" }, &fix.text);
+        }
+    }
+
+    /// A finding, and its first fix.
+    fn finding(&mut self, finding: &Finding) {
+        let (label, mark) = match finding.severity {
+            Severity::Error => ("error", Mark::No),
+            Severity::Warning | Severity::Info => ("warning", Mark::Warning),
         };
-        write_line("host", &format!("{host}, with {routes}"));
+        let sign = self.style.painted_sign(mark);
+        self.line(label, &format!("{sign} {} ({})", finding.cause, finding.code));
+        if let Some(fix) = finding.fix.first() {
+            self.line("", &format!("fix: {}", fix.text));
+        }
     }
-    let shown: Vec<&RouteCandidate> = match trace.winner() {
-        _ if all => considered.iter().collect(),
-        Some(_) => considered
-            .iter()
+}
+
+/// The address and port that the request goes to.
+fn address(trace: &Trace) -> String {
+    let port = trace.request.port;
+    match trace.addresses.first() {
+        None => format!("port {port}"),
+        Some(address) if address.contains(':') => format!("[{address}]:{port}"),
+        Some(address) => format!("{address}:{port}"),
+    }
+}
+
+/// The Gateway and listener that accept the request.
+fn entry_point(trace: &Trace) -> String {
+    let is_accepted = trace.host.is_some() || !trace.considered.is_empty();
+    match &trace.gateway {
+        Some(gateway) if trace.listener.is_empty() => gateway.to_string(),
+        Some(gateway) => format!("{gateway}, listener {}", trace.listener),
+        None if is_accepted => "a Gateway you may not read".to_owned(),
+        None => "no Gateway".to_owned(),
+    }
+}
+
+/// The routes that match or may match; the nearest ones if none is taken.
+fn shown_routes(trace: &Trace, shows_all: bool) -> Vec<&RouteCandidate> {
+    let routes = trace.considered.iter();
+    if shows_all {
+        routes.collect()
+    } else if trace.winner().is_some() {
+        routes
             .filter(|route| route.taken || route.fits || route.unsure)
-            .collect(),
-        None => considered.iter().take(NEAREST).collect(),
-    };
-    for (index, route) in shown.iter().enumerate() {
-        write_line(if index == 0 { "route" } else { "" }, &route_line(route, style));
+            .collect()
+    } else {
+        routes.take(NEAREST).collect()
     }
-    if let Some(client) = client {
-        write_line("client", client);
-    }
-    for (
-        index,
-        FilterStep {
+}
+
+/// What each filter does, followed by its details.
+fn filter_lines(filters: &[FilterStep], style: &Style) -> Vec<String> {
+    let mut lines = Vec::new();
+    for step in filters {
+        let FilterStep {
             filter: _,
             does,
             unsure,
             policy,
             details,
-        },
-    ) in filters.iter().enumerate()
-    {
-        let sign = if *unsure {
-            style.painted_sign(Mark::Unknown) + " "
+        } = step;
+        let mut line = if *unsure {
+            format!("{} {does}", style.painted_sign(Mark::Unknown))
         } else {
-            String::new()
+            does.clone()
         };
-        let policy = policy.as_ref().map(|policy| format!(" ({policy})")).unwrap_or_default();
-        write_line(
-            if index == 0 { "filters" } else { "" },
-            &format!("{sign}{does}{policy}"),
-        );
-        details.iter().for_each(|detail| write_line("", detail));
-    }
-    for (index, change) in changes.iter().enumerate() {
-        write_line(if index == 0 { "changes" } else { "" }, change);
-    }
-    for (index, backend) in backends.iter().enumerate() {
-        write_line(
-            if index == 0 { "backend" } else { "" },
-            &backend_line(backend, backends.len(), style),
-        );
-        backend.notes.iter().for_each(|note| write_line("", note));
-    }
-    write_line(
-        "answer",
-        &format!("{} {}", sign(trace.rating(), style), trace.conditional_answer()),
-    );
-    unknown
-        .iter()
-        .for_each(|why| write_line("", &format!("not confirmed, because {why}")));
-    redacted.iter().for_each(|note| write_line("", note));
-    if let Some(cause) = cause.as_ref().filter(|cause| **cause != answer.text) {
-        write_line("cause", cause);
-    }
-    for (index, fix) in fix.iter().enumerate() {
-        write_line(if index == 0 { "fix" } else { "or" }, &fix.text);
-    }
-    for finding in trace.other_findings() {
-        let (label, mark) = if finding.severity == Severity::Error {
-            ("error", Mark::No)
-        } else {
-            ("warning", Mark::Warning)
-        };
-        write_line(
-            label,
-            &format!("{} {} ({})", style.painted_sign(mark), finding.cause, finding.code),
-        );
-        finding
-            .fix
-            .iter()
-            .take(1)
-            .for_each(|fix| write_line("", &format!("fix: {}", fix.text)));
-    }
-    for observed in live {
-        for (index, part) in live_result_lines(observed, trace, style).iter().enumerate() {
-            write_line(if index == 0 { "live" } else { "" }, part);
+        if let Some(policy) = policy {
+            line.push_str(&format!(" ({policy})"));
         }
-        for (index, difference) in observed.differences.iter().enumerate() {
-            write_line(if index == 0 { "differs" } else { "" }, difference);
-        }
+        lines.push(line);
+        lines.extend_from_slice(details);
     }
-    if let Some(why) = unsent {
-        write_line(
-            "live",
-            &format!("{} not sent: {why}", style.painted_sign(Mark::Unknown)),
-        );
+    lines
+}
+
+/// Each backend, followed by its notes.
+fn backend_lines(backends: &[TracedBackend], style: &Style) -> Vec<String> {
+    let mut lines = Vec::new();
+    for backend in backends {
+        lines.push(backend_line(backend, backends.len() > 1, style));
+        lines.extend_from_slice(&backend.notes);
     }
-    text
+    lines
 }
 
 fn sign(rating: Rating, style: &Style) -> String {
@@ -187,7 +222,7 @@ fn sign(rating: Rating, style: &Style) -> String {
 }
 
 /// `✓ 200 after 12 ms from envoy-infra-edge-5d9c7-x2k`, and below it what the proxy logged for the request.
-fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec<String> {
+fn live_result_lines(result: &LiveResult, trace: &Trace, style: &Style) -> Vec<String> {
     let LiveResult {
         proxy,
         response,
@@ -199,71 +234,95 @@ fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec
         log,
         unlogged,
         differences: _,
-    } = observed;
+    } = result;
     // A redirect that matches the prediction may be part of a loop.
-    let loops = trace.answer.location.is_some() && !trace.succeeds();
-    let sign = sign(
-        if loops {
-            Rating::Failure
-        } else {
-            observed.rating(&trace.request)
-        },
-        style,
-    );
+    let is_redirect_loop = trace.answer.location.is_some() && !trace.succeeds();
+    let rating = if is_redirect_loop {
+        Rating::Failure
+    } else {
+        result.rating(&trace.request)
+    };
+    let sign = sign(rating, style);
+
     let mut lines = Vec::new();
     if let Some(response) = response {
-        let Response {
-            status,
-            milliseconds,
-            location,
-            grpc_status,
-            certificate,
-            unfinished,
-        } = response;
-        let grpc = grpc_status
-            .zip(response.grpc_name())
-            .map(|(code, name)| format!(", grpc-status {code} ({name}),"));
-        let more = if *unfinished { ", still streaming" } else { "" };
-        let location = location
-            .as_ref()
-            .map(|location| format!(", redirects to {location}"))
-            .unwrap_or_default();
-        lines.push(format!(
-            "{sign} {status}{} after {milliseconds} ms from {proxy}{more}{location}",
-            grpc.unwrap_or_default()
-        ));
-        let unverified = certificate.as_ref().filter(|_| chain.is_none());
-        lines.extend(unverified.map(|shown| format!("certificate (not verified): {shown}")));
+        lines.push(format!("{sign} {}", response_line(response, proxy)));
+        if let Some(certificate) = &response.certificate
+            && chain.is_none()
+        {
+            lines.push(format!("certificate (not verified): {certificate}"));
+        }
     }
-    lines.extend(
-        connection
-            .iter()
-            .chain(inconclusive)
-            .map(|what| format!("{sign} through {proxy}: {what}")),
-    );
-    lines.extend(
-        failure
-            .as_ref()
-            .map(|why| format!("{sign} no response from {proxy}: {why}")),
-    );
-    lines.extend(problem.clone().filter(|_| *problem != trace.cause));
-    if let Some(ServedChain {
+    for outcome in connection.iter().chain(inconclusive) {
+        lines.push(format!("{sign} through {proxy}: {outcome}"));
+    }
+    if let Some(why) = failure {
+        lines.push(format!("{sign} no response from {proxy}: {why}"));
+    }
+    if *problem != trace.cause {
+        lines.extend(problem.clone());
+    }
+
+    if let Some(chain) = chain {
+        lines.extend(chain_lines(chain, style));
+    }
+    if let Some(log) = log {
+        lines.extend(log_lines(log));
+    }
+    if let Some(why) = unlogged {
+        let unknown = style.painted_sign(Mark::Unknown);
+        lines.push(format!("{unknown} no access log entry: {why}"));
+    }
+    lines
+}
+
+/// `200 after 12 ms from envoy-infra-edge-5d9c7-x2k`.
+fn response_line(response: &Response, proxy: &str) -> String {
+    let Response {
+        status,
+        milliseconds,
+        location,
+        grpc_status,
+        certificate: _,
+        unfinished,
+    } = response;
+    let mut line = status.to_string();
+    if let Some(code) = grpc_status
+        && let Some(name) = response.grpc_name()
+    {
+        line.push_str(&format!(", grpc-status {code} ({name}),"));
+    }
+    line.push_str(&format!(" after {milliseconds} ms from {proxy}"));
+    if *unfinished {
+        line.push_str(", still streaming");
+    }
+    if let Some(location) = location {
+        line.push_str(&format!(", redirects to {location}"));
+    }
+    line
+}
+
+/// The certificate that the proxy served, and the result of verifying it.
+fn chain_lines(chain: &ServedChain, style: &Style) -> [String; 2] {
+    let ServedChain {
         certificate,
         verdict,
         reason,
-    }) = chain
-    {
-        let (mark, word) = match verdict {
-            Verdict::Yes => (Mark::Yes, "verified"),
-            Verdict::No => (Mark::No, "invalid"),
-            Verdict::Unknown | Verdict::NotReached => (Mark::Unknown, "not verified"),
-        };
-        lines.extend([
-            format!("certificate {certificate}"),
-            format!("{} {word}: {reason}", style.painted_sign(mark)),
-        ]);
-    }
-    if let Some(LoggedRequest {
+    } = chain;
+    let (mark, word) = match verdict {
+        Verdict::Yes => (Mark::Yes, "verified"),
+        Verdict::No => (Mark::No, "invalid"),
+        Verdict::Unknown | Verdict::NotReached => (Mark::Unknown, "not verified"),
+    };
+    [
+        format!("certificate {certificate}"),
+        format!("{} {word}: {reason}", style.painted_sign(mark)),
+    ]
+}
+
+/// `HTTPRoute shop/cart, rule 0 → 10.1.0.4:8080, which took 9 ms`, and the response flags.
+fn log_lines(log: &LoggedRequest) -> Vec<String> {
+    let LoggedRequest {
         object,
         rule,
         cluster,
@@ -272,36 +331,32 @@ fn live_result_lines(observed: &LiveResult, trace: &Trace, style: &Style) -> Vec
         backend_milliseconds,
         details,
         flags,
-    }) = log
-    {
-        let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
-        let took = object
-            .as_ref()
-            .map_or_else(|| "no Route".to_owned(), |object| format!("{object}{rule}"));
-        let to = endpoint
-            .as_ref()
-            .or(cluster.as_ref())
-            .map(|to| format!(" → {to}"))
-            .unwrap_or_default();
-        let time = backend_milliseconds
-            .map(|it| format!(", which took {it} ms"))
-            .unwrap_or_default();
-        lines.push(format!("{took}{to}{time}"));
-        lines.extend(flags.iter().map(|Flag { flag, meaning, object }| {
-            let object = object.as_ref().map(|object| format!(" ({object})")).unwrap_or_default();
-            format!("{flag}: {meaning}{object}")
-        }));
-        if flags.is_empty() {
-            let own = details.as_ref().filter(|details| *details != "via_upstream");
-            lines.extend(own.map(|details| format!("local reply from Envoy: {details}")));
-        }
+    } = log;
+    let mut route = match (object, rule) {
+        (Some(object), Some(rule)) => format!("{object}, rule {rule}"),
+        (Some(object), None) => object.to_string(),
+        (None, _) => "no Route".to_owned(),
+    };
+    if let Some(destination) = endpoint.as_ref().or(cluster.as_ref()) {
+        route.push_str(&format!(" → {destination}"));
     }
-    let unknown = style.painted_sign(Mark::Unknown);
-    lines.extend(
-        unlogged
-            .as_ref()
-            .map(|why| format!("{unknown} no access log entry: {why}")),
-    );
+    if let Some(milliseconds) = backend_milliseconds {
+        route.push_str(&format!(", which took {milliseconds} ms"));
+    }
+
+    let mut lines = vec![route];
+    for Flag { flag, meaning, object } in flags {
+        lines.push(match object {
+            Some(object) => format!("{flag}: {meaning} ({object})"),
+            None => format!("{flag}: {meaning}"),
+        });
+    }
+    if flags.is_empty()
+        && let Some(details) = details
+        && details != "via_upstream"
+    {
+        lines.push(format!("local reply from Envoy: {details}"));
+    }
     lines
 }
 
@@ -321,21 +376,23 @@ fn route_line(route: &RouteCandidate, style: &Style) -> String {
         (false, true) => Mark::Unknown,
         (false, false) => Mark::NotReached,
     });
-    let object = object
-        .as_ref()
-        .map_or_else(|| "a Route you may not read".to_owned(), ReportedObject::to_string);
-    let rule = rule.map(|rule| format!(", rule {rule}")).unwrap_or_default();
-    let why = if why.is_empty() {
-        String::new()
-    } else {
-        format!(" ({why})")
+
+    let mut line = match object {
+        Some(object) => format!("{sign} {object}"),
+        None => format!("{sign} a Route you may not read"),
     };
-    format!("{sign} {object}{rule}: {matches}{why}")
+    if let Some(rule) = rule {
+        line.push_str(&format!(", rule {rule}"));
+    }
+    line.push_str(&format!(": {matches}"));
+    if !why.is_empty() {
+        line.push_str(&format!(" ({why})"));
+    }
+    line
 }
 
 /// `✓ Service shop/cart:80 → 10.1.0.4:8080`.
-fn backend_line(backend: &TracedBackend, of: usize, style: &Style) -> String {
-    const NAMED: usize = 3;
+fn backend_line(backend: &TracedBackend, shows_share: bool, style: &Style) -> String {
     let TracedBackend {
         name,
         cluster: _,
@@ -350,48 +407,42 @@ fn backend_line(backend: &TracedBackend, of: usize, style: &Style) -> String {
         None if notes.is_empty() => Mark::Yes,
         None => Mark::Warning,
     });
-    let share = if of > 1 {
-        format!("{percent} % to ")
+
+    let mut line = if shows_share {
+        format!("{sign} {percent} % to {name}")
     } else {
-        String::new()
+        format!("{sign} {name}")
     };
-    let mut named: Vec<String> = endpoints.iter().take(NAMED).cloned().collect();
-    if endpoints.len() > NAMED {
-        named.push(format!("{} more", endpoints.len() - NAMED));
+    if !endpoints.is_empty() {
+        line.push_str(&format!(" → {}", first_endpoints(endpoints)));
     }
-    let endpoints = if named.is_empty() {
-        String::new()
-    } else {
-        format!(" → {}", named.join(", "))
-    };
-    let trouble = trouble
-        .as_ref()
-        .map(|trouble| format!(": {trouble}"))
-        .unwrap_or_default();
-    format!("{sign} {share}{name}{endpoints}{trouble}")
+    if let Some(trouble) = trouble {
+        line.push_str(&format!(": {trouble}"));
+    }
+    line
 }
 
-/// One case of a file: `✓ GET http://shop.example.com/cart  HTTPRoute shop/checkout`, and what is wrong below it.
-pub fn case(title: &str, trace: &Trace, wrong: &[String], style: &Style) -> String {
-    let mark = if wrong.is_empty() { Mark::Yes } else { Mark::No };
-    let taken = trace
-        .winner()
-        .and_then(|route| route.object.as_ref())
-        .map(|route| format!("  {route}"));
-    let mut text = format_line!("{} {title}{}", style.painted_sign(mark), taken.unwrap_or_default());
-    for wrong in wrong {
-        text.push_str(&format_line!("    {wrong}"));
+/// The first few of `endpoints`, and how many more there are.
+fn first_endpoints(endpoints: &[String]) -> String {
+    const SHOWN: usize = 3;
+    let mut shown: Vec<String> = endpoints.iter().take(SHOWN).cloned().collect();
+    if endpoints.len() > SHOWN {
+        shown.push(format!("{} more", endpoints.len() - SHOWN));
+    }
+    shown.join(", ")
+}
+
+/// One case of a file: `✓ GET http://shop.example.com/cart  HTTPRoute shop/checkout`, and its `failures` below it.
+pub fn case(title: &str, trace: &Trace, failures: &[String], style: &Style) -> String {
+    let sign = style.painted_sign(if failures.is_empty() { Mark::Yes } else { Mark::No });
+    let mut text = match trace.winner().and_then(|route| route.object.as_ref()) {
+        Some(route) => format_line!("{sign} {title}  {route}"),
+        None => format_line!("{sign} {title}"),
+    };
+    for failure in failures {
+        text.push_str(&format_line!("    {failure}"));
     }
     text
-}
-
-/// `label      text`, wrapped.
-fn line(text: &mut String, label: &str, content: &str, style: &Style) {
-    for (index, part) in wrap(content, style.width.saturating_sub(TEXT)).iter().enumerate() {
-        let label = if index == 0 { label } else { "" };
-        text.push_str(format!("{label:<TEXT$}{part}").trim_end());
-        text.push('\n');
-    }
 }
 
 #[cfg(test)]

@@ -8,6 +8,7 @@ use serde::{Serialize, Serializer};
 use serde_json::Value;
 
 use super::escape::is_safe;
+use crate::exit::{Exit, Failure};
 
 /// Words that are booleans in YAML 1.1, in any letter case. A YAML 1.2 serializer doesn't quote them.
 const YAML_1_1_BOOLEANS: [&str; 6] = ["y", "n", "yes", "no", "on", "off"];
@@ -32,16 +33,21 @@ pub fn from_json(value: &Value) -> Result<String, String> {
     unmarked(&serde_yaml::to_string(&ValueWithQuoteMarks(value)).map_err(|error| error.to_string())?)
 }
 
+/// The failure for output that can't be encoded as YAML or JSON.
+pub(super) fn encoding_error(error: impl std::fmt::Display) -> Failure {
+    Failure::new(Exit::Undetermined, format!("can't encode the output: {error}"))
+}
+
 /// Whole lines of YAML, with each marked string in its final form.
 pub(super) fn unmarked(text: &str) -> Result<String, String> {
     let mut whole = String::with_capacity(text.len());
     for (index, part) in text.split(MARK).enumerate() {
+        // The marks come in pairs, so every second part is a marked string.
         if index % 2 == 0 {
             whole.push_str(part);
         } else {
-            whole.push_str(&String::from_utf8_lossy(
-                &BASE64_STANDARD.decode(part).map_err(|error| error.to_string())?,
-            ));
+            let quoted = BASE64_STANDARD.decode(part).map_err(|error| error.to_string())?;
+            whole.push_str(&String::from_utf8_lossy(&quoted));
         }
     }
     Ok(whole)
@@ -65,9 +71,10 @@ impl Serialize for ValueWithQuoteMarks<'_> {
     }
 }
 
+/// `text` for the serializer: quoted and marked if it needs quotes that the serializer wouldn't add.
 pub(super) fn mark(text: &str) -> Cow<'_, str> {
-    let is_truth = text.len() <= 3 && YAML_1_1_BOOLEANS.iter().any(|word| text.eq_ignore_ascii_case(word));
-    let quoted = if is_truth {
+    let is_boolean = text.len() <= 3 && YAML_1_1_BOOLEANS.iter().any(|word| text.eq_ignore_ascii_case(word));
+    let quoted = if is_boolean {
         format!("'{text}'")
     } else if text.contains(MARK) || !text.split('\n').all(is_safe) {
         // A JSON string is a YAML string.

@@ -2,10 +2,10 @@
 
 use gateway_shared::convert::manifests::objects::Manifest;
 
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 use crate::render::escape::line;
 use crate::render::text::wrap;
-use crate::render::yaml::from_json;
+use crate::render::yaml::{encoding_error, from_json};
 
 const COMMENT_WIDTH: usize = 100;
 
@@ -14,14 +14,15 @@ const COMMENT_WIDTH: usize = 100;
 /// # Errors
 /// When an object can't be encoded.
 pub fn manifests(manifests: &[Manifest]) -> Result<String, Failure> {
-    let document = |Manifest { comments, object, .. }: &Manifest| {
-        let lines = comments.iter().flat_map(|comment| wrap(&line(comment), COMMENT_WIDTH));
-        Ok(format!(
-            "---\n{}{}",
-            lines.map(|text| format_line!("# {text}")).collect::<String>(),
-            from_json(object)?
-        ))
-    };
-    let text: Result<String, String> = manifests.iter().map(document).collect();
-    text.map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output: {error}")))
+    let mut text = String::new();
+    for Manifest { comments, object, .. } in manifests {
+        text.push_str("---\n");
+        for comment in comments {
+            for part in wrap(&line(comment), COMMENT_WIDTH) {
+                text.push_str(&format_line!("# {part}"));
+            }
+        }
+        text.push_str(&from_json(object).map_err(encoding_error)?);
+    }
+    Ok(text)
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_shared::convert::proof::{Difference, Proof};
 use gateway_shared::convert::report::ConversionReport;
-use gateway_shared::convert::summary::{Note, Notes, Summary, Treatment};
+use gateway_shared::convert::summary::{IngressSummary, Note, Notes, Summary, Treatment};
 
 use crate::render::escape::line;
 use crate::render::style::{Mark, Style, Tone};
@@ -27,46 +27,52 @@ pub fn summary(report: &ConversionReport<'_>, shows_all: bool, style: &Style) ->
         style,
         shows_all,
     };
-    lines.list(
-        "Skipped",
-        skipped.iter().map(|(ingress, why)| format!("Ingress {ingress}: {why}")),
-    );
+    let skipped = skipped.iter().map(|(ingress, why)| format!("Ingress {ingress}: {why}"));
+    lines.list("Skipped", skipped);
     lines.notes("Controller", controller);
-    let (undecided, ready): (Vec<_>, Vec<_>) = ingresses.iter().partition(|(_, it)| it.notes.need_decision());
+    let (undecided, ready): (Vec<_>, Vec<_>) = ingresses.iter().partition(|(_, ingress)| ingress.notes.need_decision());
     for (name, ingress) in ready.iter().chain(&undecided) {
         lines.notes(&format!("Ingress {name}"), &ingress.notes);
     }
     lines.list("Before you apply", prerequisites.iter().cloned());
     lines.list("Different on Envoy Gateway", on_envoy_gateway.iter().cloned());
     lines.proof(report.proof);
-    let notes = || ingresses.values().flat_map(|it| &it.notes.0);
-    let counts = [
+
+    lines.push("", &treatment_totals(ingresses));
+    lines.push("", &ingress_totals(ingresses));
+    lines.lines
+}
+
+/// `Annotations and fields: 7 converted, 2 not needed, …`.
+fn treatment_totals(ingresses: &BTreeMap<String, IngressSummary>) -> String {
+    let treatments = [
         Treatment::Converted,
         Treatment::NotNeeded,
         Treatment::Approximated,
         Treatment::NotConverted,
-    ]
-    .map(|treatment| {
-        format!(
-            "{} {}",
-            notes().filter(|it| it.treatment == treatment).count(),
-            word(treatment)
-        )
-    });
-    let closed = undecided
-        .iter()
-        .filter(|(_, it)| it.notes.0.iter().any(|note| note.returns_500))
-        .count();
-    lines.push("", &format!("Annotations and fields: {}", counts.join(", ")));
-    lines.push(
-        "",
-        &format!(
-            "Ingresses: {} ready, {} to decide on, {closed} of them with 500",
-            ready.len(),
-            undecided.len()
-        ),
-    );
-    lines.lines
+    ];
+    let mut totals = Vec::new();
+    for treatment in treatments {
+        let notes = ingresses.values().flat_map(|ingress| &ingress.notes.0);
+        let count = notes.filter(|note| note.treatment == treatment).count();
+        totals.push(format!("{count} {}", word(treatment)));
+    }
+    format!("Annotations and fields: {}", totals.join(", "))
+}
+
+/// `Ingresses: 5 ready, 2 to decide on, 1 of them with 500`.
+fn ingress_totals(ingresses: &BTreeMap<String, IngressSummary>) -> String {
+    let (undecided, ready): (Vec<&Notes>, Vec<&Notes>) = ingresses
+        .values()
+        .map(|ingress| &ingress.notes)
+        .partition(|notes| notes.need_decision());
+    let returns_500 = |notes: &Notes| notes.0.iter().any(|note| note.returns_500);
+    let closed = undecided.iter().filter(|notes| returns_500(notes)).count();
+    format!(
+        "Ingresses: {} ready, {} to decide on, {closed} of them with 500",
+        ready.len(),
+        undecided.len()
+    )
 }
 
 const fn word(treatment: Treatment) -> &'static str {
@@ -102,7 +108,9 @@ impl Lines<'_> {
     fn list(&mut self, heading: &str, items: impl ExactSizeIterator<Item = String>) {
         if items.len() > 0 {
             self.heading(heading);
-            items.for_each(|item| self.push("  ", &item));
+            for item in items {
+                self.push("  ", &item);
+            }
             self.lines.push(String::new());
         }
     }
@@ -111,92 +119,103 @@ impl Lines<'_> {
         let shown: Vec<&Note> = notes
             .0
             .iter()
-            .filter(|it| self.shows_all || it.treatment >= Treatment::Approximated)
+            .filter(|note| self.shows_all || note.treatment >= Treatment::Approximated)
             .collect();
         if shown.is_empty() {
             return;
         }
         self.heading(heading);
-        for Note {
+        for note in shown {
+            self.note(note);
+        }
+        self.lines.push(String::new());
+    }
+
+    fn note(&mut self, note: &Note) {
+        let Note {
             subject,
             treatment,
             details,
             needs_decision,
             returns_500,
-        } in shown
-        {
-            let mark = match treatment {
-                _ if *needs_decision => Mark::No,
-                Treatment::NotNeeded => Mark::NotReached,
-                Treatment::Converted => Mark::Yes,
-                Treatment::Approximated | Treatment::NotConverted => Mark::Warning,
-            };
-            self.marked(
-                mark,
-                &format!(
-                    "{subject}: {}{}",
-                    word(*treatment),
-                    if *returns_500 { ", returns 500" } else { "" }
-                ),
-            );
-            details.iter().for_each(|detail| self.push("      ", detail));
+        } = note;
+        let mark = match treatment {
+            _ if *needs_decision => Mark::No,
+            Treatment::NotNeeded => Mark::NotReached,
+            Treatment::Converted => Mark::Yes,
+            Treatment::Approximated | Treatment::NotConverted => Mark::Warning,
+        };
+        let effect = if *returns_500 { ", returns 500" } else { "" };
+        self.marked(mark, &format!("{subject}: {}{effect}", word(*treatment)));
+        for detail in details {
+            self.push("      ", detail);
         }
-        self.lines.push(String::new());
     }
 
-    fn proof(
-        &mut self,
-        Proof {
+    fn proof(&mut self, proof: &Proof) {
+        let Proof {
             requests,
             closed,
             differences,
             invalid,
             expectations: _,
-        }: &Proof,
-    ) {
+        } = proof;
         let alike = requests.saturating_sub(closed + differences.len());
         self.heading(&format!(
             "Traced {requests} requests: {alike} as in ingress-nginx, {closed} with 500, {} different",
             differences.len()
         ));
-        let mut known: BTreeMap<_, Vec<&Difference>> = BTreeMap::new();
-        differences
-            .iter()
-            .for_each(|it| known.entry(it.known).or_default().push(it));
-        let unexplained = known.remove(&None).unwrap_or_default();
-        for (cause, all) in known.iter().filter_map(|(cause, all)| Some((cause.as_ref()?, all))) {
-            self.marked(Mark::Warning, &format!("{cause} ({})", all.len()));
-            for difference in all.iter().take(if self.shows_all { usize::MAX } else { 1 }) {
+
+        self.known_differences(differences);
+        self.unexplained_differences(differences);
+        for error in invalid {
+            self.marked(Mark::No, &format!("invalid: {error}"));
+        }
+        self.lines.push(String::new());
+    }
+
+    /// Each known cause among `differences`, with one example, or with all its requests.
+    fn known_differences(&mut self, differences: &[Difference]) {
+        let mut by_cause: BTreeMap<_, Vec<&Difference>> = BTreeMap::new();
+        for difference in differences {
+            if let Some(cause) = difference.known {
+                by_cause.entry(cause).or_default().push(difference);
+            }
+        }
+
+        let limit = if self.shows_all { usize::MAX } else { 1 };
+        for (cause, examples) in by_cause {
+            self.marked(Mark::Warning, &format!("{cause} ({})", examples.len()));
+            for difference in examples.iter().take(limit) {
                 self.push("      ", &difference.request);
                 self.outcomes(difference);
             }
         }
-        let shown = if self.shows_all { usize::MAX } else { SHOWN_DIFFERENCES };
-        for difference in unexplained.iter().take(shown) {
+    }
+
+    fn unexplained_differences(&mut self, differences: &[Difference]) {
+        let unexplained: Vec<&Difference> = differences
+            .iter()
+            .filter(|difference| difference.known.is_none())
+            .collect();
+        let limit = if self.shows_all { usize::MAX } else { SHOWN_DIFFERENCES };
+        for difference in unexplained.iter().take(limit) {
             self.marked(Mark::No, &difference.request);
             self.outcomes(difference);
         }
-        if unexplained.len() > shown {
-            self.push(
-                "  ",
-                &format!("and {} more; --all lists them", unexplained.len() - shown),
-            );
+        if unexplained.len() > limit {
+            let more = unexplained.len() - limit;
+            self.push("  ", &format!("and {more} more; --all lists them"));
         }
-        invalid
-            .iter()
-            .for_each(|fault| self.marked(Mark::No, &format!("invalid: {fault}")));
-        self.lines.push(String::new());
     }
 
-    fn outcomes(
-        &mut self,
-        Difference {
+    fn outcomes(&mut self, difference: &Difference) {
+        let Difference {
             request: _,
             ingress_nginx,
             converted,
             known: _,
-        }: &Difference,
-    ) {
+        } = difference;
         self.push("      ", &format!("ingress-nginx: {ingress_nginx}"));
         self.push("      ", &format!("converted: {converted}"));
     }

@@ -13,44 +13,42 @@ const SHOWN: usize = 4;
 
 /// The levels as a table.
 pub fn table(list: &LogLevelList, style: &Style, wide: bool) -> String {
-    let line = |item: &ProxyLevels| {
-        let ProxyLevels {
-            proxy,
-            configured,
-            others,
-            resets_in_seconds,
-        } = item;
-        let shown = if wide { usize::MAX } else { SHOWN };
-        let mut named: Vec<String> = others
-            .iter()
-            .take(shown)
-            .map(|(name, level)| format!("{name}={level}"))
-            .collect();
-        if others.len() > shown {
-            named.push(format!("and {} more", others.len() - shown));
-        }
-        let back = match resets_in_seconds {
-            Some(seconds) => format!("in {}", age(*seconds)),
-            None if others.is_empty() => String::new(),
-            None => "with --reset".to_owned(),
-        };
-        vec![
-            Cell::new(proxy),
-            Cell::new(configured),
-            Cell::new(back),
-            Cell::new(named.join(" ")),
-        ]
-    };
     let mut text = String::new();
     if !list.items.is_empty() {
-        text = rows(
-            vec!["PROXY", "CONFIGURED", "GOES BACK", "CHANGED"],
-            list.items.iter().map(line),
-            style,
-            wide,
-        );
+        let header = vec!["PROXY", "CONFIGURED", "GOES BACK", "CHANGED"];
+        text = rows(header, list.items.iter().map(|item| cells(item, wide)), style, wide);
     }
     text + &unresponsive_lines(&list.unknown, style)
+}
+
+fn cells(item: &ProxyLevels, wide: bool) -> Vec<Cell> {
+    let ProxyLevels {
+        proxy,
+        configured,
+        others,
+        resets_in_seconds,
+    } = item;
+    let reset = match resets_in_seconds {
+        Some(seconds) => format!("in {}", age(*seconds)),
+        None if others.is_empty() => String::new(),
+        None => "with --reset".to_owned(),
+    };
+
+    let limit = if wide { usize::MAX } else { SHOWN };
+    let mut changed = Vec::new();
+    for (logger, level) in others.iter().take(limit) {
+        changed.push(format!("{logger}={level}"));
+    }
+    if others.len() > limit {
+        changed.push(format!("and {} more", others.len() - limit));
+    }
+
+    vec![
+        Cell::new(proxy),
+        Cell::new(configured),
+        Cell::new(reset),
+        Cell::new(changed.join(" ")),
+    ]
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Renders Envoy resources: what proxies have loaded, in which versions, and how it differs from what is served.
 
 use comfy_table::Cell;
-use gateway_shared::api::kubernetes::metadata::Timestamp;
+
 use gateway_shared::inspect::parts::ResourcePart;
 use gateway_shared::inspect::resources::{Difference, ResourceItem, ResourceList, ResourceState, leaves};
 use gateway_shared::inspect::traffic::UnresponsiveProxy;
@@ -10,14 +10,48 @@ use gateway_shared::reports::words::proxies;
 use serde_json::Value;
 
 use crate::args::inspect::config::ConfigResourceType;
+use crate::render::journey::timestamp;
 use crate::render::style::{Mark, Style, Tone};
 use crate::render::table::{state, table as rows};
 
 /// How many characters of a fingerprint are shown without `-o wide`: enough to tell certificates apart.
 const FINGERPRINT: usize = 23;
 
+/// How many characters of a version are shown without `-o wide`: enough to tell versions apart.
+const VERSION: usize = 8;
+
 /// The proxies' resources of one type, with one line per part of a resource.
 pub fn table(list: &ResourceList, kind: ConfigResourceType, style: &Style, wide: bool) -> String {
+    let proxy_counts = list.items.iter().map(|item| item.proxies.len());
+    let proxy_count = proxy_counts.max().unwrap_or_default();
+    // A resource without parts still gets one line.
+    let empty_part = [ResourcePart::default()];
+
+    let mut lines = Vec::new();
+    for item in &list.items {
+        let parts = if item.parts.is_empty() {
+            empty_part.as_slice()
+        } else {
+            item.parts.as_slice()
+        };
+        for part in parts {
+            let cells = cells(item, part, kind, proxy_count, style, wide);
+            lines.push(if wide {
+                with_wide_cells(cells, item, part)
+            } else {
+                cells
+            });
+        }
+    }
+
+    let mut text = String::new();
+    if !lines.is_empty() {
+        text = rows(header(kind, wide), lines, style, wide);
+    }
+    text + &unresponsive_lines(&list.unknown, style)
+}
+
+fn header(kind: ConfigResourceType, wide: bool) -> Vec<&'static str> {
     let mut header = match kind {
         ConfigResourceType::Listener => vec!["LISTENER", "MATCH", "STATE", "DESTINATION"],
         ConfigResourceType::Route => vec!["MATCH", "STATE", "DESTINATION"],
@@ -29,50 +63,30 @@ pub fn table(list: &ResourceList, kind: ConfigResourceType, style: &Style, wide:
     };
     if wide {
         header.splice(0..0, ["FLEET", "VERSION", "SINCE", "PROXIES"]);
-        header.extend(["NAME"]);
+        header.push("NAME");
     }
-    let all = list
-        .items
-        .iter()
-        .map(|item| item.proxies.len())
-        .max()
-        .unwrap_or_default();
-    let nothing = [ResourcePart::default()];
-    let lines = list.items.iter().flat_map(|item| {
-        let parts = if item.parts.is_empty() {
-            nothing.to_vec()
-        } else {
-            item.parts.clone()
-        };
-        parts.into_iter().map(move |part| (item, part))
-    });
-    let lines = lines.map(|(item, part)| {
-        let mut cells = cells(item, &part, kind, all, style, wide);
-        if wide {
-            let since = item
-                .updated
-                .and_then(|at| Timestamp::from_unix_milliseconds(i64::try_from(at).ok()?));
-            let since = since.map(|at| at.to_string()).unwrap_or_default();
-            let front = [item.fleet.clone(), item.version.clone(), since, item.proxies.join(",")].map(Cell::new);
-            cells.splice(0..0, front);
-            cells.push(Cell::new(if part.name.is_empty() { &item.name } else { &part.name }));
-        }
-        cells
-    });
-    let mut text = if list.items.is_empty() {
-        String::new()
-    } else {
-        rows(header, lines, style, wide)
-    };
-    text.push_str(&unresponsive_lines(&list.unknown, style));
-    text
+    header
 }
 
+/// `cells` between those that only `-o wide` has.
+fn with_wide_cells(cells: Vec<Cell>, item: &ResourceItem, part: &ResourcePart) -> Vec<Cell> {
+    let mut wide_cells = vec![
+        Cell::new(&item.fleet),
+        Cell::new(&item.version),
+        Cell::new(item.updated.map(timestamp).unwrap_or_default()),
+        Cell::new(item.proxies.join(",")),
+    ];
+    wide_cells.extend(cells);
+    wide_cells.push(Cell::new(if part.name.is_empty() { &item.name } else { &part.name }));
+    wide_cells
+}
+
+/// The cells for one `part` of `item`. `proxy_count` is the number of all proxies.
 fn cells(
     item: &ResourceItem,
     part: &ResourcePart,
     kind: ConfigResourceType,
-    all: usize,
+    proxy_count: usize,
     style: &Style,
     wide: bool,
 ) -> Vec<Cell> {
@@ -84,42 +98,44 @@ fn cells(
         certificate,
     } = part;
     let name = Cell::new(&item.name);
-    let to = Cell::new(leads_to.join(", "));
-    let state = state_cell(item, all, style);
+    let destination = Cell::new(leads_to.join(", "));
+    let state = state_cell(item, proxy_count, style);
     match kind {
-        ConfigResourceType::Listener => vec![name, Cell::new(what), state, to],
-        ConfigResourceType::Route => vec![Cell::new(what), state, to],
+        ConfigResourceType::Listener | ConfigResourceType::Endpoint => vec![name, Cell::new(what), state, destination],
+        ConfigResourceType::Route => vec![Cell::new(what), state, destination],
         ConfigResourceType::Cluster | ConfigResourceType::Bootstrap | ConfigResourceType::All => {
             vec![name, state, Cell::new(what)]
         }
-        ConfigResourceType::Endpoint => vec![name, Cell::new(what), state, to],
         ConfigResourceType::Secret => {
-            let shown = |certificate: &Certificate| {
-                let fingerprint = certificate.fingerprint.get(..FINGERPRINT).filter(|_| !wide);
-                let day = certificate.not_after.split('T').next().unwrap_or_default().to_owned();
-                (day, fingerprint.unwrap_or(&certificate.fingerprint).to_owned())
-            };
-            let (until, fingerprint) = certificate.as_ref().map(shown).unwrap_or_default();
-            vec![
-                name,
-                Cell::new(until),
-                Cell::new(fingerprint),
-                state,
-                Cell::new(part.short_description()),
-            ]
+            let [expiry, fingerprint] = certificate_cells(certificate.as_ref(), wide);
+            vec![name, expiry, fingerprint, state, Cell::new(part.short_description())]
         }
     }
 }
 
-/// The state of a resource, with the number of proxies if that is fewer than `all`.
-fn state_cell(item: &ResourceItem, all: usize, style: &Style) -> Cell {
-    let (mark, word) = sign(item.state);
-    let some = if item.proxies.len() < all {
-        format!(" on {}", item.proxies.len())
-    } else {
-        String::new()
+/// The day on which `certificate` expires, and its fingerprint.
+fn certificate_cells(certificate: Option<&Certificate>, wide: bool) -> [Cell; 2] {
+    let Some(certificate) = certificate else {
+        return [Cell::new(""), Cell::new("")];
     };
-    state(mark, &format!("{word}{some}"), style)
+    let day = certificate.not_after.split('T').next().unwrap_or_default();
+    let fingerprint = shortened(&certificate.fingerprint, FINGERPRINT, wide);
+    [Cell::new(day), Cell::new(fingerprint)]
+}
+
+/// The first `length` characters of `hash`, or all of it in `wide` output.
+fn shortened(hash: &str, length: usize, wide: bool) -> &str {
+    if wide { hash } else { hash.get(..length).unwrap_or(hash) }
+}
+
+/// The state of a resource, with the number of its proxies if that is below `proxy_count`.
+fn state_cell(item: &ResourceItem, proxy_count: usize, style: &Style) -> Cell {
+    let (mark, word) = sign(item.state);
+    if item.proxies.len() < proxy_count {
+        state(mark, &format!("{word} on {}", item.proxies.len()), style)
+    } else {
+        state(mark, word, style)
+    }
 }
 
 const fn sign(state: Option<ResourceState>) -> (Mark, &'static str) {
@@ -137,26 +153,7 @@ const fn sign(state: Option<ResourceState>) -> (Mark, &'static str) {
 pub fn differences(list: &ResourceList, style: &Style) -> String {
     let mut text = String::new();
     for item in &list.items {
-        let (mark, word) = sign(item.state);
-        let version = if item.version.is_empty() {
-            String::new()
-        } else {
-            format!(" (version {})", item.version)
-        };
-        let name = style.paint(Tone::Strong, &format!("{} {}", item.resource_type, item.name));
-        text.push_str(&format_line!("{} {word}: {name}{version}", style.painted_sign(mark)));
-        text.push_str(&format_line!("    on {}", item.proxies.join(", ")));
-        if !item.why.is_empty() {
-            text.push_str(&format_line!("    NACK message: {}", item.why));
-        }
-        for Difference { path, intended, actual } in &item.differences {
-            text.push_str(&format_line!("    {path}"));
-            for (tone, sign, value) in [(Tone::Good, '+', intended), (Tone::Bad, '-', actual)] {
-                if !value.is_empty() {
-                    text.push_str(&format_line!("      {}", style.paint(tone, &format!("{sign} {value}"))));
-                }
-            }
-        }
+        text.push_str(&difference_lines(item, style));
     }
     if list.items.iter().any(|item| !item.differences.is_empty()) {
         text.push_str("+ is in the snapshot, - is in the proxies\n");
@@ -164,38 +161,61 @@ pub fn differences(list: &ResourceList, style: &Style) -> String {
     text + &unresponsive_lines(&list.unknown, style)
 }
 
+/// The state of one resource, the proxies that have it, and its fields that differ.
+fn difference_lines(item: &ResourceItem, style: &Style) -> String {
+    let (mark, word) = sign(item.state);
+    let name = style.paint(Tone::Strong, &format!("{} {}", item.resource_type, item.name));
+    let mut title = format!("{} {word}: {name}", style.painted_sign(mark));
+    if !item.version.is_empty() {
+        title.push_str(&format!(" (version {})", item.version));
+    }
+
+    let mut text = format_line!("{title}");
+    text.push_str(&format_line!("    on {}", item.proxies.join(", ")));
+    if !item.why.is_empty() {
+        text.push_str(&format_line!("    NACK message: {}", item.why));
+    }
+
+    for Difference { path, intended, actual } in &item.differences {
+        text.push_str(&format_line!("    {path}"));
+        if !intended.is_empty() {
+            let added = style.paint(Tone::Good, &format!("+ {intended}"));
+            text.push_str(&format_line!("      {added}"));
+        }
+        if !actual.is_empty() {
+            let removed = style.paint(Tone::Bad, &format!("- {actual}"));
+            text.push_str(&format_line!("      {removed}"));
+        }
+    }
+    text
+}
+
 /// What is served, a line for each resource.
 pub fn versions(list: &ResourceList, style: &Style, wide: bool) -> String {
     if list.items.is_empty() {
         return String::new();
     }
-    let line = |item: &ResourceItem| {
-        let mut cells = vec![
-            Cell::new(&item.fleet),
-            Cell::new(&item.resource_type),
-            // A prefix of the hash is enough to tell versions apart.
-            Cell::new(if wide {
-                item.version.as_str()
-            } else {
-                item.version.get(..8).unwrap_or(&item.version)
-            }),
-            Cell::new(&item.name),
-        ];
-        if wide {
-            let parts = item
-                .parts
-                .iter()
-                .map(|part| part.what.as_str())
-                .filter(|what| !what.is_empty());
-            cells.push(Cell::new(parts.collect::<Vec<_>>().join("; ")));
-        }
-        cells
-    };
     let mut header = vec!["FLEET", "TYPE", "VERSION", "NAME"];
     if wide {
         header.push("CONTENT");
     }
-    rows(header, list.items.iter().map(line), style, wide)
+    let lines = list.items.iter().map(|item| version_cells(item, wide));
+    rows(header, lines, style, wide)
+}
+
+fn version_cells(item: &ResourceItem, wide: bool) -> Vec<Cell> {
+    let mut cells = vec![
+        Cell::new(&item.fleet),
+        Cell::new(&item.resource_type),
+        Cell::new(shortened(&item.version, VERSION, wide)),
+        Cell::new(&item.name),
+    ];
+    if wide {
+        let descriptions = item.parts.iter().map(|part| part.what.as_str());
+        let content: Vec<&str> = descriptions.filter(|what| !what.is_empty()).collect();
+        cells.push(Cell::new(content.join("; ")));
+    }
+    cells
 }
 
 /// A document as lines of path and value.
@@ -210,7 +230,7 @@ pub fn fields(title: &str, document: &Value, style: &Style, wide: bool) -> Strin
     )
 }
 
-/// A line for each proxy that gave no answer.
+/// A line for each proxy that didn't respond.
 pub(super) fn unresponsive_lines(unknown: &[UnresponsiveProxy], style: &Style) -> String {
     let mut text = String::new();
     for UnresponsiveProxy { proxy, why } in unknown {

@@ -36,37 +36,47 @@ impl History {
 /// The stats as a table: Gateways, Routes, then backends, each with errors first. Proxies that didn't respond are
 /// listed below.
 pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) -> String {
-    let mut header = vec!["OBJECT", "STATE", "RATE", "ERRORS", "P50", "P99", "TREND"];
-    if wide {
-        header = vec![
-            "OBJECT", "STATE", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND",
-        ];
-    }
-    let sections = [&traffic.gateways, &traffic.routes, &traffic.backends];
-    let sorted = sections.into_iter().flat_map(|flows| {
-        let mut flows: Vec<&Flow> = flows.iter().collect();
+    let mut lines = Vec::new();
+    for section in [&traffic.gateways, &traffic.routes, &traffic.backends] {
+        let mut flows: Vec<&Flow> = section.iter().collect();
         // The sort is stable, so rows otherwise keep their order by place between refreshes.
         flows.sort_by_key(|flow| (flow.why.is_none(), flow.errors == 0));
-        flows
-    });
-    let mut text = String::new();
-    if traffic.flows().next().is_some() {
-        text = rows(
-            header,
-            sorted.map(|flow| cells(flow, history, style, wide)),
-            style,
-            wide,
-        );
+        lines.extend(flows.iter().map(|flow| cells(flow, history, style, wide)));
     }
-    let mut problems: Vec<String> = traffic
-        .flows()
-        .filter_map(|flow| Some(format_line!("{}: {}", flow.place.object, flow.why.as_ref()?)))
-        .collect();
-    problems.dedup();
+
+    let mut text = String::new();
+    if !lines.is_empty() {
+        text = rows(header(wide), lines, style, wide);
+    }
+    let problems = problem_lines(traffic);
     if !problems.is_empty() {
-        text = format!("{text}\n{}", problems.concat());
+        text.push('\n');
+        text.push_str(&problems.concat());
     }
     text + &unresponsive_lines(&traffic.unknown, style)
+}
+
+fn header(wide: bool) -> Vec<&'static str> {
+    if wide {
+        vec![
+            "OBJECT", "STATE", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND",
+        ]
+    } else {
+        vec!["OBJECT", "STATE", "RATE", "ERRORS", "P50", "P99", "TREND"]
+    }
+}
+
+/// A line for each object whose traffic has a problem.
+fn problem_lines(traffic: &Traffic) -> Vec<String> {
+    let mut lines = Vec::new();
+    for flow in traffic.flows() {
+        if let Some(why) = &flow.why {
+            lines.push(format_line!("{}: {why}", flow.place.object));
+        }
+    }
+    // A Gateway has one flow for each port.
+    lines.dedup();
+    lines
 }
 
 fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell> {
@@ -81,58 +91,61 @@ fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell>
         state: verdict,
         why: _,
     } = flow;
-    let verdict = verdict.map_or_else(|| Cell::new(""), |it| state(mark(it), it.name(), style));
+    let object = Cell::new(place);
+    let verdict = match *verdict {
+        Some(verdict) => state(mark(verdict), verdict.name(), style),
+        None => Cell::new(""),
+    };
+    let rate = rate_cell(*per_second, unit);
+    let errors = match (*count, *errors) {
+        (0, 0) => Cell::new("idle"),
+        (_, 0) => Cell::new("none"),
+        (count, errors) => Cell::new(share(errors, count)),
+    };
+    let [p50, p90, p99] = latency_cells(latency.as_ref());
+    let trend = match history.0.get(place) {
+        Some(counts) => Cell::new(sparkline(counts, style)),
+        None => Cell::new(""),
+    };
+    if !wide {
+        return vec![object, verdict, rate, errors, p50, p99, trend];
+    }
+
+    let client_errors = match *client_errors {
+        0 => Cell::new(""),
+        client_errors => Cell::new(share(client_errors, *count)),
+    };
+    let count = Cell::new(count);
+    vec![
+        object,
+        verdict,
+        count,
+        rate,
+        errors,
+        client_errors,
+        p50,
+        p90,
+        p99,
+        trend,
+    ]
+}
+
+/// `12/s`, `0.4 conn/s`.
+fn rate_cell(per_second: f64, unit: &Unit) -> Cell {
     let unit = match unit {
         Unit::Requests => "",
         Unit::Connections => " conn",
         Unit::Datagrams => " dgram",
     };
-    let time =
-        |pick: fn(&Latency) -> u64| Cell::new(latency.as_ref().map(|it| milliseconds(pick(it))).unwrap_or_default());
-    let failing = match (*count, *errors) {
-        (0, 0) => Cell::new("idle"),
-        (_, 0) => Cell::new("none"),
-        (count, errors) => Cell::new(share(errors, count)),
-    };
-    let rate = Cell::new(format!("{}{unit}/s", decimal(*per_second)));
-    let course = Cell::new(
-        history
-            .0
-            .get(place)
-            .map(|counts| sparkline(counts, style))
-            .unwrap_or_default(),
-    );
-    let place = Cell::new(place);
-    if wide {
-        let refused = if *client_errors == 0 {
-            String::new()
-        } else {
-            share(*client_errors, *count)
-        };
-        let count = Cell::new(count);
-        let refused = Cell::new(refused);
-        return vec![
-            place,
-            verdict,
-            count,
-            rate,
-            failing,
-            refused,
-            time(|it| it.p50),
-            time(|it| it.p90),
-            time(|it| it.p99),
-            course,
-        ];
+    Cell::new(format!("{}{unit}/s", decimal(per_second)))
+}
+
+/// The 50th, 90th and 99th percentile; empty if none was measured.
+fn latency_cells(latency: Option<&Latency>) -> [Cell; 3] {
+    match latency {
+        Some(latency) => [latency.p50, latency.p90, latency.p99].map(|time| Cell::new(milliseconds(time))),
+        None => ["", "", ""].map(Cell::new),
     }
-    vec![
-        place,
-        verdict,
-        rate,
-        failing,
-        time(|it| it.p50),
-        time(|it| it.p99),
-        course,
-    ]
 }
 
 /// `12`, `0.4`.
@@ -155,15 +168,14 @@ fn sparkline(counts: &[u64], style: &Style) -> String {
     const PLAIN: [char; 8] = ['_', '.', ',', '-', '=', '+', '*', '#'];
     let bars = if style.unicode { BARS } else { PLAIN };
     let highest = counts.iter().copied().max().unwrap_or_default();
-    let bar = |count: &u64| {
-        let height = (count.saturating_mul(7)).div_ceil(highest.max(1));
-        usize::try_from(height)
-            .ok()
-            .and_then(|height| bars.get(height))
-            .copied()
-            .unwrap_or(' ')
-    };
-    counts.iter().map(bar).collect()
+    let mut line = String::new();
+    for count in counts {
+        // Rounding up keeps a small count from looking like zero.
+        let height = count.saturating_mul(7).div_ceil(highest.max(1));
+        let bar = usize::try_from(height).ok().and_then(|height| bars.get(height));
+        line.push(bar.copied().unwrap_or(' '));
+    }
+    line
 }
 
 #[cfg(test)]
@@ -236,10 +248,9 @@ mod tests {
     fn stats_output_matches_snapshots() {
         let steps = [1, 5, 0, 9, 3].map(|count| {
             let mut step = traffic();
-            step.routes
-                .iter_mut()
-                .chain(&mut step.gateways)
-                .for_each(|flow| flow.count *= count);
+            for flow in step.routes.iter_mut().chain(&mut step.gateways) {
+                flow.count *= count;
+            }
             step
         });
         let history = History::of(&steps);

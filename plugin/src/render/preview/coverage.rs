@@ -12,18 +12,15 @@ pub fn coverage(preview: &Preview) -> Vec<String> {
         skipped: files,
         ..
     } = preview;
-    let assumed = assumed.iter().map(|what| format!("assumed: {what}"));
-    let not_checked = not_checked.iter().map(|what| format!("not checked: {what}"));
-    checked
-        .iter()
-        .map(of_cluster)
-        .chain(assumed)
-        .chain(not_checked)
-        .chain(skipped(files))
-        .collect()
+    let mut lines: Vec<String> = checked.iter().map(checked_line).collect();
+    lines.extend(assumed.iter().map(|what| format!("assumed: {what}")));
+    lines.extend(not_checked.iter().map(|what| format!("not checked: {what}")));
+    lines.extend(skipped(files));
+    lines
 }
 
-fn number(count: usize, noun: &str) -> String {
+/// `no Route`, `1 Route`, `2 Routes`.
+fn counted(count: usize, noun: &str) -> String {
     match count {
         0 => format!("no {noun}"),
         1 => format!("1 {noun}"),
@@ -31,40 +28,36 @@ fn number(count: usize, noun: &str) -> String {
     }
 }
 
-fn of_cluster(
-    CheckedCluster {
+/// `checked: 1 Gateway and 2 Routes in cluster staging`.
+fn checked_line(cluster: &CheckedCluster) -> String {
+    let CheckedCluster {
         name,
         gateways,
         routes,
         foreign_gateways,
-    }: &CheckedCluster,
-) -> String {
-    let place = if name.is_empty() {
-        String::new()
-    } else {
-        format!(" in cluster {name}")
-    };
-    let foreign = (*foreign_gateways > 0).then(|| {
-        format!(
-            ", without {} of another controller",
-            number(*foreign_gateways, "Gateway")
-        )
-    });
-    format!(
-        "checked: {} and {}{place}{}",
-        number(*gateways, "Gateway"),
-        number(*routes, "Route"),
-        foreign.unwrap_or_default()
-    )
+    } = cluster;
+    let gateways = counted(*gateways, "Gateway");
+    let routes = counted(*routes, "Route");
+
+    let mut line = format!("checked: {gateways} and {routes}");
+    if !name.is_empty() {
+        line.push_str(&format!(" in cluster {name}"));
+    }
+    if *foreign_gateways > 0 {
+        let foreign = counted(*foreign_gateways, "Gateway");
+        line.push_str(&format!(", without {foreign} of another controller"));
+    }
+    line
 }
 
 /// The line on the `files` that were skipped; `None` if there are none.
 pub fn skipped(files: &[String]) -> Option<String> {
-    (!files.is_empty()).then(|| {
-        format!(
-            "skipped: {} without a readable Kubernetes manifest: {}",
-            number(files.len(), "file"),
-            list(files, "and")
-        )
-    })
+    if files.is_empty() {
+        return None;
+    }
+    let count = counted(files.len(), "file");
+    let names = list(files, "and");
+    Some(format!(
+        "skipped: {count} without a readable Kubernetes manifest: {names}"
+    ))
 }

@@ -44,9 +44,14 @@ impl<'o, F: Fn(&str) -> Result<String, String>> LineFilter<'o, F> {
 
 impl<F: Fn(&str) -> Result<String, String>> Write for LineFilter<'_, F> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let is_full = self.pending.len() + bytes.len() >= BATCH;
-        let line_end = is_full.then(|| bytes.iter().rposition(|byte| *byte == b'\n')).flatten();
-        let (lines, rest) = bytes.split_at(line_end.map_or(0, |at| at + 1));
+        // Once the batch is full, it is written up to the last line break.
+        let mut lines_length = 0;
+        if self.pending.len() + bytes.len() >= BATCH
+            && let Some(last_break) = bytes.iter().rposition(|byte| *byte == b'\n')
+        {
+            lines_length = last_break + 1;
+        }
+        let (lines, rest) = bytes.split_at(lines_length);
         if !lines.is_empty() && self.error.is_none() {
             self.pending.extend_from_slice(lines);
             self.error = self.write_pending().err();

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use super::{escape, yaml};
 use crate::args::output::DocumentFormat;
-use crate::exit::{Exit, Failure};
+use crate::exit::Failure;
 use lines::LineFilter;
 
 /// A value, or why it can't be encoded.
@@ -58,12 +58,17 @@ impl<'a> StreamedValue<'a> {
         let Value::Object(mut fields) = object else {
             return Err(missing());
         };
-        let mut replacement = Some(replace(fields.get_mut(name).ok_or_else(missing)?.take())?);
-        let field = |(key, value): (String, Value)| {
-            let value = replacement.take_if(|_| key == name).unwrap_or(Self::Value(value));
-            (key, value)
-        };
-        Ok(Self::Object(fields.into_iter().map(field).collect()))
+        let old_value = fields.get_mut(name).ok_or_else(missing)?.take();
+        let new_value = replace(old_value)?;
+
+        let mut streamed: Vec<(String, Self)> = fields
+            .into_iter()
+            .map(|(key, value)| (key, Self::Value(value)))
+            .collect();
+        if let Some((_, value)) = streamed.iter_mut().find(|(key, _)| key == name) {
+            *value = new_value;
+        }
+        Ok(Self::Object(streamed))
     }
 
     /// Writes the document, with the escapes that the printer gives all data.
@@ -74,15 +79,16 @@ impl<'a> StreamedValue<'a> {
         });
         let encoded = Encoded { value: &self, format };
         let written = match format {
-            DocumentFormat::Json => serde_json::to_writer_pretty(&mut lines, &encoded).map_err(|it| it.to_string()),
-            DocumentFormat::Yaml => serde_yaml::to_writer(&mut lines, &encoded).map_err(|it| it.to_string()),
+            DocumentFormat::Json => serde_json::to_writer_pretty(&mut lines, &encoded).map_err(yaml::encoding_error),
+            DocumentFormat::Yaml => serde_yaml::to_writer(&mut lines, &encoded).map_err(yaml::encoding_error),
         };
         // A serializer reports a closed pipe as an error of its own, so the filter's error takes precedence.
         lines.finish()?;
-        written.map_err(|error| Failure::new(Exit::Undetermined, format!("can't encode the output: {error}")))
+        written
     }
 }
 
+/// A value for the serializer of `format`. For YAML, the strings that need quotes are marked.
 struct Encoded<'v, 'a> {
     value: &'v StreamedValue<'a>,
     format: DocumentFormat,
@@ -106,10 +112,8 @@ impl Serialize for Encoded<'_, '_> {
             (StreamedValue::List(items), _) => {
                 let mut list = serializer.serialize_seq(None)?;
                 for item in &mut *items.borrow_mut() {
-                    list.serialize_element(&Encoded {
-                        value: &item.map_err(S::Error::custom)?,
-                        format,
-                    })?;
+                    let item = item.map_err(S::Error::custom)?;
+                    list.serialize_element(&Encoded { value: &item, format })?;
                 }
                 list.end()
             }
@@ -175,6 +179,6 @@ mod tests {
     fn item_that_cannot_be_encoded_fails_the_document() {
         let list = StreamedValue::list([StreamedValue::of(&1), Err("broken".to_owned())].into_iter());
         assert!(list.write(DocumentFormat::Json, &mut Vec::new()).is_err());
-        assert!(StreamedValue::with_field(json!({"a": 1}), "b", |it| StreamedValue::of(&it)).is_err());
+        assert!(StreamedValue::with_field(json!({"a": 1}), "b", |value| StreamedValue::of(&value)).is_err());
     }
 }
