@@ -1,7 +1,11 @@
-//! Input files: reads what `-f` names in full, keeping the names so that errors can give file and line.
+//! Lists directories, reads files and decodes their text, for everything that `-f` names.
+//!
+//! `Reader::read_all` reads plain manifests, and fails on the first file that it can't read. A tree uses the same functions,
+//! but applies ignore files and skips such a file.
 
 use std::collections::BTreeSet;
-use std::io::Read;
+use std::fmt;
+use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use gateway_shared::resources::decode;
@@ -21,6 +25,48 @@ pub struct SourceFile {
     pub path: Option<PathBuf>,
     /// Its contents.
     pub text: String,
+}
+
+/// Why a file or directory can't be read.
+#[derive(Debug)]
+pub(crate) enum ReadError {
+    Io(io::Error),
+    TooLarge,
+    /// The file is binary, or has an unknown encoding.
+    NotText {
+        line: usize,
+        why: String,
+    },
+}
+
+impl ReadError {
+    /// The failure of a command that needs the file `name`.
+    pub(crate) fn into_failure(self, name: impl fmt::Display) -> Failure {
+        match self {
+            Self::NotText { line, why } => bad_input(format!("{name}:{line}: {why}")),
+            other => bad_input(format!("{name}: {other}")),
+        }
+    }
+}
+
+impl From<io::Error> for ReadError {
+    fn from(error: io::Error) -> Self {
+        Self::Io(error)
+    }
+}
+
+impl fmt::Display for ReadError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Io(error) => match error.kind() {
+                io::ErrorKind::NotFound => f.write_str("no such file or directory"),
+                io::ErrorKind::PermissionDenied => f.write_str("permission denied"),
+                _ => write!(f, "can't be read: {error}"),
+            },
+            Self::TooLarge => write!(f, "{}", Limit::FileBytes),
+            Self::NotText { line: _, why } => f.write_str(why),
+        }
+    }
 }
 
 /// Reads files, and stdin where `-` asks for it.
@@ -45,21 +91,12 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// When a file can't be read or isn't text, or a folder holds no manifests.
-    pub fn all(&mut self, paths: &[PathBuf]) -> Result<Vec<SourceFile>, Failure> {
+    pub fn read_all(&mut self, paths: &[PathBuf]) -> Result<Vec<SourceFile>, Failure> {
         let mut files = Vec::new();
         for path in paths {
-            if path.as_os_str() == "-" {
-                files.push(self.stdin()?);
-            } else if path.is_dir() {
-                let before = files.len();
-                for path in manifests_below(path)? {
-                    files.push(self.file(&path)?);
-                }
-                if files.len() == before {
-                    return Err(bad_input(format!(
-                        "{}: no *.yaml, *.yml or *.json file in this directory",
-                        path.display()
-                    )));
+            if names_directory(path) {
+                for manifest in manifests_below(path)? {
+                    files.push(self.file(&manifest)?);
                 }
             } else {
                 files.push(self.file(path)?);
@@ -73,68 +110,121 @@ impl<'a> Reader<'a> {
     /// # Errors
     /// When it can't be read or holds no text.
     pub fn file(&mut self, path: &Path) -> Result<SourceFile, Failure> {
-        if path.as_os_str() == "-" {
+        if names_stdin(path) {
             return self.stdin();
         }
         let name = path.display().to_string();
-        let file = std::fs::File::open(path).map_err(|error| unreadable(path, &error))?;
-        within_limit(&name, file.metadata().map_or(0, |metadata| metadata.len()))?;
+        let text = read_bytes(path)
+            .and_then(|bytes| decode_text(&bytes))
+            .map_err(|error| error.into_failure(&name))?;
         Ok(SourceFile {
+            name,
             path: Some(path.to_path_buf()),
-            ..read(name, file)?
+            text,
         })
     }
 
     fn stdin(&mut self) -> Result<SourceFile, Failure> {
-        if std::mem::replace(&mut self.stdin_used, true) {
+        if self.stdin_used {
             return Err(Failure::usage("stdin can be read only once, but `-` is given twice"));
         }
-        read("stdin".to_owned(), &mut *self.stdin)
+        self.stdin_used = true;
+
+        let name = "stdin".to_owned();
+        let text = read_to_limit(&mut *self.stdin)
+            .and_then(|bytes| decode_text(&bytes))
+            .map_err(|error| error.into_failure(&name))?;
+        Ok(SourceFile { name, path: None, text })
     }
 }
 
-/// Reads all of `source`, which has to be text.
-fn read(name: String, source: impl Read) -> Result<SourceFile, Failure> {
-    let mut bytes = Vec::new();
-    let read = source.take(FILE_BYTES + 1).read_to_end(&mut bytes);
-    read.map_err(|error| bad_input(format!("{name}: {}", describe_io_error(&error))))?;
-    within_limit(&name, bytes.len() as u64)?;
-    match decode::text(&bytes) {
-        Ok(text) => Ok(SourceFile {
-            name,
-            path: None,
-            text: text.into_owned(),
-        }),
-        Err((line, why)) => Err(bad_input(format!("{name}:{line}: {why}"))),
+fn names_stdin(path: &Path) -> bool {
+    path.as_os_str() == "-"
+}
+
+/// Whether `path`, a value of `-f`, names a directory.
+pub(crate) fn names_directory(path: &Path) -> bool {
+    !names_stdin(path) && path.is_dir()
+}
+
+/// Whether `path` is named like a manifest.
+pub(crate) fn has_manifest_extension(path: &Path) -> bool {
+    path.extension()
+        .is_some_and(|extension| EXTENSIONS.iter().any(|known| extension == *known))
+}
+
+/// The absolute path of `path`, which the user named, without links.
+pub(crate) fn canonical_path(path: &Path) -> Result<PathBuf, Failure> {
+    path.canonicalize()
+        .map_err(|error| ReadError::Io(error).into_failure(path.display()))
+}
+
+/// The bytes of the file `path`.
+pub(crate) fn read_bytes(path: &Path) -> Result<Vec<u8>, ReadError> {
+    let file = std::fs::File::open(path)?;
+    // This only saves reading a large file. `read_to_limit` also limits one whose size is unknown.
+    if let Ok(metadata) = file.metadata() {
+        check_size(metadata.len())?;
     }
+    read_to_limit(file)
+}
+
+fn read_to_limit(source: impl Read) -> Result<Vec<u8>, ReadError> {
+    let mut bytes = Vec::new();
+    source.take(FILE_BYTES + 1).read_to_end(&mut bytes)?;
+    check_size(bytes.len() as u64)?;
+    Ok(bytes)
 }
 
 /// Refuses a file that is too large.
-pub(crate) fn within_limit(name: &str, bytes: u64) -> Result<(), Failure> {
+pub(crate) fn check_size(bytes: u64) -> Result<(), ReadError> {
     if bytes > FILE_BYTES {
-        Err(bad_input(format!("{name}: {}", Limit::FileBytes)))
-    } else {
-        Ok(())
+        return Err(ReadError::TooLarge);
+    }
+    Ok(())
+}
+
+/// The text in `bytes`, which are UTF-8 or UTF-16.
+pub(crate) fn decode_text(bytes: &[u8]) -> Result<String, ReadError> {
+    match decode::text(bytes) {
+        Ok(text) => Ok(text.into_owned()),
+        Err((line, why)) => Err(ReadError::NotText { line, why }),
     }
 }
 
-/// The manifests in `folder` and below, sorted by path. Hidden files are skipped, since editors create them. Symlinks
-/// to folders aren't followed, which avoids cycles.
-fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
+/// A file, link or directory in a directory.
+pub(crate) struct DirectoryEntry {
+    pub(crate) path: PathBuf,
+    /// False for a link to a directory. A search doesn't follow those, which avoids cycles.
+    pub(crate) is_directory: bool,
+}
+
+/// The entries of `directory`, in any order. Hidden ones are skipped, since editors create them.
+pub(crate) fn visible_entries(directory: &Path) -> Result<Vec<DirectoryEntry>, ReadError> {
+    let mut entries = Vec::new();
+    for entry in directory.read_dir()? {
+        let entry = entry?;
+        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
+            entries.push(DirectoryEntry {
+                path: entry.path(),
+                is_directory: entry.file_type()?.is_dir(),
+            });
+        }
+    }
+    Ok(entries)
+}
+
+/// The manifests in `directory` and below, sorted by path. There has to be one.
+fn manifests_below(directory: &Path) -> Result<Vec<PathBuf>, Failure> {
     let mut found = Vec::new();
-    let mut open = vec![folder.to_path_buf()];
-    while let Some(folder) = open.pop() {
-        let fault = |error: &std::io::Error| unreadable(&folder, error);
-        for entry in std::fs::read_dir(&folder).map_err(|error| fault(&error))? {
-            let entry = entry.map_err(|error| fault(&error))?;
-            let path = entry.path();
-            if entry.file_name().as_encoded_bytes().starts_with(b".") {
-                continue;
-            }
-            if entry.file_type().map_err(|error| fault(&error))?.is_dir() {
-                open.push(path);
+    let mut unvisited = vec![directory.to_path_buf()];
+    while let Some(current) = unvisited.pop() {
+        let entries = visible_entries(&current).map_err(|error| error.into_failure(current.display()))?;
+        for DirectoryEntry { path, is_directory } in entries {
+            if is_directory {
+                unvisited.push(path);
             } else if has_manifest_extension(&path) {
-                // Opening a named pipe would block.
+                // Opening a named pipe would block. Any other error is reported when the file is read.
                 if path.metadata().is_ok_and(|metadata| !metadata.is_file()) {
                     return Err(bad_input(format!("{}: it isn't a regular file", path.display())));
                 }
@@ -142,39 +232,21 @@ fn manifests_below(folder: &Path) -> Result<Vec<PathBuf>, Failure> {
             }
         }
     }
+
+    if found.is_empty() {
+        return Err(no_manifests_in(directory));
+    }
     found.sort();
     Ok(found)
 }
 
-/// Whether `path` is named like a manifest.
-pub(crate) fn has_manifest_extension(path: &Path) -> bool {
-    path.extension()
-        .is_some_and(|extension| EXTENSIONS.iter().any(|it| extension == *it))
+/// The failure for a `directory` without a manifest.
+pub(crate) fn no_manifests_in(directory: &Path) -> Failure {
+    let name = directory.display();
+    bad_input(format!("{name}: no *.yaml, *.yml or *.json file in this directory"))
 }
 
-/// The bytes of the file `path`, or why they can't be read.
-pub(crate) fn bytes_of(path: &Path) -> Result<Vec<u8>, String> {
-    match path.metadata() {
-        Ok(metadata) if metadata.len() > FILE_BYTES => Err(Limit::FileBytes.to_string()),
-        _ => std::fs::read(path).map_err(|error| describe_io_error(&error)),
-    }
-}
-
-/// The failure for a file or directory that can't be read.
-pub(crate) fn unreadable(path: &Path, error: &std::io::Error) -> Failure {
-    bad_input(format!("{}: {}", path.display(), describe_io_error(error)))
-}
-
-/// Why a file can't be read, without the OS error number.
-fn describe_io_error(error: &std::io::Error) -> String {
-    match error.kind() {
-        std::io::ErrorKind::NotFound => "no such file or directory".to_owned(),
-        std::io::ErrorKind::PermissionDenied => "permission denied".to_owned(),
-        _ => format!("can't be read: {error}"),
-    }
-}
-
-/// A fault of an input file.
+/// An error in an input file.
 fn bad_input(message: String) -> Failure {
     Failure::new(Exit::BadInput, message)
 }
@@ -199,9 +271,9 @@ mod tests {
         std::fs::write(at("b/a.json"), "{}").unwrap();
         std::fs::write(at("README.md"), "not a manifest").unwrap();
         std::fs::write(at(".z.yaml"), "half of a manif").unwrap();
-        let mut none = std::io::empty();
+        let mut none = io::empty();
         let mut reader = Reader::new(&mut none);
-        let files = reader.all(&[folder.path().to_path_buf()]).unwrap();
+        let files = reader.read_all(&[folder.path().to_path_buf()]).unwrap();
         let names: Vec<_> = files.iter().map(|file| file.name.clone()).collect();
         assert_eq!(
             names,
@@ -209,19 +281,19 @@ mod tests {
         );
 
         std::fs::write(at("binary"), b"a\nb\0c").unwrap();
-        assert!(message(reader.all(&[at("binary")])).contains("binary:2: this is a binary file"));
+        assert!(message(reader.read_all(&[at("binary")])).contains("binary:2: this is a binary file"));
         std::fs::write(at("latin1"), b"name: caf\xe9").unwrap();
-        assert!(message(reader.all(&[at("latin1")])).contains("latin1:1: the text is not UTF-8"));
-        assert!(message(reader.all(&[at("nowhere")])).ends_with("no such file or directory"));
+        assert!(message(reader.read_all(&[at("latin1")])).contains("latin1:1: the text is not UTF-8"));
+        assert!(message(reader.read_all(&[at("nowhere")])).ends_with("no such file or directory"));
         std::fs::create_dir(at("empty")).unwrap();
-        assert!(message(reader.all(&[at("empty")])).contains("no *.yaml"));
+        assert!(message(reader.read_all(&[at("empty")])).contains("no *.yaml"));
     }
 
     #[test]
     fn stdin_given_twice_is_rejected() {
         let mut stdin = &b"a: 1"[..];
         let mut reader = Reader::new(&mut stdin);
-        let twice = reader.all(&[PathBuf::from("-"), PathBuf::from("-")]);
+        let twice = reader.read_all(&[PathBuf::from("-"), PathBuf::from("-")]);
         assert!(message(twice).contains("only once"));
     }
 }

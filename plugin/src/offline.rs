@@ -8,6 +8,7 @@ use std::time::SystemTime;
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::envoy_gateway::EnvoyGateway;
 use gateway_shared::api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
+use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_shared::config::Config;
 use gateway_shared::infra;
@@ -63,14 +64,8 @@ pub fn translate(
         objects: ParsedObjects { found, sources },
         configuration,
     } = read(manifests, files, reader, printer)?;
-    sources
-        .warnings
-        .iter()
-        .for_each(|warning| printer.warning(&warning.to_string()));
-    sources
-        .faults
-        .iter()
-        .for_each(|error| printer.error(&error.to_string(), &[]));
+    print_file_findings(&sources, printer);
+
     let mut resources: Resources = found.into_iter().map(|found| found.object).collect();
     if let Some(time) = files.at.or_else(now) {
         resources.set_now(time);
@@ -86,12 +81,22 @@ pub fn translate(
     })
 }
 
+/// Prints the warnings and errors about the files to stderr.
+pub(crate) fn print_file_findings(sources: &Sources, printer: &mut Printer<'_>) {
+    for warning in &sources.warnings {
+        printer.warning(&warning.to_string());
+    }
+    for error in &sources.faults {
+        printer.error(&error.to_string(), &[]);
+    }
+}
+
 /// Reads the file of `--externals`.
 pub(crate) fn externals(path: &Path, reader: &mut Reader<'_>) -> Result<Arc<Externals>, Failure> {
     let SourceFile { name, path: _, text } = reader.file(path)?;
     Externals::read(&text)
         .map(Arc::new)
-        .map_err(|wrong| Failure::new(Exit::BadInput, format!("{name}: {wrong}")))
+        .map_err(|why| Failure::new(Exit::BadInput, format!("{name}: {why}")))
 }
 
 /// `object` moved to `namespace`, if it is namespaced and has no namespace.
@@ -99,16 +104,23 @@ pub fn with_default_namespace(object: &AnyObject, namespace: &str) -> Option<Any
     if !object.row().names().namespaced || object.metadata().namespace.is_some() {
         return None;
     }
+    // An object that was decoded can be encoded and decoded again.
     let mut manifest = object.manifest().ok()?;
     let metadata = manifest.get_mut("metadata").and_then(Value::as_object_mut)?;
     metadata.insert("namespace".to_owned(), namespace.into());
-    // A manifest doesn't have what was wrong with the object.
-    Some(match (decode::object(object.row(), &manifest).ok()?, object) {
-        (AnyObject::Raw(moved), AnyObject::Raw(policy)) => Arc::unwrap_or_clone(moved)
-            .with_admission_errors(policy.refusals.clone())
-            .into(),
-        (moved, _) => moved.with_unknown_fields(object.metadata().unknown_fields.all().map(str::to_owned).collect()),
-    })
+    let moved = decode::object(object.row(), &manifest).ok()?;
+
+    // The manifest lacks the admission errors and the unknown fields, so they are copied from `object`.
+    match (moved, object) {
+        (AnyObject::Raw(moved), AnyObject::Raw(policy)) => {
+            let moved = Arc::unwrap_or_clone(moved).with_admission_errors(policy.refusals.clone());
+            Some(moved.into())
+        }
+        (moved, _) => {
+            let unknown_fields = object.metadata().unknown_fields.all();
+            Some(moved.with_unknown_fields(unknown_fields.map(str::to_owned).collect()))
+        }
+    }
 }
 
 /// Files that were read but not yet translated.
@@ -122,7 +134,8 @@ pub struct ParsedInput {
     pub configuration: Configuration,
 }
 
-/// Decodes `manifests` with the settings in `files`. What is wrong with a configuration goes to stderr; what is wrong with objects is returned with them.
+/// Decodes `manifests` with the settings in `files`. Warnings about a configuration go to stderr. Findings about objects
+/// are returned with them.
 ///
 /// # Errors
 /// When a file can't be read, the configuration is wrong, or no object could be read at all.
@@ -141,24 +154,13 @@ pub fn read(
         as_stored,
         at: _,
     } = files;
-    let named = config
-        .as_deref()
-        .map(|path| named_configuration(path, reader, printer))
-        .transpose()?;
-    let paths = manifests.iter().filter_map(|file| file.path.as_deref());
-    if let Some(folder) = paths
-        .filter(|path| path.file_stem().is_some_and(|stem| stem == "kustomization"))
-        .find_map(Path::parent)
-    {
-        let folder = folder.to_string_lossy();
-        let flag = ShellCommand::new("").option("-k", &folder);
-        let build = ShellCommand::new("kubectl kustomize").argument(&folder);
-        printer.warning(&format!(
-            "-f doesn't build a kustomization, and reads its patches as objects; use {flag}, or: {build} | kubectl \
-             gateway … -f -"
-        ));
-    }
-    let (objects, configurations) = objects(&manifests, *as_stored, named.as_ref())?;
+    let named = match config {
+        Some(path) => Some(named_configuration(path, reader, printer)?),
+        None => None,
+    };
+    warn_of_kustomization(&manifests, printer);
+
+    let (objects, configurations) = decode_objects(&manifests, *as_stored, named.as_ref())?;
     let mut configuration = match named {
         Some(named) => named,
         None => found_configuration(configurations, printer)?,
@@ -171,6 +173,23 @@ pub fn read(
     })
 }
 
+/// Warns if `manifests` include a kustomization, which `-f` doesn't build.
+fn warn_of_kustomization(manifests: &[SourceFile], printer: &mut Printer<'_>) {
+    let paths = manifests.iter().filter_map(|file| file.path.as_deref());
+    let mut kustomizations = paths.filter(|path| path.file_stem().is_some_and(|stem| stem == "kustomization"));
+    let Some(folder) = kustomizations.find_map(Path::parent) else {
+        return;
+    };
+
+    let folder = folder.to_string_lossy();
+    let flag = ShellCommand::new("").option("-k", &folder);
+    let build = ShellCommand::new("kubectl kustomize").argument(&folder);
+    printer.warning(&format!(
+        "-f doesn't build a kustomization, and reads its patches as objects; use {flag}, or: {build} | kubectl \
+         gateway … -f -"
+    ));
+}
+
 /// A configuration file, and what it means for translation.
 #[derive(Clone, Debug, Default)]
 pub struct Configuration {
@@ -181,13 +200,12 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    pub(crate) fn of(
-        DecodedConfig {
+    pub(crate) fn from_decoded(decoded: DecodedConfig) -> Self {
+        let DecodedConfig {
             config,
             extras,
             warnings: _,
-        }: DecodedConfig,
-    ) -> Self {
+        } = decoded;
         let mut settings = Config::new(&config);
         if let Some(namespace) = extras.namespace {
             settings.controller_namespace = namespace;
@@ -216,7 +234,7 @@ impl Configuration {
     }
 }
 
-/// The current time, as a running agent would use it.
+/// The current time, as a running agent would use it; `None` if the clock is out of range.
 pub fn now() -> Option<Timestamp> {
     let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
     Timestamp::from_unix_seconds(i64::try_from(seconds).ok()?)
@@ -232,7 +250,7 @@ pub fn named_configuration(
     printer: &mut Printer<'_>,
 ) -> Result<Configuration, Failure> {
     let SourceFile { name, path: _, text } = reader.file(path)?;
-    configuration(decode::config(&name, &text), printer)
+    accept_configuration(decode::config(&name, &text), printer)
 }
 
 /// Parses `text` as the configuration file called `name`.
@@ -241,38 +259,37 @@ pub fn named_configuration(
 /// When it is invalid.
 pub fn configuration_in(name: &str, text: &str) -> Result<Configuration, Failure> {
     decode::config(name, text)
-        .map(Configuration::of)
+        .map(Configuration::from_decoded)
         .map_err(|findings| input_error(&findings))
 }
 
 /// The configuration found among the manifests, or the defaults if there is none.
 fn found_configuration(mut found: Configurations, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
     if let [(first, _), (second, _), ..] = found.as_slice() {
-        let message =
-            format!("{second}: found a second EnvoyGateway (the first is at {first}), but only one is allowed");
-        return Err(Failure::new(Exit::BadInput, message).hint("remove one, or choose one: --config FILE"));
+        return Err(second_configuration_error(first, second));
     }
-    found.pop().map_or_else(
-        || Ok(Configuration::default()),
-        |(_, read)| configuration(read, printer),
-    )
+    match found.pop() {
+        Some((_, read)) => accept_configuration(read, printer),
+        None => Ok(Configuration::default()),
+    }
+}
+
+/// The failure for files that have an EnvoyGateway at both of these locations.
+pub(crate) fn second_configuration_error(first: &str, second: &str) -> Failure {
+    let message = format!("{second}: found a second EnvoyGateway (the first is at {first}), but only one is allowed");
+    Failure::new(Exit::BadInput, message).hint("remove one, or choose one: --config FILE")
 }
 
 /// The result of decoding a configuration.
 type ReadConfig = Result<DecodedConfig, Vec<ManifestFinding>>;
 
 /// Derives the settings from a decoded configuration, and prints its warnings.
-fn configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
-    match read {
-        Ok(decoded) => {
-            decoded
-                .warnings
-                .iter()
-                .for_each(|warning| printer.warning(&warning.to_string()));
-            Ok(Configuration::of(decoded))
-        }
-        Err(findings) => Err(input_error(&findings)),
+fn accept_configuration(read: ReadConfig, printer: &mut Printer<'_>) -> Result<Configuration, Failure> {
+    let decoded = read.map_err(|findings| input_error(&findings))?;
+    for warning in &decoded.warnings {
+        printer.warning(&warning.to_string());
     }
+    Ok(Configuration::from_decoded(decoded))
 }
 
 /// The objects in files.
@@ -287,77 +304,98 @@ pub struct ParsedObjects {
 /// Configurations of the control plane, with their `file:line`.
 type Configurations = Vec<(String, ReadConfig)>;
 
-/// Every object in `files`, and the configurations among them. The extension server kinds come from `named`, or else
-/// from those configurations.
-fn objects(
+/// Every object in `files`, and the configurations among them. `named` is the configuration from `--config`.
+fn decode_objects(
     files: &[SourceFile],
     as_stored: bool,
     named: Option<&Configuration>,
 ) -> Result<(ParsedObjects, Configurations), Failure> {
-    let mut found = Vec::new();
-    let mut configurations = Vec::new();
-    let mut sources = Sources::default();
-    let mut passed_over = Vec::new();
-    let mut errors = Vec::new();
-    let mut skipped = Vec::new();
-    let mut places: BTreeMap<(String, ObjectKey), (String, usize)> = BTreeMap::new();
-    let decoded = decode::files(
-        files.iter().map(|file| (file.name.as_str(), file.text.as_str())),
-        as_stored,
-    );
-    let beside = || {
-        decoded
-            .iter()
-            .flat_map(|it| &it.configurations)
-            .filter_map(|it| it.read.as_ref().ok())
-    };
-    let kinds: Vec<_> = match named {
+    let texts = files.iter().map(|file| (file.name.as_str(), file.text.as_str()));
+    let decoded_files = decode::files(texts, as_stored);
+    let extension_kinds = match named {
         Some(named) => named.settings.extension_kinds(),
-        None => beside()
-            .flat_map(|it| Config::new(&it.config).extension_kinds())
-            .collect(),
+        None => extension_kinds_in(&decoded_files),
     };
-    for (SourceFile { name, .. }, decoded) in files.iter().zip(decoded) {
+
+    let mut collected = CollectedFiles::default();
+    for (file, decoded) in files.iter().zip(decoded_files) {
+        collected.add_file(&file.name, decoded.with_extension_kinds(&extension_kinds));
+    }
+
+    if collected.objects.found.is_empty() {
+        return Err(no_objects_error(&collected.objects.sources, &collected.ignored));
+    }
+    Ok((collected.objects, collected.configurations))
+}
+
+/// The extension server kinds of the configurations in `files`. An invalid configuration is reported later.
+fn extension_kinds_in(files: &[DecodedFile]) -> Vec<GroupVersionKind> {
+    let mut kinds = Vec::new();
+    for found in files.iter().flat_map(|file| &file.configurations) {
+        if let Ok(decoded) = &found.read {
+            kinds.extend(Config::new(&decoded.config).extension_kinds());
+        }
+    }
+    kinds
+}
+
+/// The contents of several decoded files.
+#[derive(Default)]
+struct CollectedFiles {
+    objects: ParsedObjects,
+    configurations: Configurations,
+    /// Why the objects of other kinds are ignored.
+    ignored: Vec<ManifestFinding>,
+    /// The file and line of the latest definition of each object, by kind and key.
+    definitions: BTreeMap<(String, ObjectKey), (String, usize)>,
+}
+
+impl CollectedFiles {
+    fn add_file(&mut self, name: &str, decoded: DecodedFile) {
         let DecodedFile {
             objects,
-            configurations: beside,
+            configurations,
             warnings,
-            errors: broken,
+            errors,
             foreign,
-        } = decoded.with_extension_kinds(&kinds);
-        configurations.extend(
-            beside
-                .into_iter()
-                .map(|FoundConfig { line, read }| (format!("{name}:{line}"), read)),
-        );
-        for decoded in objects {
-            let id = (decoded.object.kind().to_owned(), decoded.object.key());
-            let line = decoded.line;
-            let place = format!("{name}:{}", decoded.line);
-            if let Some((file, line)) = places.insert(id.clone(), (name.clone(), line)) {
-                passed_over.push(ManifestFinding::duplicate_definition(
-                    file,
-                    line,
-                    format!("{} {}", id.0, id.1),
-                    &place,
-                ));
-            }
-            sources.origins.insert(id, place);
-            found.push(decoded);
+        } = decoded;
+        for FoundConfig { line, read } in configurations {
+            self.configurations.push((format!("{name}:{line}"), read));
         }
-        passed_over.extend(warnings);
-        errors.extend(broken);
-        skipped.extend(foreign.into_iter().map(|(_, finding)| finding));
+        for object in objects {
+            self.add_object(name, object);
+        }
+        self.objects.sources.warnings.extend(warnings);
+        self.objects.sources.faults.extend(errors);
+        self.ignored.extend(foreign.into_iter().map(|(_, finding)| finding));
     }
-    if found.is_empty() {
-        let findings = [errors, passed_over, skipped]
-            .into_iter()
-            .find(|findings| !findings.is_empty());
-        return Err(input_error(&findings.unwrap_or_default()));
+
+    /// Adds an object of the file `name`, and warns if it replaces an earlier definition.
+    fn add_object(&mut self, name: &str, decoded: DecodedObject) {
+        let id = (decoded.object.kind().to_owned(), decoded.object.key());
+        let location = format!("{name}:{}", decoded.line);
+
+        let earlier = self.definitions.insert(id.clone(), (name.to_owned(), decoded.line));
+        if let Some((file, line)) = earlier {
+            let (kind, key) = &id;
+            let warning = ManifestFinding::duplicate_definition(file, line, format!("{kind} {key}"), &location);
+            self.objects.sources.warnings.push(warning);
+        }
+
+        self.objects.sources.origins.insert(id, location);
+        self.objects.found.push(decoded);
     }
-    sources.faults = errors;
-    sources.warnings = passed_over;
-    Ok((ParsedObjects { found, sources }, configurations))
+}
+
+/// The failure for files without any object. It lists their errors, or else their warnings, or else the `ignored` objects.
+pub(crate) fn no_objects_error(sources: &Sources, ignored: &[ManifestFinding]) -> Failure {
+    if !sources.faults.is_empty() {
+        input_error(&sources.faults)
+    } else if !sources.warnings.is_empty() {
+        input_error(&sources.warnings)
+    } else {
+        input_error(ignored)
+    }
 }
 
 /// A failure that lists the first few errors in the files.

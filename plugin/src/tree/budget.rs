@@ -1,6 +1,6 @@
 //! The one budget of bytes, objects and time for reading and rendering a tree.
 //!
-//! Every step that can make much from little spends from it. Once a limit is exceeded, all steps stop early, and
+//! Every step that can multiply its input spends from it. Once a limit is exceeded, all steps stop early, and
 //! [`RenderBudget::check`] refuses the whole tree. A partial result is never shown.
 
 use std::collections::BTreeSet;
@@ -101,8 +101,12 @@ impl RenderBudget {
     }
 
     /// The budget for the flags `--render-timeout` and `--download`.
-    pub(crate) fn of_flags(render_timeout: Option<Duration>, download: bool) -> Self {
-        Self::new(render_timeout.unwrap_or(if download { TIME_WITH_DOWNLOADS } else { TIME }))
+    pub(crate) fn from_flags(render_timeout: Option<Duration>, download: bool) -> Self {
+        match render_timeout {
+            Some(time) => Self::new(time),
+            None if download => Self::new(TIME_WITH_DOWNLOADS),
+            None => Self::new(TIME),
+        }
     }
 
     pub(crate) fn note_unconfined(&self, tool: String) {
@@ -163,7 +167,7 @@ impl RenderBudget {
         self.exceeded().is_some()
     }
 
-    /// Names `place` in the refusal, if it is the first that ended above a limit.
+    /// Names `place` in the refusal, if a limit is exceeded and no other place is named yet.
     pub(crate) fn blame(&self, place: &str) {
         if self.is_spent() {
             self.place.get_or_init(|| place.to_owned());

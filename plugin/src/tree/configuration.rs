@@ -7,13 +7,13 @@ use serde_json::{Value, json};
 
 use super::content::{Content, Release};
 use super::document::Document;
-use crate::exit::{Exit, Failure};
-use crate::offline::{Configuration, input_error};
+use crate::exit::Failure;
+use crate::offline::{Configuration, input_error, second_configuration_error};
 
 /// The charts that install a control plane.
 const CHARTS: [&str; 2] = ["gateway-helm", "gateway-agent"];
 
-/// A configuration, and what to say about it.
+/// A configuration, with its warnings and the assumption that it rests on.
 #[derive(Default)]
 pub(super) struct FoundConfiguration {
     pub(super) configuration: Configuration,
@@ -30,100 +30,107 @@ fn is_control_plane(release: &Release) -> bool {
 
 /// The configuration of the cluster with `content`.
 pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
+    if let Some(document) = only_envoy_gateway(content)? {
+        return from_object(document);
+    }
+    if let Some(document) = content.documents.iter().find(|document| is_config_map(document)) {
+        let text = document.string_at(&format!("/data/{CONFIG_KEY}"));
+        return Ok(from_embedded_text(
+            text,
+            document,
+            document.namespace(),
+            "the ConfigMap",
+        ));
+    }
+    if let Some(release) = content.releases.iter().find(|release| is_control_plane(release)) {
+        return Ok(from_release(release));
+    }
+    if content.is_gitops {
+        return Ok(with_all_apis("the files have no EnvoyGateway configuration"));
+    }
+    Ok(FoundConfiguration::default())
+}
+
+/// The EnvoyGateway object in `content`. It is an error if there are several.
+fn only_envoy_gateway(content: &Content) -> Result<Option<&Document>, Failure> {
     let mut objects: Vec<&Document> = content
         .documents
         .iter()
-        .filter(|it| it.is(ENVOY_GATEWAY, "EnvoyGateway"))
+        .filter(|document| document.is(ENVOY_GATEWAY, "EnvoyGateway"))
         .collect();
-    objects.dedup_by_key(|it| it.location(""));
+    // One file can be deployed twice.
+    objects.dedup_by_key(|document| document.location(""));
     match objects.as_slice() {
-        [] => {}
-        [only] => return of_object(only),
-        [first, second, ..] => {
-            let first = first.location("");
-            let second = second.location("");
-            let message =
-                format!("{second}: found a second EnvoyGateway (the first is at {first}), but only one is allowed");
-            return Err(Failure::new(Exit::BadInput, message).hint("remove one, or choose one: --config FILE"));
-        }
+        [] => Ok(None),
+        [only] => Ok(Some(*only)),
+        [first, second, ..] => Err(second_configuration_error(&first.location(""), &second.location(""))),
     }
-    let has_key = |it: &&Document| it.is("", "ConfigMap") && it.name() == CONFIG_MAP && !it.is_encrypted();
-    if let Some(document) = content.documents.iter().find(has_key) {
-        let text = document.text(&format!("/data/{CONFIG_KEY}"));
-        return Ok(assumed(text, document, document.namespace(), "the ConfigMap"));
-    }
-    if let Some(release) = content.releases.iter().find(|it| is_control_plane(it)) {
-        let values = release
-            .values
-            .pointer("/config/envoyGateway")
-            .filter(|it| it.is_object());
-        // Nothing in the tree says with which values a chart is installed that is itself an entry point.
-        if values.is_none() && release.declaration.kind.is_empty() {
-            return Ok(without_gates(&format!(
-                "the values of chart {} are unknown",
-                release.name
-            )));
-        }
-        let what = format!("`config.envoyGateway` in the values of release {}", release.name);
-        return Ok(assumed(
-            &values.unwrap_or(&json!({})).to_string(),
-            &release.declaration,
-            &release.namespace,
-            &what,
-        ));
-    }
-    Ok(if content.is_gitops {
-        without_gates("the files have no EnvoyGateway configuration")
-    } else {
-        FoundConfiguration::default()
-    })
 }
 
-fn of_object(document: &Document) -> Result<FoundConfiguration, Failure> {
-    let text = match document.rendered.as_deref().map(Value::to_string) {
-        Some(text) => text,
+/// Whether `document` is the control plane's ConfigMap, and can be read.
+fn is_config_map(document: &Document) -> bool {
+    document.is("", "ConfigMap") && document.name() == CONFIG_MAP && !document.is_encrypted()
+}
+
+fn from_object(document: &Document) -> Result<FoundConfiguration, Failure> {
+    let text = match &document.rendered {
+        Some(rendered) => rendered.to_string(),
+        // The padding gives findings the line numbers of the file.
         None => "\n".repeat(document.line - 1) + document.source_text(),
     };
     let decoded = decode::config(&document.file.name, &text).map_err(|findings| input_error(&findings))?;
     Ok(FoundConfiguration {
         warnings: decoded.warnings.clone(),
-        configuration: Configuration::of(decoded),
+        configuration: Configuration::from_decoded(decoded),
         assumed: None,
     })
 }
 
-/// The configuration `text`, which is `what` at `document`.
-fn assumed(text: &str, document: &Document, namespace: &str, what: &str) -> FoundConfiguration {
+/// The configuration in the values of the control plane's `release`.
+fn from_release(release: &Release) -> FoundConfiguration {
+    let text = match release.values.pointer("/config/envoyGateway") {
+        Some(values @ Value::Object(_)) => values.to_string(),
+        // The chart is itself an entry point, so nothing in the tree has the values that it is installed with.
+        _ if release.declaration.kind.is_empty() => {
+            return with_all_apis(&format!("the values of chart {} are unknown", release.name));
+        }
+        _ => "{}".to_owned(),
+    };
+    let what = format!("`config.envoyGateway` in the values of release {}", release.name);
+    from_embedded_text(&text, &release.declaration, &release.namespace, &what)
+}
+
+/// The configuration `text`, which is `what` at `document`. The control plane runs in `namespace`.
+fn from_embedded_text(text: &str, document: &Document, namespace: &str, what: &str) -> FoundConfiguration {
     let place = format!("{what} ({})", document.location(""));
-    match decode::config(&document.file.name, text) {
-        Ok(mut decoded) => {
-            decoded.extras.namespace = decoded
-                .extras
-                .namespace
-                .or(Some(namespace.to_owned()).filter(|it| !it.is_empty()));
-            let assumed = Some(format!("the EnvoyGateway configuration is {place}"));
-            FoundConfiguration {
-                configuration: Configuration::of(decoded),
-                warnings: Vec::new(),
-                assumed,
-            }
-        }
+    let mut decoded = match decode::config(&document.file.name, text) {
+        Ok(decoded) => decoded,
         Err(findings) => {
-            let why = findings
-                .first()
-                .map(|it| format!(" ({}: {})", it.path, it.message))
-                .unwrap_or_default();
-            without_gates(&format!("{place} is no valid configuration{why}"))
+            let mut why = format!("{place} is no valid configuration");
+            if let Some(finding) = findings.first() {
+                why.push_str(&format!(" ({}: {})", finding.path, finding.message));
+            }
+            return with_all_apis(&why);
         }
+    };
+
+    if decoded.extras.namespace.is_none() && !namespace.is_empty() {
+        decoded.extras.namespace = Some(namespace.to_owned());
+    }
+    FoundConfiguration {
+        configuration: Configuration::from_decoded(decoded),
+        warnings: Vec::new(),
+        assumed: Some(format!("the EnvoyGateway configuration is {place}")),
     }
 }
 
 /// A configuration that rejects nothing for a disabled API, because the real one is unknown.
-fn without_gates(why: &str) -> FoundConfiguration {
+fn with_all_apis(why: &str) -> FoundConfiguration {
     let apis = json!({"extensionApis": {"enableBackend": true, "enableEnvoyPatchPolicy": true, "enableLua": true}});
     FoundConfiguration {
+        // This constant text is valid.
         configuration: decode::config("", &apis.to_string())
-            .map(Configuration::of)
+            .map(Configuration::from_decoded)
             .unwrap_or_default(),
         warnings: Vec::new(),
         assumed: Some(format!(

@@ -14,7 +14,7 @@ use super::budget::{RenderBudget, VALUE_BYTES, parsed_bytes};
 use super::document::Document;
 use super::ignores::Ignores;
 use crate::exit::{Exit, Failure};
-use crate::input::{self, SourceFile};
+use crate::input::{self, ReadError, SourceFile};
 
 /// The names of a kustomization's file.
 const KUSTOMIZATION_FILES: [&str; 3] = ["kustomization.yaml", "kustomization.yml", "Kustomization"];
@@ -47,6 +47,12 @@ impl std::fmt::Display for Unreadable {
     }
 }
 
+impl From<ReadError> for Unreadable {
+    fn from(error: ReadError) -> Self {
+        Self::Invalid(error.to_string())
+    }
+}
+
 /// One tree. All its paths are absolute, and have no `..`.
 pub(super) struct Files {
     /// The directory that the user named.
@@ -73,7 +79,9 @@ pub(super) fn normalized(path: &Path) -> PathBuf {
     for component in path.components() {
         match component {
             Component::CurDir => {}
-            Component::ParentDir if result.file_name().is_some() => drop(result.pop()),
+            Component::ParentDir if result.file_name().is_some() => {
+                result.pop();
+            }
             Component::ParentDir if result.has_root() => {}
             other => result.push(other),
         }
@@ -81,15 +89,51 @@ pub(super) fn normalized(path: &Path) -> PathBuf {
     result
 }
 
+/// The top of the Git work tree that `path` is in.
+pub(super) fn git_work_tree(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|directory| directory.join(".git").exists())
+}
+
 /// The tree that `directory` is in: its Git work tree, or else the current directory if `written` leads down from that.
-pub(super) fn root_of(directory: &Path, written: &Path) -> PathBuf {
-    let current = std::env::current_dir().and_then(|it| it.canonicalize()).ok();
-    let current = current.filter(|current| written.is_relative() && directory.starts_with(current));
-    let repository = directory.ancestors().find(|it| it.join(".git").exists());
-    repository
-        .map(Path::to_path_buf)
-        .or(current)
-        .unwrap_or_else(|| directory.to_path_buf())
+fn root_of(directory: &Path, written: &Path) -> PathBuf {
+    if let Some(work_tree) = git_work_tree(directory) {
+        return work_tree.to_path_buf();
+    }
+    // If the current directory is unknown, the tree is smaller, and references that leave it are reported.
+    if written.is_relative()
+        && let Ok(current) = std::env::current_dir().and_then(|current| current.canonicalize())
+        && directory.starts_with(&current)
+    {
+        return current;
+    }
+    directory.to_path_buf()
+}
+
+/// The text that replaces the file `path`. The keys of `edited` are canonical, so a path that doesn't resolve has none.
+pub(super) fn edited_text<'e>(edited: &'e BTreeMap<PathBuf, String>, path: &Path) -> Option<&'e str> {
+    let canonical = path.canonicalize().ok()?;
+    edited.get(&canonical).map(String::as_str)
+}
+
+/// Compiles the `patterns` of `--exclude` for `directory`, which the user named as `written`.
+fn exclude_patterns(directory: &Path, written: &Path, patterns: &[String]) -> Result<Gitignore, ignore::Error> {
+    let mut builder = GitignoreBuilder::new(directory);
+    for pattern in patterns {
+        // A pattern may also be a path from the current directory, as the shell completes it.
+        if let Ok(below) = Path::new(pattern).strip_prefix(written)
+            && !below.as_os_str().is_empty()
+        {
+            builder.add_line(None, &format!("/{}", below.display()))?;
+        }
+        builder.add_line(None, pattern)?;
+    }
+    builder.build()
+}
+
+/// Whether a line of `text` names a kind that translation reads. The text isn't parsed.
+fn has_known_kind(text: &str) -> bool {
+    let mut kinds = text.lines().filter_map(|line| line.strip_prefix("kind:"));
+    kinds.any(|kind| ObjectKind::named(kind.trim()).is_some())
 }
 
 /// A temporary directory that only this user can read, since the copies in it include Secrets.
@@ -122,27 +166,19 @@ impl Files {
         edited: &BTreeMap<PathBuf, String>,
         budget: &Arc<RenderBudget>,
     ) -> Result<Self, Failure> {
-        let directory = written
-            .canonicalize()
-            .map_err(|error| input::unreadable(written, &error))?;
-        let root = root.map_or_else(|| root_of(&directory, written), Path::to_path_buf);
-        let invalid = |error: ignore::Error| Failure::new(Exit::Usage, format!("invalid --exclude: {error}"));
-        let mut excluded = GitignoreBuilder::new(&directory);
-        for pattern in excludes {
-            let below = Path::new(pattern)
-                .strip_prefix(written)
-                .ok()
-                .filter(|it| !it.as_os_str().is_empty());
-            let below = below.map(|path| format!("/{}", path.display()));
-            for line in below.iter().chain([pattern]) {
-                excluded.add_line(None, line).map_err(invalid)?;
-            }
-        }
-        let files = Self {
+        let directory = input::canonical_path(written)?;
+        let root = match root {
+            Some(root) => root.to_path_buf(),
+            None => root_of(&directory, written),
+        };
+        let excluded = exclude_patterns(&directory, written, excludes)
+            .map_err(|error| Failure::usage(format!("invalid --exclude: {error}")))?;
+
+        let mut files = Self {
             directory,
             written: written.to_path_buf(),
             root,
-            excluded: excluded.build().map_err(invalid)?,
+            excluded,
             listed: BTreeSet::new(),
             read: RefCell::default(),
             edited: edited.clone(),
@@ -150,10 +186,19 @@ impl Files {
             aliases: Budget::of_files().into(),
             budget: Arc::clone(budget),
         };
-        Ok(Self {
-            listed: files.manifests_below(&files.directory).into_iter().collect(),
-            ..files
-        })
+        files.listed = files.manifests_below(&files.directory).into_iter().collect();
+        Ok(files)
+    }
+
+    /// Whether the top of the tree is that of a Git work tree.
+    pub(super) fn is_git_work_tree(&self) -> bool {
+        self.root.join(".git").exists()
+    }
+
+    /// The directories of the listed charts.
+    pub(super) fn chart_directories(&self) -> impl Iterator<Item = &Path> {
+        let chart_files = self.listed.iter().filter(|path| path.ends_with("Chart.yaml"));
+        chart_files.filter_map(|path| path.parent())
     }
 
     /// The files in `directory` and below, without those that are hidden, ignored by Git or excluded. Links to
@@ -166,10 +211,11 @@ impl Files {
 
     /// The YAML and JSON files among those [below](Self::below) `directory`.
     pub(super) fn manifests_below(&self, directory: &Path) -> Vec<PathBuf> {
-        let is_wanted = |path: &PathBuf| input::has_manifest_extension(path) || Self::is_kustomization(path);
-        let found: Vec<PathBuf> = self.below(directory).into_iter().filter(is_wanted).collect();
-        self.budget
-            .spend_bytes(found.iter().map(|path| VALUE_BYTES + path.as_os_str().len()).sum());
+        let mut found = self.below(directory);
+        found.retain(|path| input::has_manifest_extension(path) || Self::is_kustomization(path));
+        for path in &found {
+            self.budget.spend_bytes(VALUE_BYTES + path.as_os_str().len());
+        }
         found
     }
 
@@ -204,18 +250,20 @@ impl Files {
 
     /// The name of `path` in messages: the way to it from the current directory.
     pub(super) fn name(&self, path: &Path) -> String {
-        let up = self
-            .directory
-            .ancestors()
-            .enumerate()
-            .find_map(|(up, it)| Some((up, path.strip_prefix(it).ok()?)));
-        let name = match up {
-            Some((0, rest)) if rest.as_os_str().is_empty() => self.written.clone(),
-            Some((0, rest)) => self.written.join(rest),
-            Some((up, rest)) => normalized(&self.written.join("../".repeat(up)).join(rest)),
-            None => path.to_path_buf(),
-        };
-        name.display().to_string()
+        for (levels_up, ancestor) in self.directory.ancestors().enumerate() {
+            let Ok(below) = path.strip_prefix(ancestor) else {
+                continue;
+            };
+            let name = if levels_up > 0 {
+                normalized(&self.written.join("../".repeat(levels_up)).join(below))
+            } else if below.as_os_str().is_empty() {
+                self.written.clone()
+            } else {
+                self.written.join(below)
+            };
+            return name.display().to_string();
+        }
+        path.display().to_string()
     }
 
     /// The bytes of the file `path`.
@@ -226,9 +274,9 @@ impl Files {
             return Err(Unreadable::Invalid("it isn't a file".to_owned()));
         }
         self.within_budget()?;
-        let bytes = match path.canonicalize().ok().and_then(|target| self.edited.get(&target)) {
-            Some(text) => text.clone().into_bytes(),
-            None => input::bytes_of(&path).map_err(Unreadable::Invalid)?,
+        let bytes = match edited_text(&self.edited, &path) {
+            Some(text) => text.as_bytes().to_vec(),
+            None => input::read_bytes(&path)?,
         };
         self.budget.spend_bytes(bytes.len());
         Ok(bytes)
@@ -250,50 +298,53 @@ impl Files {
     }
 
     fn parse(&self, path: &Path) -> Result<ParsedFile, Unreadable> {
-        let text = decode::text(&self.bytes(path)?)
-            .map_err(|(_, why)| Unreadable::Invalid(why))?
-            .into_owned();
         let source = Arc::new(SourceFile {
             name: self.name(path),
             path: Some(path.to_path_buf()),
-            text,
+            text: input::decode_text(&self.bytes(path)?)?,
         });
-        let texts: Vec<&str> = decode::documents(&source.text)
-            .iter()
-            .map(|document| document.text)
-            .collect();
-        let mut kinds = source.text.lines().filter_map(|line| line.strip_prefix("kind:"));
-        for text in &texts {
-            // Definitions, and files without objects, are rarely parsed.
-            let is_parsed = text.contains("apiVersion") && !text.contains("kind: CustomResourceDefinition");
-            self.budget
-                .spend_bytes(size_of::<Document>() + if is_parsed { parsed_bytes(text) } else { 0 });
-        }
-        self.within_budget()?;
-        let documents = match self.aliases.borrow_mut().admit(&texts) {
-            Ok(()) => Document::all(&source),
+        let found = decode::documents(&source.text);
+        let texts: Vec<&str> = found.iter().map(|document| document.text).collect();
+        self.spend_for_parsing(&texts)?;
+
+        let admitted = self.aliases.borrow_mut().admit(&texts);
+        let documents = match admitted {
+            Ok(()) => Document::split_file(&source),
             // The decoder reports the limit as an error.
-            Err(_) if kinds.any(|kind| ObjectKind::named(kind.trim()).is_some()) => {
-                vec![Document {
-                    is_named: true,
-                    ..Document::unparsed(&source)
-                }]
-            }
+            Err(_) if has_known_kind(&source.text) => vec![Document {
+                is_named: true,
+                ..Document::unparsed(&source)
+            }],
             Err((_, limit)) => return Err(Unreadable::Invalid(limit.to_string())),
         };
-        for document in documents
-            .iter()
-            .filter(|it| it.is_manifest() && it.kind != "CustomResourceDefinition")
-        {
-            if document.may_have_aliases() {
+        self.spend_for_aliases(&documents)?;
+        Ok(ParsedFile { source, documents })
+    }
+
+    /// Spends the memory that the documents with these `texts` will take.
+    fn spend_for_parsing(&self, texts: &[&str]) -> Result<(), Unreadable> {
+        for text in texts {
+            self.budget.spend_bytes(size_of::<Document>());
+            // CRDs, and documents that are no objects, are rarely parsed.
+            if text.contains("apiVersion") && !text.contains("kind: CustomResourceDefinition") {
+                self.budget.spend_bytes(parsed_bytes(text));
+            }
+        }
+        self.within_budget()
+    }
+
+    /// Spends the expanded size of the objects among `documents` that may have aliases.
+    fn spend_for_aliases(&self, documents: &[Document]) -> Result<(), Unreadable> {
+        for document in documents {
+            if document.is_manifest() && document.kind != "CustomResourceDefinition" && document.may_have_aliases() {
                 self.budget.spend_value(document.value());
                 self.within_budget()?;
             }
         }
-        Ok(ParsedFile { documents, source })
+        Ok(())
     }
 
-    /// The documents of the file `path`; none if it can't be read.
+    /// The documents of the file `path`; none if it can't be read. Such a file is listed as skipped.
     pub(super) fn documents(&self, path: &Path) -> Vec<Document> {
         if self.budget.is_spent() {
             return Vec::new();
@@ -304,7 +355,7 @@ impl Files {
     /// Whether `path` is the file of a kustomization.
     pub(super) fn is_kustomization(path: &Path) -> bool {
         path.file_name()
-            .is_some_and(|name| KUSTOMIZATION_FILES.iter().any(|it| name == *it))
+            .is_some_and(|name| KUSTOMIZATION_FILES.iter().any(|known| name == *known))
     }
 
     /// The file that makes `directory` a kustomization. A Flux Kustomization may have the same file name.
@@ -313,7 +364,7 @@ impl Files {
             .iter()
             .map(|name| directory.join(name))
             .find(|path| path.is_file())?;
-        let is_of_kustomize = |it: &Document| matches!(it.group(), "" | "kustomize.config.k8s.io");
+        let is_of_kustomize = |document: &Document| matches!(document.group(), "" | "kustomize.config.k8s.io");
         self.documents(&path).iter().all(is_of_kustomize).then_some(path)
     }
 

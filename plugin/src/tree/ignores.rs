@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::budget::RenderBudget;
-use crate::input;
+use crate::input::{self, DirectoryEntry};
 
 /// The memory of compiled patterns, for each byte of their text.
 const PATTERN_BYTES: usize = 200;
@@ -51,34 +51,20 @@ impl Ignores {
         if directory.is_file() {
             return vec![directory.to_path_buf()];
         }
-        let mut outer = Rules::new();
-        // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
-        if root.join(".git").exists() {
-            let parents: Vec<&Path> = directory
-                .ancestors()
-                .skip(1)
-                .take_while(|it| it.starts_with(root))
-                .collect();
-            for parent in parents.into_iter().rev() {
-                self.enter(parent, &mut outer, budget);
-            }
-        }
+
         let mut found = Vec::new();
-        let mut open = vec![(directory.to_path_buf(), outer)];
-        while let Some((directory, mut rules)) = open.pop() {
+        let mut unvisited = vec![(directory.to_path_buf(), self.rules_above(directory, root, budget))];
+        while let Some((directory, mut rules)) = unvisited.pop() {
             self.enter(&directory, &mut rules, budget);
-            for entry in directory.read_dir().into_iter().flatten().flatten() {
+            for DirectoryEntry { path, is_directory } in input::visible_entries(&directory).unwrap_or_default() {
                 if budget.is_spent() {
                     return Vec::new();
                 }
-                let path = entry.path();
-                // The type of a link is not that of its target, so links to directories aren't followed.
-                let is_directory = entry.file_type().is_ok_and(|kind| kind.is_dir());
-                if entry.file_name().as_encoded_bytes().starts_with(b".") || is_ignored(&rules, &path, is_directory) {
+                if is_ignored(&rules, &path, is_directory) {
                     continue;
                 }
                 if is_directory {
-                    open.push((path, rules.clone()));
+                    unvisited.push((path, rules.clone()));
                 } else if path.is_file() {
                     found.push(path);
                 }
@@ -86,6 +72,21 @@ impl Ignores {
         }
         found.sort();
         found
+    }
+
+    /// The ignore files in the parents of `directory`, up to `root`.
+    fn rules_above(&self, directory: &Path, root: &Path, budget: &RenderBudget) -> Rules {
+        let mut rules = Rules::new();
+        // Without a repository, the .gitignore of some parent directory has nothing to do with the tree.
+        if !root.join(".git").exists() {
+            return rules;
+        }
+        let ancestors = directory.ancestors().skip(1);
+        let parents: Vec<&Path> = ancestors.take_while(|parent| parent.starts_with(root)).collect();
+        for parent in parents.into_iter().rev() {
+            self.enter(parent, &mut rules, budget);
+        }
+        rules
     }
 
     /// Adds the ignore files of `directory` to `rules`. A nested repository has only its own.
@@ -97,7 +98,7 @@ impl Ignores {
         rules.extend(self.patterns(directory, ".gitignore", budget));
     }
 
-    /// The patterns in the file `name` of `directory`.
+    /// The patterns in the file `name` of `directory`. A file that can't be read has none, so more is checked, not less.
     fn patterns(&self, directory: &Path, name: &str, budget: &RenderBudget) -> Option<Arc<Gitignore>> {
         let path = directory.join(name);
         if let Some(known) = self.read.borrow().get(&path) {
@@ -106,11 +107,13 @@ impl Ignores {
         if !is_plain_file(directory, name) {
             return None;
         }
-        let bytes = input::bytes_of(&path).ok()?;
+
+        let bytes = input::read_bytes(&path).ok()?;
         budget.spend_bytes(bytes.len().saturating_mul(PATTERN_BYTES));
         if budget.is_spent() {
             return None;
         }
+
         let mut builder = GitignoreBuilder::new(directory);
         for line in String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').lines() {
             // An invalid pattern matches nothing.

@@ -11,8 +11,7 @@ use gateway_shared::reports::shell::ShellCommand;
 
 use super::budget::RenderBudget;
 use super::files::{self, Files};
-use super::render::helm::Charts;
-use super::render::kustomize::{self, Stage, Violation};
+use super::render::kustomize::{self, Violation};
 use super::render::sandbox::NetworkAccess;
 use super::render::tool::ToolError;
 use crate::args::source::{FileFlags, KustomizeFlags};
@@ -26,15 +25,17 @@ pub(crate) fn read(
     reader: &mut Reader<'_>,
 ) -> Result<Vec<SourceFile>, Failure> {
     let Some(written) = &files.kustomize else {
-        return reader.all(&files.filename);
+        return reader.read_all(&files.filename);
     };
-    let budget = Arc::new(RenderBudget::of_flags(flags.render_timeout, flags.download));
+    let budget = Arc::new(RenderBudget::from_flags(flags.render_timeout, flags.download));
     let output = build(written, flags.download, &budget);
     reader.warnings.extend(budget.warnings());
+    // An exceeded limit takes precedence, since it makes the build fail too.
     budget.blame(&written.display().to_string());
     budget.check()?;
+
     let output = output?;
-    input::within_limit(&output.name, output.text.len() as u64)?;
+    input::check_size(output.text.len() as u64).map_err(|error| error.into_failure(&output.name))?;
     Ok(vec![output])
 }
 
@@ -45,20 +46,13 @@ fn build(written: &Path, download: bool, budget: &Arc<RenderBudget>) -> Result<S
         }
         return build_in_place(written, written, download, budget);
     }
-    let directory = written
-        .canonicalize()
-        .map_err(|error| input::unreadable(written, &error))?;
+    let directory = input::canonical_path(written)?;
     // Without Git, a base may be anywhere, as with kubectl.
-    let root = directory
-        .ancestors()
-        .find(|parent| parent.join(".git").exists())
-        .or(directory.ancestors().last());
+    let file_system_root = directory.ancestors().last();
+    let root = files::git_work_tree(&directory).or(file_system_root);
     let files = Files::open(written, root, &[], &BTreeMap::new(), budget)?;
     let (_temporary, stage) = files::stage_directory()?;
-    let charts = Charts::new(&files, &stage, &[], false);
-    Stage::new(&files, &charts, &stage, download)
-        .check(&directory)
-        .map_err(|violation| refusal(written, violation))?;
+    kustomize::check_original(&files, &stage, download).map_err(|violation| refusal(written, violation))?;
     build_in_place(&directory, written, download, budget)
 }
 

@@ -28,9 +28,9 @@ pub(crate) struct Checkout {
 
 impl Checkout {
     /// `revision` of the repository that `path` is in; `None` if there is no such repository or revision.
-    pub(crate) fn of(path: &Path, revision: &str) -> Result<Option<Self>, Failure> {
+    pub(crate) fn create(path: &Path, revision: &str) -> Result<Option<Self>, Failure> {
         let path = path.canonicalize().unwrap_or_default();
-        let Some(repository) = path.ancestors().find(|it| it.join(".git").exists()) else {
+        let Some(repository) = super::files::git_work_tree(&path) else {
             return Ok(None);
         };
         let git = || {

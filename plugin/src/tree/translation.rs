@@ -51,16 +51,14 @@ impl<'a> TreeInput<'a> {
         reader: &mut Reader<'_>,
         printer: &mut Printer<'_>,
     ) -> Result<Self, Failure> {
-        let configuration = files
-            .config
-            .as_deref()
-            .map(|path| offline::named_configuration(path, reader, printer))
-            .transpose()?;
-        let externals = files
-            .externals
-            .as_deref()
-            .map(|path| offline::externals(path, reader))
-            .transpose()?;
+        let configuration = match &files.config {
+            Some(path) => Some(offline::named_configuration(path, reader, printer)?),
+            None => None,
+        };
+        let externals = match &files.externals {
+            Some(path) => Some(offline::externals(path, reader)?),
+            None => None,
+        };
         Ok(Self {
             files,
             flags,
@@ -78,20 +76,15 @@ impl<'a> TreeInput<'a> {
         root: Option<&Path>,
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
-        let flags = self.flags;
-        let namespace = self.namespace;
-        let configuration = self.configuration.as_ref();
-        Tree::read(
-            TreeRequest {
-                files,
-                flags,
-                namespace,
-                configuration,
-                root,
-                edited: &BTreeMap::new(),
-            },
-            reader,
-        )
+        let request = TreeRequest {
+            files,
+            flags: self.flags,
+            namespace: self.namespace,
+            configuration: self.configuration.as_ref(),
+            root,
+            edited: &BTreeMap::new(),
+        };
+        Tree::read(request, reader)
     }
 
     /// Reads the tree with the texts `edited`, by canonical path, instead of those on disk.
@@ -100,60 +93,51 @@ impl<'a> TreeInput<'a> {
         edited: &BTreeMap<PathBuf, String>,
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
-        let files = self.files;
-        let flags = self.flags;
-        let namespace = self.namespace;
-        let configuration = self.configuration.as_ref();
-        Tree::read(
-            TreeRequest {
-                files,
-                flags,
-                namespace,
-                configuration,
-                root: None,
-                edited,
-            },
-            reader,
-        )
+        let request = TreeRequest {
+            files: self.files,
+            flags: self.flags,
+            namespace: self.namespace,
+            configuration: self.configuration.as_ref(),
+            root: None,
+            edited,
+        };
+        Tree::read(request, reader)
     }
 
     /// Reads the tree. It has to have an object, or something that says why not.
     pub(crate) fn read(&self, reader: &mut Reader<'_>) -> Result<Tree, Failure> {
         let tree = self.read_from(self.files, None, reader)?;
-        let is_empty = |it: &TreeCluster| it.objects.is_empty() && it.not_checked.is_empty() && it.findings.is_empty();
-        match tree.clusters.first().filter(|_| tree.clusters.iter().all(is_empty)) {
-            Some(TreeCluster { sources, ignored, .. }) => {
-                let findings = [&sources.faults, &sources.warnings, ignored]
-                    .into_iter()
-                    .find(|it| !it.is_empty());
-                Err(offline::input_error(findings.map_or(&[], Vec::as_slice)))
-            }
-            None => Ok(tree),
+        if tree.clusters.iter().all(TreeCluster::is_empty)
+            && let Some(cluster) = tree.clusters.first()
+        {
+            return Err(offline::no_objects_error(&cluster.sources, &cluster.ignored));
         }
+        Ok(tree)
     }
 
     /// Translates `cluster`, with the objects that it expects and with ready pods.
     pub(crate) fn translate(&self, mut cluster: TreeCluster) -> TranslatedCluster {
-        let objects = || cluster.objects.iter().map(|it| &it.object);
-        let mut resources: Resources = objects().cloned().collect();
         let settings = &cluster.configuration.settings;
-        assumed::assume_oidc_hmac_secret(&mut resources, objects(), &settings.controller_namespace);
+        let objects = cluster.objects.iter().map(|decoded| &decoded.object);
+        let mut resources: Resources = objects.clone().cloned().collect();
+
+        assumed::assume_oidc_hmac_secret(&mut resources, objects, &settings.controller_namespace);
         let has_assumed_pods = assumed::assume_ready_endpoints(&mut resources) > 0;
         assumed::add_stand_ins(&mut resources, &cluster.expected.stand_ins);
-        self.files
-            .at
-            .or_else(offline::now)
-            .into_iter()
-            .for_each(|time| resources.set_now(time));
-        self.externals
-            .iter()
-            .for_each(|externals| resources.set_externals(Arc::clone(externals)));
-        let translate = |resources: &Resources| pipeline::run(resources, settings, &mut pipeline::Cache::default());
-        let outcome = translate(&resources);
-        let answered = (self.assumes_fetches && self.externals.is_none())
-            .then(|| with_assumed_fetches(&outcome, &mut cluster.assumed))
-            .flatten();
-        let outcome = answered.map_or(outcome, |answered| translate(&answered));
+        if let Some(time) = self.files.at.or_else(offline::now) {
+            resources.set_now(time);
+        }
+        if let Some(externals) = &self.externals {
+            resources.set_externals(Arc::clone(externals));
+        }
+
+        let mut outcome = pipeline::run(&resources, settings, &mut pipeline::Cache::default());
+        if self.assumes_fetches
+            && self.externals.is_none()
+            && let Some(with_fetches) = with_assumed_fetches(&outcome, &mut cluster.assumed)
+        {
+            outcome = pipeline::run(&with_fetches, settings, &mut pipeline::Cache::default());
+        }
         TranslatedCluster {
             cluster,
             outcome,
@@ -163,7 +147,7 @@ impl<'a> TreeInput<'a> {
 
     /// Calls `run` for each cluster of `tree` that `is_relevant`, or for all if none is. Only output that `is_text` can
     /// have several.
-    pub(crate) fn for_each(
+    pub(crate) fn run_per_cluster(
         &self,
         tree: &Tree,
         is_text: bool,
@@ -171,43 +155,41 @@ impl<'a> TreeInput<'a> {
         printer: &mut Printer<'_>,
         mut run: impl FnMut(&TranslatedCluster, &mut Printer<'_>) -> CommandResult,
     ) -> CommandResult {
-        let mut clusters: Vec<_> = tree.clusters.iter().map(|it| self.translate(it.clone())).collect();
-        let is_several = clusters.len() > 1;
-        if is_several && clusters.iter().any(&is_relevant) {
+        let mut clusters = Vec::new();
+        for cluster in &tree.clusters {
+            clusters.push(self.translate(cluster.clone()));
+        }
+        let has_several = clusters.len() > 1;
+        if has_several && clusters.iter().any(&is_relevant) {
             clusters.retain(is_relevant);
         }
         if clusters.len() > 1 && !is_text {
-            let names: Vec<&str> = clusters.iter().map(|it| it.cluster.name.as_str()).collect();
-            let message = format!("the files have several clusters: {}", names.join(", "));
-            return Err(Failure::usage(message).hint("choose one: --cluster NAME"));
+            return Err(several_clusters_error(&clusters));
         }
-        skipped(&tree.skipped).iter().for_each(|line| printer.note(line));
+
+        if let Some(line) = skipped(&tree.skipped) {
+            printer.note(&line);
+        }
         let mut exit = Exit::Success;
         for (index, translated) in clusters.iter().enumerate() {
-            let heading = printer
-                .style
-                .paint(Tone::Strong, &format!("Cluster {}", translated.cluster.name));
-            match (is_several, is_text) {
-                (true, true) => printer.data(&format!("{}{heading}\n", if index > 0 { "\n" } else { "" }))?,
-                (true, false) => printer.note(&heading),
-                (false, _) => {}
+            if has_several {
+                translated.print_heading(index == 0, is_text, printer)?;
             }
             translated.print_notes(printer);
-            let result = run(translated, printer)?;
-            let is_unbuilt = translated
-                .cluster
-                .findings
-                .iter()
-                .any(|it| it.severity == Severity::Error);
-            let result = result.and(if is_unbuilt { Exit::Problem } else { Exit::Success });
-            exit = exit.and(if translated.cluster.sources.faults.is_empty() {
-                result
-            } else {
-                Exit::BadInput
-            });
+            let command_exit = run(translated, printer)?;
+            exit = exit.and(translated.exit_code(command_exit));
         }
         Ok(exit)
     }
+}
+
+fn several_clusters_error(clusters: &[TranslatedCluster]) -> Failure {
+    let names: Vec<&str> = clusters
+        .iter()
+        .map(|translated| translated.cluster.name.as_str())
+        .collect();
+    let message = format!("the files have several clusters: {}", names.join(", "));
+    Failure::usage(message).hint("choose one: --cluster NAME")
 }
 
 /// `outcome` as it is once everything that the agent fetches has responded.
@@ -224,7 +206,31 @@ impl TranslatedCluster {
         ExplainContext::new(&self.outcome, &self.cluster.sources, None)
     }
 
-    /// Says on stderr what is wrong with the files, what was assumed, and what wasn't checked.
+    /// The exit code of a command that ended with `command_exit`, given the errors in the cluster's files and builds.
+    fn exit_code(&self, command_exit: Exit) -> Exit {
+        let TreeCluster { sources, findings, .. } = &self.cluster;
+        if !sources.faults.is_empty() {
+            Exit::BadInput
+        } else if findings.iter().any(|finding| finding.severity == Severity::Error) {
+            command_exit.and(Exit::Problem)
+        } else {
+            command_exit
+        }
+    }
+
+    /// Prints the cluster's name: to stdout for text output, and otherwise to stderr.
+    fn print_heading(&self, is_first: bool, is_text: bool, printer: &mut Printer<'_>) -> Result<(), Failure> {
+        let title = format!("Cluster {}", self.cluster.name);
+        let heading = printer.style.paint(Tone::Strong, &title);
+        if !is_text {
+            printer.note(&heading);
+            return Ok(());
+        }
+        let separator = if is_first { "" } else { "\n" };
+        printer.data(&format!("{separator}{heading}\n"))
+    }
+
+    /// Prints to stderr what is wrong with the files, what was assumed, and what wasn't checked.
     fn print_notes(&self, printer: &mut Printer<'_>) {
         let TreeCluster {
             sources,
@@ -234,30 +240,25 @@ impl TranslatedCluster {
             not_checked,
             ..
         } = &self.cluster;
-        configuration_warnings
-            .iter()
-            .chain(&sources.warnings)
-            .for_each(|warning| printer.warning(&warning.to_string()));
-        sources
-            .faults
-            .iter()
-            .for_each(|error| printer.error(&error.to_string(), &[]));
+        for warning in configuration_warnings {
+            printer.warning(&warning.to_string());
+        }
+        offline::print_file_findings(sources, printer);
         for finding in findings {
-            let place = finding
-                .object
-                .origin
-                .clone()
-                .unwrap_or_else(|| finding.object.to_string());
+            let place = match &finding.object.origin {
+                Some(origin) => origin.clone(),
+                None => finding.object.to_string(),
+            };
             printer.warning(&format!("{place}: {} ({})", finding.cause, finding.code));
         }
         if self.has_assumed_pods {
             printer.note(&format!("assumed: {}", assumed::READY_PODS));
         }
-        assumed
-            .iter()
-            .for_each(|what| printer.note(&format!("assumed: {what}")));
-        not_checked
-            .iter()
-            .for_each(|what| printer.note(&format!("not checked: {what}")));
+        for what in assumed {
+            printer.note(&format!("assumed: {what}"));
+        }
+        for what in not_checked {
+            printer.note(&format!("not checked: {what}"));
+        }
     }
 }

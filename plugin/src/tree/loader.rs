@@ -1,0 +1,287 @@
+//! Reads and renders the files, directories and kustomization that the command line names.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use gateway_shared::resources::decode;
+use gateway_shared::yaml::Budget;
+
+use super::budget::{RenderBudget, parsed_bytes};
+use super::clusters::Part;
+use super::content::Content;
+use super::deploy::{Deployer, is_declaration};
+use super::document::Document;
+use super::files::{self, Files};
+use super::gitops::flux;
+use super::gitops::source::{Repository, Source, Target};
+use super::render::helm::Charts;
+use super::render::kustomize::{BuildCopy, Stage};
+use super::variables::Variables;
+use super::{entry_points, manifests};
+use crate::args::source::{FileFlags, TreeFlags};
+use crate::exit::Failure;
+use crate::input::{self, Reader, SourceFile};
+use crate::offline::Configuration;
+
+/// What to read.
+#[derive(Clone, Copy)]
+pub(crate) struct TreeRequest<'a> {
+    pub(crate) files: &'a FileFlags,
+    pub(crate) flags: &'a TreeFlags,
+    /// The namespace of objects that have none.
+    pub(crate) namespace: Option<&'a str>,
+    /// The configuration from `--config`.
+    pub(crate) configuration: Option<&'a Configuration>,
+    /// The directory that references may not leave, if the files are a copy.
+    pub(crate) root: Option<&'a Path>,
+    /// Texts to read instead of the files on disk, by canonical path.
+    pub(crate) edited: &'a BTreeMap<PathBuf, String>,
+}
+
+/// Collects what each path of a request deploys.
+pub(super) struct Loader<'a> {
+    request: TreeRequest<'a>,
+    /// The variables from `--var`.
+    variables: Variables,
+    budget: Arc<RenderBudget>,
+    /// What the aliases in the files that are named directly may still expand to.
+    aliases: Budget,
+    pub(super) parts: Vec<Part>,
+    /// The files in directories that are no Kubernetes manifests, or can't be read.
+    pub(super) skipped: Vec<String>,
+    /// The input from stdin.
+    pub(super) piped: Option<Arc<SourceFile>>,
+}
+
+impl<'a> Loader<'a> {
+    pub(super) fn new(request: TreeRequest<'a>, budget: &Arc<RenderBudget>) -> Self {
+        let mut variables = Variables::default();
+        for (name, value) in &request.flags.var {
+            variables.values.insert(name.clone(), Some(value.clone()));
+        }
+        Self {
+            request,
+            variables,
+            budget: Arc::clone(budget),
+            aliases: Budget::of_files(),
+            parts: Vec::new(),
+            skipped: Vec::new(),
+            piped: None,
+        }
+    }
+
+    /// Adds what one `-f` names: a directory, a file or stdin.
+    pub(super) fn add_path(&mut self, path: &Path, reader: &mut Reader<'_>) -> Result<(), Failure> {
+        if input::names_directory(path) {
+            return self.add_directory(path);
+        }
+
+        let mut file = reader.file(path)?;
+        if let Some(path) = &file.path
+            && let Some(text) = files::edited_text(self.request.edited, path)
+        {
+            text.clone_into(&mut file.text);
+        }
+
+        let file = Arc::new(file);
+        self.add_file(&file);
+        if file.path.is_none() {
+            self.piped = Some(file);
+        }
+        Ok(())
+    }
+
+    /// Adds a file that is named directly. Its paths aren't followed, since it is no tree.
+    fn add_file(&mut self, file: &Arc<SourceFile>) {
+        let mut content = Content::default();
+        for mut document in self.split_named_file(file) {
+            document.is_named = true;
+            if !self.request.files.as_stored {
+                document = self.variables.substitute(document, &mut content, &self.budget);
+            }
+            if is_declaration(&document) {
+                content.leave_unchecked(document.reported(), "to follow paths, pass the directory of the tree");
+            }
+            content.documents.push(document);
+        }
+
+        let helm_releases = content.documents.iter().filter(|document| flux::is_release(document));
+        content.releases = helm_releases
+            .map(|document| flux::unrendered_release(document, &content, &self.budget))
+            .collect();
+        self.parts.push(Part::for_every_cluster(content));
+    }
+
+    /// The documents of `file`. One that is empty or too large stays whole, and the decoder reports why.
+    fn split_named_file(&mut self, file: &Arc<SourceFile>) -> Vec<Document> {
+        let documents = decode::documents(&file.text);
+        let texts: Vec<&str> = documents.iter().map(|document| document.text).collect();
+        if texts.is_empty() || self.aliases.admit(&texts).is_err() {
+            vec![Document::unparsed(file)]
+        } else {
+            Document::split_file(file)
+        }
+    }
+
+    fn add_directory(&mut self, path: &Path) -> Result<(), Failure> {
+        let files = self.open(path)?;
+        if files.listed.is_empty() && self.request.root.is_none() {
+            return Err(input::no_manifests_in(path));
+        }
+        let mut parts = self.with_deployer(&files, |deployer| Ok(entry_points::render(deployer)))?;
+
+        // The Gateways of one application's directory are elsewhere in its repository.
+        let has_gateway = parts.iter().any(|part| part.content.has_gateway());
+        let is_part_of_repository = files.directory != files.root && files.is_git_work_tree();
+        if !has_gateway
+            && is_part_of_repository
+            && let Some(undeployed) = parts.last_mut()
+        {
+            undeployed.content.unchecked.extend(gateways_elsewhere(&files));
+        }
+
+        self.skipped.extend(skipped_files(&files, &parts));
+        self.parts.extend(parts);
+        self.check_budget(path)
+    }
+
+    /// Adds the kustomization of `-k`.
+    pub(super) fn add_kustomization(&mut self, path: &Path) -> Result<(), Failure> {
+        let files = self.open(path)?;
+        let deployed = self.with_deployer(&files, |deployer| {
+            let target = self.kustomization_target(&files, path, deployer)?;
+            Ok(deployer.deploy(Source::plain(target)))
+        });
+        // An exceeded limit takes precedence, since it makes the build fail too.
+        self.check_budget(path)?;
+
+        for (destination, content) in deployed? {
+            self.parts.push(Part {
+                path: PathBuf::new(),
+                is_file: false,
+                destination,
+                content,
+            });
+        }
+        Ok(())
+    }
+
+    /// What to deploy for `-k`: a copy of the directory if that suffices, or else the output for the directory itself.
+    fn kustomization_target(
+        &self,
+        files: &Files,
+        written: &Path,
+        deployer: &mut Deployer<'_>,
+    ) -> Result<Target, Failure> {
+        let copy = Target::kustomization(files.directory.clone());
+        let trial = deployer
+            .render(&[Source::plain(copy.clone())])
+            .pop()
+            .unwrap_or_default();
+        let copy_fails = !trial.findings.is_empty() || (trial.documents.is_empty() && trial.releases.is_empty());
+
+        let needs_original = if trial.leaves_tree {
+            // Without Git, a base may be outside the directory, as with kubectl.
+            self.request.root.is_none() && !files.is_git_work_tree()
+        } else {
+            copy_fails && !trial.has_unread_parts
+        };
+        if !needs_original || !trial.remote.is_empty() {
+            return Ok(copy);
+        }
+
+        match self.build_in_place(files, written) {
+            Ok(output) => Ok(Target::Documents(Document::split_file(&Arc::new(output)))),
+            Err(failure) if copy_fails => Err(failure),
+            // The copy builds, and lists what it leaves out as not checked.
+            Err(_) => Ok(copy),
+        }
+    }
+
+    /// The output of kustomize for the directory `written` itself, instead of for a copy.
+    fn build_in_place(&self, files: &Files, written: &Path) -> Result<SourceFile, Failure> {
+        let output = manifests::build_in_place(&files.directory, written, self.request.flags.download, &self.budget)?;
+        self.budget.spend_bytes(parsed_bytes(&output.text));
+        self.budget.check()?;
+        Ok(output)
+    }
+
+    fn open(&self, path: &Path) -> Result<Files, Failure> {
+        let TreeRequest {
+            flags, root, edited, ..
+        } = self.request;
+        let files = Files::open(path, root, &flags.exclude, edited, &self.budget)?;
+        self.check_budget(path)?;
+        Ok(files)
+    }
+
+    /// Refuses the tree if reading `path` has exceeded a limit.
+    fn check_budget(&self, path: &Path) -> Result<(), Failure> {
+        self.budget.blame(&path.display().to_string());
+        self.budget.check()
+    }
+
+    /// Calls `work` with a deployer for `files`. Its temporary copies are removed afterwards.
+    fn with_deployer<T>(
+        &self,
+        files: &Files,
+        work: impl FnOnce(&mut Deployer<'_>) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        let TreeFlags {
+            var: _,
+            exclude: _,
+            chart_dir,
+            download,
+            render_timeout: _,
+        } = self.request.flags;
+        let (_temporary, root) = files::stage_directory()?;
+        let repository = Repository::new(files, &entry_points::declared_paths(files));
+        let charts = Charts::new(files, &root, chart_dir, *download);
+        let purpose = BuildCopy { charts: &charts };
+        let mut deployer = Deployer {
+            repository: &repository,
+            charts: &charts,
+            stage: Stage::new(files, &purpose, &root, *download),
+            variables: &self.variables,
+            built: BTreeMap::new(),
+        };
+        work(&mut deployer)
+    }
+}
+
+/// The Gateways that are in the repository, but outside the directory that the user named.
+fn gateways_elsewhere(files: &Files) -> Vec<Document> {
+    let mut gateways = Vec::new();
+    for path in files.manifests_below(&files.root) {
+        if !path.starts_with(&files.directory) {
+            gateways.extend(files.documents(&path).into_iter().filter(Document::is_gateway));
+        }
+    }
+    gateways
+}
+
+/// The names of the listed files that have no manifest, and that no tool has used for `parts`.
+fn skipped_files(files: &Files, parts: &[Part]) -> Vec<String> {
+    let used: BTreeSet<&PathBuf> = parts.iter().flat_map(|part| &part.content.used).collect();
+    let applied_documents = parts.iter().flat_map(|part| &part.content.documents);
+    let applied: BTreeSet<&PathBuf> = applied_documents
+        .filter_map(|document| document.file.path.as_ref())
+        .collect();
+
+    let mut skipped = Vec::new();
+    for path in &files.listed {
+        let documents = files.documents(path);
+        let has_manifest = documents
+            .iter()
+            .any(|document| document.is_applicable() || document.is_named);
+        let is_patch_or_values = used.contains(path) && !applied.contains(path) && !documents.is_empty();
+        if has_manifest || is_patch_or_values {
+            continue;
+        }
+        if !Files::is_kustomization(path) && !path.ancestors().any(Files::is_chart) {
+            skipped.push(files.name(path));
+        }
+    }
+    skipped
+}
