@@ -27,8 +27,9 @@ pub(super) fn restrict_environment(command: &mut Command, network: NetworkAccess
     command.env("HELM_PLUGINS", EMPTY_FILE);
     if network == NetworkAccess::Allowed {
         let mut protocols = GIT_PROTOCOLS.to_vec();
-        if let Ok(of_user) = std::env::var("GIT_ALLOW_PROTOCOL") {
-            protocols.retain(|protocol| of_user.split(':').any(|it| it == *protocol));
+        // The user's own setting can only narrow the list.
+        if let Ok(user_protocols) = std::env::var("GIT_ALLOW_PROTOCOL") {
+            protocols.retain(|protocol| user_protocols.split(':').any(|allowed| allowed == *protocol));
         }
         command.env("GIT_ALLOW_PROTOCOL", protocols.join(":"));
         return;
@@ -49,6 +50,8 @@ pub(super) fn restrict_environment(command: &mut Command, network: NetworkAccess
 
 /// Makes the kernel deny sockets to `command` and its children, and end it if the plugin is killed. This needs no
 /// privileges. If the kernel refuses the filter, the command doesn't start.
+///
+/// The kernel also ends the command when the thread that started it ends, so that thread has to wait for it.
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
 #[expect(unsafe_code, reason = "the standard library can't install a seccomp filter")]
 pub(super) fn deny_sockets(command: &mut Command) {
@@ -96,7 +99,7 @@ pub(super) fn deny_sockets(command: &mut Command) {
         };
         // SAFETY: the only pointer is to `program`, which the kernel copies with its filter during the call.
         let is_installed = unsafe {
-            // The filter doesn't depend on this one.
+            // The filter doesn't depend on this call, so its result is ignored.
             libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL as c_ulong, UNUSED, UNUSED, UNUSED);
             libc::prctl(libc::PR_SET_NO_NEW_PRIVS, ENABLED, UNUSED, UNUSED, UNUSED) == 0
                 && libc::prctl(

@@ -2,13 +2,15 @@
 
 use std::io::{ErrorKind, Read};
 use std::process::{Child, Command, ExitStatus, Stdio};
-use std::sync::Mutex;
-use std::sync::mpsc::{self, RecvTimeoutError, SyncSender};
+
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError, SyncSender};
 use std::time::{Duration, Instant};
 
-use gateway_shared::resources::decode;
+use rayon::ThreadPoolBuilder;
+use rayon::iter::{IndexedParallelIterator as _, IntoParallelRefIterator as _, ParallelIterator as _};
 
 use super::sandbox::{self, NetworkAccess};
+use crate::input;
 use crate::tree::budget::{MAX_TOOL_MEMORY, MAX_TOOL_OUTPUT, RenderBudget, RenderLimit};
 
 /// How often the time and the memory of a running tool are checked.
@@ -34,47 +36,58 @@ enum Printed {
 
 /// Runs the program and the arguments of `command`, which is kustomize or Helm. Returns its output.
 pub(crate) fn render(command: &Command, network: NetworkAccess, budget: &RenderBudget) -> Result<String, ToolError> {
-    let restricted = || {
-        let mut restricted = Command::new(command.get_program());
-        sandbox::restrict_environment(&mut restricted, network);
-        restricted
-    };
-    let isolated = || {
-        let mut isolated = restricted();
-        sandbox::deny_sockets(&mut isolated);
-        isolated
-    };
     let output = match network {
-        NetworkAccess::Allowed => run(restricted().args(command.get_args()), budget),
-        NetworkAccess::Blocked => match run(isolated().args(command.get_args()), budget) {
-            // A snap package can't start with the filter, and a kernel can refuse it. No file of the tree affects this test.
-            Err(ToolError::Failed(message)) if run(isolated().arg("help"), budget).is_err() => {
-                match run(restricted().arg("help"), budget) {
-                    Ok(_) => {
-                        budget.note_unconfined(command.get_program().display().to_string());
-                        run(restricted().args(command.get_args()), budget)
-                    }
-                    Err(ToolError::NotInstalled) => Err(ToolError::NotInstalled),
-                    Err(ToolError::Failed(_)) => Err(ToolError::Failed(message)),
-                }
-            }
-            output => output,
-        },
+        NetworkAccess::Allowed => run(restricted(command, network).args(command.get_args()), budget)?,
+        NetworkAccess::Blocked => run_without_network(command, budget)?,
     };
-    decode::text(&output?)
-        .map(Into::into)
-        .map_err(|(_, why)| ToolError::Failed(why))
+    input::decode_text(&output).map_err(|error| ToolError::Failed(error.to_string()))
+}
+
+/// The program of `command`, without its arguments, in the environment for `network`.
+fn restricted(command: &Command, network: NetworkAccess) -> Command {
+    let mut restricted = Command::new(command.get_program());
+    sandbox::restrict_environment(&mut restricted, network);
+    restricted
+}
+
+/// Runs `command` with the seccomp filter. If its program can't start with the filter at all, it runs without it.
+fn run_without_network(command: &Command, budget: &RenderBudget) -> Result<Vec<u8>, ToolError> {
+    let unfiltered = || restricted(command, NetworkAccess::Blocked);
+    let filtered = || {
+        let mut filtered = unfiltered();
+        sandbox::deny_sockets(&mut filtered);
+        filtered
+    };
+    let failure = match run(filtered().args(command.get_args()), budget) {
+        Err(failure @ ToolError::Failed(_)) => failure,
+        other => return other,
+    };
+
+    // A snap package can't start with the filter, and a kernel can refuse it. `help` shows whether that is the cause,
+    // and no file of the tree affects its result.
+    if run(filtered().arg("help"), budget).is_ok() {
+        return Err(failure);
+    }
+    match run(unfiltered().arg("help"), budget) {
+        Ok(_) => {
+            budget.note_unconfined(command.get_program().display().to_string());
+            run(unfiltered().args(command.get_args()), budget)
+        }
+        Err(ToolError::NotInstalled) => Err(ToolError::NotInstalled),
+        Err(ToolError::Failed(_)) => Err(failure),
+    }
 }
 
 /// Runs `command`, and returns its output. It is killed as soon as `budget` is spent.
 pub(crate) fn run(command: &mut Command, budget: &RenderBudget) -> Result<Vec<u8>, ToolError> {
-    within(budget)?;
+    check_budget(budget)?;
     let started = command
         .stdin(Stdio::null())
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn();
     let mut child = started.map_err(|error| match error.kind() {
+        // The search in the PATH ends with "permission denied" if it finds no executable and can't enter some directory.
         ErrorKind::NotFound | ErrorKind::PermissionDenied => ToolError::NotInstalled,
         _ => ToolError::Failed(format!("it can't be started: {error}")),
     })?;
@@ -92,7 +105,7 @@ pub(crate) fn run(command: &mut Command, budget: &RenderBudget) -> Result<Vec<u8
     }
 }
 
-fn within(budget: &RenderBudget) -> Result<(), ToolError> {
+fn check_budget(budget: &RenderBudget) -> Result<(), ToolError> {
     match budget.exceeded() {
         Some(limit) => Err(ToolError::Failed(limit.to_string())),
         None => Ok(()),
@@ -107,37 +120,45 @@ fn watch(
     budget: &RenderBudget,
 ) -> Result<ExitStatus, ToolError> {
     let failed = |error: std::io::Error| ToolError::Failed(error.to_string());
-    let (sender, receiver) = mpsc::sync_channel(4);
-    if let (Some(stdout), Some(stderr)) = (child.stdout.take(), child.stderr.take()) {
-        forward(stdout, Printed::Output, sender.clone()).map_err(failed)?;
-        forward(stderr, Printed::Error, sender.clone()).map_err(failed)?;
-    }
-    drop(sender);
-    let mut measured = Instant::now();
+    let receiver = forward_streams(child).map_err(failed)?;
+    let mut last_memory_check = Instant::now();
     loop {
-        let before = output.len() + errors.len();
+        let printed_before = output.len() + errors.len();
         match receiver.recv_timeout(CHECK_INTERVAL) {
             Ok(Printed::Output(bytes)) => output.extend(bytes),
             Ok(Printed::Error(bytes)) => errors.extend(bytes),
             Err(RecvTimeoutError::Timeout) => {}
+            // Both streams are closed, so the tool has ended or is about to.
             Err(RecvTimeoutError::Disconnected) => match child.try_wait().map_err(failed)? {
                 Some(status) => return Ok(status),
                 None => std::thread::sleep(Duration::from_millis(1)),
             },
         }
         let printed = output.len() + errors.len();
-        budget.spend_bytes(printed - before);
+        budget.spend_bytes(printed - printed_before);
         if printed > MAX_TOOL_OUTPUT {
             budget.exceed(RenderLimit::ToolOutput);
         }
-        if measured.elapsed() >= CHECK_INTERVAL {
-            measured = Instant::now();
+        if last_memory_check.elapsed() >= CHECK_INTERVAL {
+            last_memory_check = Instant::now();
             if resident_bytes(child).is_some_and(|bytes| bytes > MAX_TOOL_MEMORY) {
                 budget.exceed(RenderLimit::ToolMemory);
             }
         }
-        within(budget)?;
+        check_budget(budget)?;
     }
+}
+
+/// A channel with all that `child` prints. It is disconnected once both streams are closed.
+fn forward_streams(child: &mut Child) -> std::io::Result<Receiver<Printed>> {
+    let (sender, receiver) = mpsc::sync_channel(4);
+    if let Some(stdout) = child.stdout.take() {
+        forward(stdout, Printed::Output, sender.clone())?;
+    }
+    if let Some(stderr) = child.stderr.take() {
+        forward(stderr, Printed::Error, sender)?;
+    }
+    Ok(receiver)
 }
 
 /// Sends all of `stream` from a new thread. Nothing waits for that, since a tool's child can keep the stream open.
@@ -150,6 +171,7 @@ fn forward(
         loop {
             let mut bytes = Vec::new();
             let result = stream.by_ref().take(64 << 10).read_to_end(&mut bytes);
+            // After a read error, this closes the pipe, and the tool fails when it prints more.
             if bytes.is_empty() || sender.send(wrap(bytes)).is_err() || result.is_err() {
                 return;
             }
@@ -168,59 +190,49 @@ fn resident_bytes(child: &Child) -> Option<usize> {
 
 /// The cause of a failure in what a tool printed to stderr.
 fn message_in(errors: &[u8]) -> String {
-    let message = String::from_utf8_lossy(errors);
-    // Some versions of kubectl print the error as a log line.
-    let logged = message
-        .split_once(" err=\"")
-        .map(|(_, error)| error.trim_end().trim_end_matches('"').replace("\\\"", "\""));
-    let block = message
-        .split_once(" err=<")
-        .map(|(_, error)| error.trim_end().trim_end_matches('>').to_owned());
-    let message = logged.or(block).map_or(message, Into::into);
+    let message = without_log_fields(&String::from_utf8_lossy(errors));
     let mut lines = message
         .lines()
         .map(str::trim)
-        .filter(|it| !it.is_empty() && !it.starts_with("# Warning"));
-    let start: Vec<&str> = lines.by_ref().take(4).collect();
-    let message = match (start.as_slice(), lines.next_back()) {
-        // The cause follows the configuration that kustomize quotes.
+        .filter(|line| !line.is_empty() && !line.starts_with("# Warning"));
+
+    // A long message quotes a configuration, and has the cause in its last line.
+    let first_lines: Vec<&str> = lines.by_ref().take(4).collect();
+    let summary = match (first_lines.as_slice(), lines.next_back()) {
         ([first, second, ..], Some(last)) => format!("{first} {second} … {last}"),
-        (all, _) => all.join(" "),
+        _ => first_lines.join(" "),
     };
-    message
-        .trim_start_matches("error: ")
-        .trim_start_matches("Error: ")
-        .chars()
-        .take(MAX_MESSAGE)
-        .collect()
+
+    let cause = summary.trim_start_matches("error: ").trim_start_matches("Error: ");
+    cause.chars().take(MAX_MESSAGE).collect()
 }
 
-/// The results of `work` for each of `jobs`, in their order, computed on all cores.
-pub(crate) fn in_parallel<J: Sync, R: Send>(jobs: &[J], work: impl Fn(&J) -> R + Sync) -> Vec<R> {
-    let queue = Mutex::new(jobs.iter().enumerate());
-    let results = Mutex::new(Vec::new());
-    let worker = || {
-        while let Some((index, job)) = queue.lock().ok().and_then(|mut queue| queue.next()) {
-            let result = work(job);
-            if let Ok(mut results) = results.lock() {
-                results.push((index, result));
-            }
-        }
-    };
-    let threads = if jobs.len() > 1 {
-        std::thread::available_parallelism()
-            .map_or(1, usize::from)
-            .min(jobs.len())
+/// Only the error, if `message` is a log line. Some versions of kubectl print `… err="TEXT"` or `… err=<TEXT>`.
+fn without_log_fields(message: &str) -> String {
+    if let Some((_, quoted)) = message.split_once(" err=\"") {
+        quoted.trim_end().trim_end_matches('"').replace("\\\"", "\"")
+    } else if let Some((_, block)) = message.split_once(" err=<") {
+        block.trim_end().trim_end_matches('>').to_owned()
     } else {
-        1
-    };
-    std::thread::scope(|scope| {
-        (1..threads).for_each(|_| drop(scope.spawn(worker)));
-        worker();
-    });
-    let mut results = results.into_inner().unwrap_or_default();
-    results.sort_by_key(|(index, _)| *index);
-    results.into_iter().map(|(_, result)| result).collect()
+        message.to_owned()
+    }
+}
+
+/// The results of `work` for each of `jobs`, in their order. At most one job for each core runs at a time.
+///
+/// A job stays on one thread until it returns, so that thread outlives the tools that the job starts. On Linux, they
+/// would be killed otherwise.
+pub(crate) fn in_parallel<J: Sync, R: Send>(jobs: &[J], work: impl Fn(&J) -> R + Sync) -> Vec<R> {
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    let threads = cores.min(jobs.len());
+    // Without a pool, the results are the same and only take longer.
+    if threads > 1
+        && let Ok(pool) = ThreadPoolBuilder::new().num_threads(threads).build()
+    {
+        // Jobs differ widely in duration, so a thread takes one at a time.
+        return pool.install(|| jobs.par_iter().with_max_len(1).map(&work).collect());
+    }
+    jobs.iter().map(work).collect()
 }
 
 #[cfg(test)]
@@ -259,6 +271,16 @@ mod tests {
             matches!(&warnings[..], [only] if only.contains("tool ran without the filter")),
             "{warnings:?}"
         );
+    }
+
+    #[test]
+    fn parallel_tools_with_the_filter_all_finish_and_keep_their_order() {
+        let budget = RenderBudget::new(TIME);
+        let lines: Vec<String> = (0..20).map(|number| format!("{number}\n")).collect();
+        let outputs = in_parallel(&lines, |line| {
+            render(Command::new("printf").arg(line), NetworkAccess::Blocked, &budget).unwrap()
+        });
+        assert_eq!(outputs, lines);
     }
 
     #[test]
