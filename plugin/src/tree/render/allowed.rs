@@ -5,7 +5,7 @@
 use serde_json::{Value, json};
 
 use self::Shape::{Fields, List, Map, Scalar};
-use crate::tree::document::{child_path, text};
+use crate::tree::document::{child_path, string_at};
 
 /// The allowed form of a value.
 #[derive(Clone, Copy)]
@@ -185,7 +185,7 @@ fn first_unknown(value: &Value, shape: Shape, path: &str) -> Option<String> {
         (Value::Array(items), List(item_shape)) => items
             .iter()
             .enumerate()
-            .find_map(|(at, item)| first_unknown(item, *item_shape, &format!("{path}[{at}]"))),
+            .find_map(|(index, item)| first_unknown(item, *item_shape, &format!("{path}[{index}]"))),
         (Value::Object(fields), Map) => fields
             .iter()
             .find_map(|(name, field)| first_unknown(field, Scalar, &child_path(path, name))),
@@ -198,13 +198,9 @@ fn first_unknown(value: &Value, shape: Shape, path: &str) -> Option<String> {
 fn first_unknown_field(fields: &serde_json::Map<String, Value>, groups: &[Group], path: &str) -> Option<String> {
     for (name, field) in fields {
         let path = child_path(path, name);
+        let mut allowed = groups.iter().copied().flatten();
         // Kustomize ignores the case of field names.
-        let Some((_, shape)) = groups
-            .iter()
-            .copied()
-            .flatten()
-            .find(|(known, _)| known.eq_ignore_ascii_case(name))
-        else {
+        let Some((_, shape)) = allowed.find(|(known, _)| known.eq_ignore_ascii_case(name)) else {
             return Some(path);
         };
         if let Some(unknown) = first_unknown(field, *shape, &path) {
@@ -234,25 +230,39 @@ pub(super) fn unknown_in_copy(copy: &Value) -> Option<String> {
     first_unknown(copy, Fields(&[PLAIN, REWRITTEN]), "")
 }
 
+/// Why a generator or transformer that isn't built in is left out.
+pub(super) const PLUGINS_ARE_NOT_RUN: &str = "plugins aren't run";
+
+/// The fields of the generator or transformer `written`, if it is built into kustomize.
+fn built_in_fields(written: &Value) -> Result<&serde_json::Map<String, Value>, String> {
+    match written {
+        Value::Object(fields) if string_at(written, "/apiVersion") == "builtin" => Ok(fields),
+        _ => Err(PLUGINS_ARE_NOT_RUN.to_owned()),
+    }
+}
+
 /// The copy of the transformer `written` for kustomize, or why it isn't run.
 pub(super) fn transformer(written: &Value) -> Result<Value, String> {
-    let known = TRANSFORMERS.iter().find(|(kind, _)| *kind == text(written, "/kind"));
-    let (Some(fields), Some((_, own)), "builtin") = (written.as_object(), known, text(written, "/apiVersion")) else {
-        return Err("plugins aren't run".to_owned());
+    let fields = built_in_fields(written)?;
+    let kind = string_at(written, "/kind");
+    let Some((_, allowed_fields)) = TRANSFORMERS.iter().find(|(known, _)| *known == kind) else {
+        return Err(PLUGINS_ARE_NOT_RUN.to_owned());
     };
+
     let mut copy = fields.clone();
     copy.shift_remove("metadata");
-    if let Some(path) = first_unknown_field(&copy, &[HEADER, own], "") {
+    if let Some(path) = first_unknown_field(&copy, &[HEADER, allowed_fields], "") {
         return Err(format!(
             "the transformer isn't run, because its field `{path}` is unknown or names a file"
         ));
     }
-    let name = text(written, "/metadata/name");
+
+    let name = string_at(written, "/metadata/name");
     if name.is_empty() {
         return Err("the transformer isn't run, because it has no `metadata.name`".to_owned());
     }
-    // Annotations can declare a plugin.
-    let metadata = match text(written, "/metadata/namespace") {
+    // Annotations can declare a plugin, so only the name and the namespace are copied.
+    let metadata = match string_at(written, "/metadata/namespace") {
         "" => json!({"name": name}),
         namespace => json!({"name": name, "namespace": namespace}),
     };
@@ -261,39 +271,13 @@ pub(super) fn transformer(written: &Value) -> Result<Value, String> {
 }
 
 /// The files that the built-in generator or transformer `written` reads, or why it isn't run.
-pub(super) fn files_of_built_in(written: Value) -> Result<Vec<String>, String> {
-    let is_generator = ["ConfigMapGenerator", "SecretGenerator"].contains(&text(&written, "/kind"));
-    let is_built_in = text(&written, "/apiVersion") == "builtin";
-    let (Value::Object(mut fields), true) = (written, is_built_in) else {
-        return Err("plugins aren't run".to_owned());
-    };
-    let mut files = Vec::new();
-    for name in ["path", "paths", "env", "envs", "files"] {
-        let entries = match fields.shift_remove(name) {
-            Some(Value::Array(entries)) => entries,
-            Some(entry) => vec![entry],
-            None => Vec::new(),
-        };
-        for entry in entries {
-            let entry = entry
-                .as_str()
-                .ok_or_else(|| format!("its field `{name}` has the wrong type"))?;
-            let file = match entry.split_once('=') {
-                Some((_key, file)) if name == "files" => file,
-                _ => entry,
-            };
-            files.push(file.to_owned());
-        }
-    }
-    if let Some(Value::Array(replacements)) = fields.get_mut("replacements") {
-        for replacement in replacements.iter_mut().filter_map(Value::as_object_mut) {
-            match replacement.shift_remove("path") {
-                Some(Value::String(file)) => files.push(file),
-                Some(_) => return Err("the `path` of a replacement has the wrong type".to_owned()),
-                None => {}
-            }
-        }
-    }
+pub(super) fn files_of_built_in(written: &Value) -> Result<Vec<String>, String> {
+    let mut fields = built_in_fields(written)?.clone();
+    let mut files = take_file_fields(&mut fields)?;
+    files.extend(take_replacement_paths(&mut fields)?);
+
+    // The fields that are left must be among those that name no file.
+    let is_generator = matches!(string_at(written, "/kind"), "ConfigMapGenerator" | "SecretGenerator");
     if is_generator {
         fields.shift_remove("metadata");
         if let Some(path) = first_unknown_field(&fields, &[HEADER, PLAIN_GENERATOR], "") {
@@ -307,9 +291,48 @@ pub(super) fn files_of_built_in(written: Value) -> Result<Vec<String>, String> {
     Ok(files)
 }
 
+/// Removes those `fields` of a generator or transformer that name files, and returns the files.
+fn take_file_fields(fields: &mut serde_json::Map<String, Value>) -> Result<Vec<String>, String> {
+    let mut files = Vec::new();
+    for name in ["path", "paths", "env", "envs", "files"] {
+        let entries = match fields.shift_remove(name) {
+            Some(Value::Array(entries)) => entries,
+            Some(entry) => vec![entry],
+            None => Vec::new(),
+        };
+        for entry in entries {
+            let Some(entry) = entry.as_str() else {
+                return Err(format!("its field `{name}` has the wrong type"));
+            };
+            let file = match entry.split_once('=') {
+                Some((_key, file)) if name == "files" => file,
+                _ => entry,
+            };
+            files.push(file.to_owned());
+        }
+    }
+    Ok(files)
+}
+
+/// Removes the `path` of each replacement in `fields`, and returns those paths.
+fn take_replacement_paths(fields: &mut serde_json::Map<String, Value>) -> Result<Vec<String>, String> {
+    let mut paths = Vec::new();
+    let Some(Value::Array(replacements)) = fields.get_mut("replacements") else {
+        return Ok(paths);
+    };
+    for replacement in replacements.iter_mut().filter_map(Value::as_object_mut) {
+        match replacement.shift_remove("path") {
+            Some(Value::String(path)) => paths.push(path),
+            Some(_) => return Err("the `path` of a replacement has the wrong type".to_owned()),
+            None => {}
+        }
+    }
+    Ok(paths)
+}
+
 /// What an entry of `resources` or `components` names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Reference {
+pub(crate) enum Reference {
     /// A file or directory.
     Path,
     /// A file or Git repository on a server.
@@ -319,13 +342,11 @@ pub(super) enum Reference {
 }
 
 impl Reference {
-    pub(super) fn of(reference: &str) -> Self {
+    pub(super) fn classify(reference: &str) -> Self {
+        const URL_PREFIXES: [&str; 5] = ["https://", "http://", "ssh://", "git@", "github.com/"];
         let lower = reference.to_ascii_lowercase();
         let url = lower.strip_prefix("git::").unwrap_or(&lower);
-        if !["https://", "http://", "ssh://", "git@", "github.com/"]
-            .iter()
-            .any(|it| url.starts_with(it))
-        {
+        if !URL_PREFIXES.iter().any(|prefix| url.starts_with(prefix)) {
             let looks_remote = lower.contains("://") || lower.starts_with("git::");
             return if looks_remote { Self::Refused } else { Self::Path };
         }

@@ -14,7 +14,7 @@ use super::tool::{self, ToolError};
 use crate::input::SourceFile;
 use crate::tree::budget::{FILE_BYTES, RenderBudget, RenderLimit};
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values};
-use crate::tree::document::{Document, first_set, items, parse_within, text};
+use crate::tree::document::{Document, first_non_empty, items_at, parse_within, string_at};
 use crate::tree::files::{Files, Unreadable, normalized};
 
 /// The API versions that charts look for before they render a Route.
@@ -32,27 +32,48 @@ pub(crate) struct Charts<'t> {
     /// The directories from `--chart-dir`.
     directories: &'t [PathBuf],
     may_download: bool,
-    /// The copy of each chart directory, and the dependencies that it lacks.
-    staged: RefCell<BTreeMap<PathBuf, (PathBuf, Vec<Value>)>>,
+    /// The copy of each chart directory.
+    staged: RefCell<BTreeMap<PathBuf, StagedChart>>,
     /// The downloads by repository, name and version.
     downloads: RefCell<BTreeMap<[String; 3], Result<PathBuf, Unrendered>>>,
+    /// How many names in the temporary directory are taken.
     count: Cell<usize>,
+}
+
+/// The copy of a chart of the tree.
+#[derive(Clone)]
+struct StagedChart {
+    path: PathBuf,
+    /// The entries of `dependencies` that can't be found. They are removed from the copy.
+    missing_dependencies: Vec<Value>,
 }
 
 /// A release that is ready for Helm.
 pub(crate) struct HelmJob {
     release: Release,
-    /// The chart and the values file.
-    paths: Result<[PathBuf; 2], Unrendered>,
+    paths: Result<HelmPaths, Unrendered>,
     /// The releases of the dependencies that couldn't be found.
     missing: Vec<Release>,
 }
 
-/// A copy of a chart.
-enum Copy {
-    /// A directory in the tree.
+/// What Helm reads for one release.
+struct HelmPaths {
+    chart: PathBuf,
+    values: PathBuf,
+}
+
+/// An object that Helm has printed.
+pub(crate) struct TemplatedObject {
+    /// The path of its template, which starts with the chart's name.
+    template: String,
+    value: Value,
+}
+
+/// Where a chart is on this machine.
+enum LocalChart {
+    /// A directory in the tree. Helm gets a copy of it.
     InTree(PathBuf),
-    /// An archive, or a directory that the user named.
+    /// An archive, or a directory that the user named. Helm may read it.
     Ready(PathBuf),
 }
 
@@ -60,12 +81,8 @@ fn failed(error: impl std::fmt::Display) -> Unrendered {
     Unrendered::Failed(error.to_string())
 }
 
-fn helm(
-    network: NetworkAccess,
-    budget: &RenderBudget,
-    arguments: impl FnOnce(&mut Command) -> &mut Command,
-) -> Result<String, Unrendered> {
-    tool::render(arguments(&mut Command::new("helm")), network, budget).map_err(|error| match error {
+fn run_helm(command: &Command, network: NetworkAccess, budget: &RenderBudget) -> Result<String, Unrendered> {
+    tool::render(command, network, budget).map_err(|error| match error {
         ToolError::NotInstalled => failed("helm isn't in the PATH"),
         ToolError::Failed(message) => failed(format!("helm fails: {message}")),
     })
@@ -79,110 +96,174 @@ fn is_version(version: &str, wanted: &str) -> bool {
 
 /// Whether `path` is the archive that `helm pull` writes for `chart`.
 fn is_archive_of(path: &Path, chart: &Chart) -> bool {
-    let name = path
-        .file_name()
-        .and_then(|it| it.to_str())
-        .and_then(|it| it.strip_suffix(".tgz"));
-    let version = name.and_then(|it| it.strip_prefix(&chart.name)?.strip_prefix('-'));
-    version.is_some_and(|it| {
-        it.trim_start_matches('v')
-            .starts_with(|first: char| first.is_ascii_digit())
-            && is_version(it, &chart.version)
-    })
+    archive_version(path, &chart.name).is_some_and(|version| is_version(version, &chart.version))
+}
+
+/// The version in the file name of `path`, if that is `NAME-VERSION.tgz` for the chart `name`.
+fn archive_version<'p>(path: &'p Path, name: &str) -> Option<&'p str> {
+    let stem = path.file_name()?.to_str()?.strip_suffix(".tgz")?;
+    let version = stem.strip_prefix(name)?.strip_prefix('-')?;
+    // `app-operator-1.0.0.tgz` is no archive of `app`.
+    let is_number = version
+        .trim_start_matches('v')
+        .starts_with(|first: char| first.is_ascii_digit());
+    is_number.then_some(version)
+}
+
+/// The paths in `directory`, sorted. One that can't be listed has none, so its charts count as missing.
+fn paths_in(directory: &Path) -> Vec<PathBuf> {
+    let Ok(entries) = directory.read_dir() else {
+        return Vec::new();
+    };
+    let mut paths: Vec<PathBuf> = entries.flatten().map(|entry| entry.path()).collect();
+    paths.sort();
+    paths
+}
+
+/// The archive of `chart` in `directory`, or else an unpacked chart with its name.
+fn find_in_directory(directory: &Path, chart: &Chart) -> Option<PathBuf> {
+    let paths = paths_in(directory);
+    let archive = paths.iter().find(|path| is_archive_of(path, chart));
+    let is_unpacked =
+        |path: &&PathBuf| path.file_name().is_some_and(|name| *name == *chart.name) && Files::is_chart(path);
+    archive.or_else(|| paths.iter().find(is_unpacked)).cloned()
 }
 
 impl<'t> Charts<'t> {
     pub(crate) fn new(files: &'t Files, stage: &'t Path, directories: &'t [PathBuf], may_download: bool) -> Self {
-        let (staged, downloads, count) = Default::default();
         Self {
             files,
             stage,
             directories,
             may_download,
-            staged,
-            downloads,
-            count,
+            staged: RefCell::default(),
+            downloads: RefCell::default(),
+            count: Cell::new(0),
         }
     }
 
-    fn new_path(&self) -> PathBuf {
-        self.stage
-            .join(format!("helm-{}", self.count.replace(self.count.get() + 1)))
+    /// Finds the chart of `release`, and writes its values.
+    pub(crate) fn prepare(&self, mut release: Release) -> HelmJob {
+        let mut missing = Vec::new();
+        let paths = self.prepare_paths(&mut release, &mut missing);
+        HelmJob {
+            release,
+            paths,
+            missing,
+        }
     }
 
-    /// The content of the YAML file `name` of the chart in `directory`.
-    pub(crate) fn read(&self, directory: &Path, name: &str) -> Value {
-        self.files
-            .documents(&directory.join(name))
-            .first()
-            .map(|it| it.value().clone())
-            .unwrap_or_default()
+    /// Writes what Helm reads for `release`. The releases of dependencies that can't be found are added to `missing`.
+    fn prepare_paths(&self, release: &mut Release, missing: &mut Vec<Release>) -> Result<HelmPaths, Unrendered> {
+        let chart = match self.find(&release.chart)? {
+            LocalChart::Ready(path) => path,
+            LocalChart::InTree(directory) => {
+                let staged = self.stage_chart(&directory)?;
+                // A chart needs no values file, and Helm reports an invalid one.
+                if let Ok(defaults) = self.files.read(&directory.join("values.yaml")) {
+                    release.inputs.push(Arc::clone(&defaults.source));
+                }
+                release.chart.directory = Some(directory.clone());
+                *missing = self.releases_of_missing(release, &directory, &staged);
+                staged.path
+            }
+        };
+
+        let values = self.stage.join(self.new_name());
+        std::fs::write(&values, release.values.to_string()).map_err(failed)?;
+        Ok(HelmPaths { chart, values })
+    }
+
+    /// An unrendered release for each enabled dependency that `staged`, the copy of `directory`, lacks.
+    fn releases_of_missing(&self, parent: &Release, directory: &Path, staged: &StagedChart) -> Vec<Release> {
+        let budget = &self.files.budget;
+        let mut values = self.read_yaml(directory, "values.yaml");
+        merge_values(&mut values, &parent.values);
+
+        let mut releases = Vec::new();
+        for dependency in &staged.missing_dependencies {
+            if budget.is_spent() {
+                break;
+            }
+            if let Some(release) = dependency_release(parent, dependency, &values) {
+                release.spend_copy(budget);
+                releases.push(release);
+            }
+        }
+        releases
+    }
+
+    /// A file name that nothing in the temporary directory has.
+    fn new_name(&self) -> String {
+        let number = self.count.get();
+        self.count.set(number + 1);
+        format!("helm-{number}")
+    }
+
+    /// The content of the YAML file `name` of the chart in `directory`; null if there is none.
+    fn read_yaml(&self, directory: &Path, name: &str) -> Value {
+        match self.files.documents(&directory.join(name)).first() {
+            Some(document) => document.value().clone(),
+            None => Value::Null,
+        }
     }
 
     /// A local copy of `chart`: in `--chart-dir`, in the tree, or else a download.
-    fn find(&self, chart: &Chart) -> Result<Copy, Unrendered> {
+    fn find(&self, chart: &Chart) -> Result<LocalChart, Unrendered> {
         if let Some(directory) = &chart.directory {
-            return Ok(Copy::InTree(directory.clone()));
+            return Ok(LocalChart::InTree(directory.clone()));
         }
-        for directory in self.directories {
-            let mut entries: Vec<_> = directory
-                .read_dir()
-                .into_iter()
-                .flatten()
-                .flatten()
-                .map(|it| it.path())
-                .collect();
-            entries.sort();
-            let is_unpacked =
-                |it: &&PathBuf| it.file_name().is_some_and(|it| *it == *chart.name) && Files::is_chart(it);
-            if let Some(path) = entries
-                .iter()
-                .find(|it| is_archive_of(it, chart))
-                .or(entries.iter().find(is_unpacked))
-            {
-                // The user chose the directory. If that is in the tree, the tree chose what it has.
-                if self.is_in_tree(directory) && !self.stays_in_tree(path) {
-                    return Err(failed(format!("{} has a link that isn't followed", path.display())));
-                }
-                return Ok(Copy::Ready(path.clone()));
-            }
+        if let Some(path) = self.find_in_chart_dirs(chart)? {
+            return Ok(LocalChart::Ready(path));
         }
-        let directories = self
-            .files
-            .listed
-            .iter()
-            .filter(|it| it.ends_with("Chart.yaml"))
-            .filter_map(|it| it.parent());
-        for directory in directories {
-            let metadata = self.read(directory, "Chart.yaml");
-            // A wrapper often has the name of the chart that it depends on.
-            let is_wrapper = items(&metadata, "/dependencies")
-                .iter()
-                .any(|it| text(it, "/name") == chart.name);
-            if text(&metadata, "/name") == chart.name
-                && is_version(text(&metadata, "/version"), &chart.version)
-                && !is_wrapper
-            {
-                return Ok(Copy::InTree(directory.to_path_buf()));
-            }
+        let mut directories = self.files.chart_directories();
+        if let Some(directory) = directories.find(|directory| self.is_directory_of(directory, chart)) {
+            return Ok(LocalChart::InTree(directory.to_path_buf()));
         }
         if !self.may_download || chart.repository.is_empty() {
             return Err(Unrendered::Remote);
         }
+
         let key = [&chart.repository, &chart.name, &chart.version].map(String::clone);
-        self.downloads
-            .borrow_mut()
-            .entry(key)
-            .or_insert_with(|| self.download(chart))
-            .clone()
-            .map(Copy::Ready)
+        let mut downloads = self.downloads.borrow_mut();
+        let archive = downloads.entry(key).or_insert_with(|| self.download(chart));
+        archive.clone().map(LocalChart::Ready)
     }
 
-    /// Whether `directory`, or a link to it, is in the tree.
+    fn find_in_chart_dirs(&self, chart: &Chart) -> Result<Option<PathBuf>, Unrendered> {
+        for directory in self.directories {
+            let Some(path) = find_in_directory(directory, chart) else {
+                continue;
+            };
+            // The user chose the directory. If it is in the tree, its contents are as untrusted as the tree.
+            if self.is_in_tree(directory) && !self.stays_in_tree(&path) {
+                return Err(failed(format!("{} has a link that isn't followed", path.display())));
+            }
+            return Ok(Some(path));
+        }
+        Ok(None)
+    }
+
+    /// Whether the chart in `directory` has the name and version of `chart`.
+    fn is_directory_of(&self, directory: &Path, chart: &Chart) -> bool {
+        let metadata = self.read_yaml(directory, "Chart.yaml");
+        // A wrapper often has the name of the chart that it depends on.
+        let is_wrapper = items_at(&metadata, "/dependencies")
+            .iter()
+            .any(|dependency| string_at(dependency, "/name") == chart.name);
+        string_at(&metadata, "/name") == chart.name
+            && is_version(string_at(&metadata, "/version"), &chart.version)
+            && !is_wrapper
+    }
+
+    /// Whether `directory`, or a link to it, is in the tree. If that can't be determined, it counts as in the tree.
     fn is_in_tree(&self, directory: &Path) -> bool {
-        let is_in = |path: &Path| path.canonicalize().is_ok_and(|it| it.starts_with(&self.files.root));
-        let written = normalized(&std::path::absolute(directory).unwrap_or_default());
-        written.ancestors().any(is_in)
+        let Ok(absolute) = std::path::absolute(directory) else {
+            return true;
+        };
+        let root = &self.files.root;
+        let leads_into_tree = |path: &Path| path.canonicalize().is_ok_and(|target| target.starts_with(root));
+        normalized(&absolute).ancestors().any(leads_into_tree)
     }
 
     /// Whether all that Helm would read at `path` is a regular file in the tree.
@@ -193,158 +274,176 @@ impl<'t> Charts<'t> {
         if path.is_symlink() || !path.is_dir() {
             return path.is_file();
         }
-        let mut entries = path.read_dir().into_iter().flatten().flatten();
-        entries.all(|entry| self.stays_in_tree(&entry.path()))
+        // Helm can't read a directory that can't be listed either.
+        paths_in(path).iter().all(|entry| self.stays_in_tree(entry))
     }
 
-    fn download(
-        &self,
-        Chart {
+    /// Runs `helm pull`, and returns the path of the archive.
+    fn download(&self, chart: &Chart) -> Result<PathBuf, Unrendered> {
+        let Chart {
             name,
             version,
             repository,
             directory: _,
-        }: &Chart,
-    ) -> Result<PathBuf, Unrendered> {
-        let destination = self.new_path();
+        } = chart;
+        let destination = self.stage.join(self.new_name());
         std::fs::create_dir_all(&destination).map_err(failed)?;
-        let source = match repository.split_once("://") {
-            Some(("http" | "https", _)) => vec![format!("--repo={repository}"), "--".to_owned(), name.clone()],
-            // Other schemes would start a Helm plugin.
+
+        let mut command = Command::new("helm");
+        command.args(["pull", "--destination"]).arg(&destination);
+        if !version.is_empty() {
+            command.arg(format!("--version={version}"));
+        }
+        match repository.split_once("://") {
+            Some(("http" | "https", _)) => {
+                command.arg(format!("--repo={repository}")).arg("--").arg(name);
+            }
             Some(("oci", _)) | None => {
                 let registry = repository.trim_start_matches("oci://").trim_end_matches('/');
-                vec!["--".to_owned(), format!("oci://{registry}/{name}")]
+                command.arg("--").arg(format!("oci://{registry}/{name}"));
             }
+            // Other schemes would start a Helm plugin.
             Some(_) => return Err(Unrendered::Remote),
+        }
+        run_helm(&command, NetworkAccess::Allowed, &self.files.budget)?;
+
+        let Some(archive) = paths_in(&destination).pop() else {
+            return Err(failed("helm pull wrote no archive"));
         };
-        let version = (!version.is_empty()).then(|| format!("--version={version}"));
-        helm(NetworkAccess::Allowed, &self.files.budget, |command| {
-            command
-                .args(["pull", "--destination"])
-                .arg(&destination)
-                .args(version)
-                .args(source)
-        })?;
-        let archive = destination.read_dir().map_err(failed)?.flatten().next();
-        let archive = archive.ok_or_else(|| failed("helm pull wrote no archive"))?.path();
         spend_file(&archive, &self.files.budget).map_err(failed)?;
         Ok(archive)
     }
 
-    /// Copies the chart in `directory` to `target` with its dependencies. Returns those that can't be found, which are
-    /// removed from the copy. `dependents` are the canonical directories of the charts that lead to it.
-    fn copy(&self, directory: &Path, target: &Path, dependents: &[PathBuf]) -> std::io::Result<Vec<Value>> {
-        let canonical = directory.canonicalize()?;
-        if dependents.contains(&canonical) {
-            self.files.budget.exceed(RenderLimit::ChartCycle);
-            self.files.budget.blame(&self.files.name(&canonical));
-            return Err(std::io::Error::other(RenderLimit::ChartCycle.to_string()));
+    /// The copy of the chart in `directory`. It is made once, for all releases.
+    fn stage_chart(&self, directory: &Path) -> Result<StagedChart, Unrendered> {
+        if let Some(staged) = self.staged.borrow().get(directory) {
+            return Ok(staged.clone());
         }
-        let chain = [dependents, &[canonical]].concat();
-        let budget = &self.files.budget;
-        let vendored = directory.join("charts");
-        let mut vendored_entries = Vec::new();
-        if self.files.resolve(directory, "charts") != Err(Unreadable::Outside) {
-            vendored_entries.extend(vendored.read_dir().into_iter().flatten().flatten().map(|it| it.path()));
-        }
-        budget.spend_bytes(FILE_BYTES);
-        // Git usually ignores the archives of dependencies.
-        for path in self.files.below(directory).into_iter().chain(vendored_entries.clone()) {
-            let (Ok(bytes), Ok(relative)) = (self.files.bytes(&path), path.strip_prefix(directory)) else {
-                continue;
-            };
-            budget.spend_bytes(FILE_BYTES);
-            let copy = target.join(relative);
-            copy.parent().map(std::fs::create_dir_all).transpose()?;
-            std::fs::write(copy, bytes)?;
-        }
-        let mut metadata = self.read(directory, "Chart.yaml");
-        let mut missing = Vec::new();
-        std::fs::create_dir_all(target.join("charts"))?;
-        for dependency in items(&metadata, "/dependencies") {
-            if budget.is_spent() {
-                break;
-            }
-            let mut chart = dependency_chart(dependency);
-            let is_vendored = |it: &PathBuf| *it == vendored.join(&chart.name) || is_archive_of(it, &chart);
-            if vendored_entries.iter().any(is_vendored) {
-                continue;
-            }
-            let local = chart.repository.strip_prefix("file://");
-            chart.directory = local.and_then(|path| self.files.resolve(directory, path).ok());
-            let place = target
-                .join("charts")
-                .join(self.new_path().file_name().unwrap_or_default());
-            let found = if dependents.len() < MAX_DEPTH {
-                self.find(&chart).ok()
-            } else {
-                None
-            };
-            match found {
-                Some(Copy::InTree(path)) => drop(self.copy(&path, &place, &chain)?),
-                Some(Copy::Ready(path)) if path.is_file() => {
-                    spend_file(&path, budget)?;
-                    std::fs::copy(path, place.with_extension("tgz"))?;
-                }
-                Some(Copy::Ready(path)) => copy_directory(&path, &place, budget)?,
-                None => missing.push(dependency.clone()),
-            }
-        }
-        if let Some(Value::Array(dependencies)) = metadata.get_mut("dependencies").filter(|_| !missing.is_empty()) {
-            dependencies.retain(|it| !missing.contains(it));
-            std::fs::write(target.join("Chart.yaml"), metadata.to_string())?;
-        }
-        Ok(missing)
-    }
-
-    /// Finds the chart of `release`, and writes its values.
-    pub(crate) fn prepare(&self, mut release: Release) -> HelmJob {
-        let budget = &self.files.budget;
-        let mut missing = Vec::new();
-        let chart = self.find(&release.chart).and_then(|copy| match copy {
-            Copy::Ready(path) => Ok(path),
-            Copy::InTree(directory) => {
-                let known = self.staged.borrow().get(&directory).cloned();
-                let (path, dependencies) = known.map_or_else(|| self.stage_chart(&directory), Ok)?;
-                let mut values = self.read(&directory, "values.yaml");
-                merge_values(&mut values, &release.values);
-                release.inputs.extend(
-                    self.files
-                        .read(&directory.join("values.yaml"))
-                        .map(|it| Arc::clone(&it.source)),
-                );
-                release.chart.directory = Some(directory);
-                for dependency in dependencies.iter().take_while(|_| !budget.is_spent()) {
-                    if let Some(unrendered) = dependency_release(&release, dependency, &values) {
-                        unrendered.spend_copy(budget);
-                        missing.push(unrendered);
-                    }
-                }
-                Ok(path)
-            }
-        });
-        let paths = chart.and_then(|chart| {
-            let values = self.new_path();
-            std::fs::write(&values, release.values.to_string())
-                .map(|()| [chart, values])
-                .map_err(failed)
-        });
-        HelmJob {
-            release,
-            paths,
-            missing,
-        }
-    }
-
-    fn stage_chart(&self, directory: &Path) -> Result<(PathBuf, Vec<Value>), Unrendered> {
-        let path = self.new_path();
-        let staged = (path.clone(), self.copy(directory, &path, &[]).map_err(failed)?);
+        let target = self.stage.join(self.new_name());
+        let staged = self.copy_chart(directory, target, &[]).map_err(failed)?;
         self.staged.borrow_mut().insert(directory.to_path_buf(), staged.clone());
         Ok(staged)
     }
 
+    /// Copies the chart in `directory` to `target` with its dependencies. `dependents` are the canonical directories of
+    /// the charts that lead to it.
+    fn copy_chart(&self, directory: &Path, target: PathBuf, dependents: &[PathBuf]) -> std::io::Result<StagedChart> {
+        let budget = &self.files.budget;
+        let canonical = directory.canonicalize()?;
+        if dependents.contains(&canonical) {
+            budget.exceed(RenderLimit::ChartCycle);
+            budget.blame(&self.files.name(&canonical));
+            return Err(std::io::Error::other(RenderLimit::ChartCycle.to_string()));
+        }
+        let mut chain = dependents.to_vec();
+        chain.push(canonical);
+
+        let mut staged = StagedChart {
+            path: target,
+            missing_dependencies: Vec::new(),
+        };
+        let mut vendored = Vec::new();
+        if self.files.resolve(directory, "charts") != Err(Unreadable::Outside) {
+            vendored = paths_in(&directory.join("charts"));
+        }
+        // Git usually ignores the archives of dependencies, so the listing lacks them.
+        let mut paths = self.files.below(directory);
+        paths.extend_from_slice(&vendored);
+
+        self.copy_files(directory, &paths, &staged)?;
+        self.copy_dependencies(directory, &vendored, &chain, &mut staged)?;
+        Ok(staged)
+    }
+
+    /// Copies the files at `paths`, which are below the chart's `directory`.
+    fn copy_files(&self, directory: &Path, paths: &[PathBuf], staged: &StagedChart) -> std::io::Result<()> {
+        let budget = &self.files.budget;
+        budget.spend_bytes(FILE_BYTES);
+        for path in paths {
+            let Ok(bytes) = self.files.bytes(path) else { continue };
+            budget.spend_bytes(FILE_BYTES);
+
+            let relative = path.strip_prefix(directory).map_err(std::io::Error::other)?;
+            let copy = staged.path.join(relative);
+            if let Some(parent) = copy.parent() {
+                std::fs::create_dir_all(parent)?;
+            }
+            std::fs::write(copy, bytes)?;
+        }
+        Ok(())
+    }
+
+    /// Copies those dependencies of the chart in `directory` that aren't among the `vendored` entries of its `charts/`.
+    /// `chain` has the canonical directories of this chart and of those that lead to it.
+    fn copy_dependencies(
+        &self,
+        directory: &Path,
+        vendored: &[PathBuf],
+        chain: &[PathBuf],
+        staged: &mut StagedChart,
+    ) -> std::io::Result<()> {
+        let charts_directory = staged.path.join("charts");
+        std::fs::create_dir_all(&charts_directory)?;
+
+        let mut metadata = self.read_yaml(directory, "Chart.yaml");
+        for dependency in items_at(&metadata, "/dependencies") {
+            if self.files.budget.is_spent() {
+                break;
+            }
+            let chart = dependency_chart(dependency);
+            let unpacked = directory.join("charts").join(&chart.name);
+            if vendored
+                .iter()
+                .any(|path| *path == unpacked || is_archive_of(path, &chart))
+            {
+                continue;
+            }
+            let target = charts_directory.join(self.new_name());
+            match self.find_dependency(chart, directory, chain.len()) {
+                Ok(found) => self.copy_dependency(found, target, chain)?,
+                Err(_) => staged.missing_dependencies.push(dependency.clone()),
+            }
+        }
+
+        // Helm refuses a chart that lacks a dependency.
+        if !staged.missing_dependencies.is_empty()
+            && let Some(Value::Array(dependencies)) = metadata.get_mut("dependencies")
+        {
+            dependencies.retain(|dependency| !staged.missing_dependencies.contains(dependency));
+            std::fs::write(staged.path.join("Chart.yaml"), metadata.to_string())?;
+        }
+        Ok(())
+    }
+
+    /// A local copy of `chart`, which the chart in `directory` depends on. `depth` is 1 for a direct dependency.
+    fn find_dependency(&self, mut chart: Chart, directory: &Path, depth: usize) -> Result<LocalChart, Unrendered> {
+        if depth > MAX_DEPTH {
+            return Err(Unrendered::Remote);
+        }
+        // A path that doesn't lead to a directory of the tree is searched for by name, like a remote chart.
+        if let Some(path) = chart.repository.strip_prefix("file://") {
+            chart.directory = self.files.resolve(directory, path).ok();
+        }
+        self.find(&chart)
+    }
+
+    fn copy_dependency(&self, chart: LocalChart, target: PathBuf, chain: &[PathBuf]) -> std::io::Result<()> {
+        let budget = &self.files.budget;
+        match chart {
+            LocalChart::InTree(directory) => {
+                self.copy_chart(&directory, target, chain)?;
+            }
+            LocalChart::Ready(archive) if archive.is_file() => {
+                spend_file(&archive, budget)?;
+                std::fs::copy(archive, target.with_extension("tgz"))?;
+            }
+            LocalChart::Ready(directory) => copy_directory(&directory, &target, budget)?,
+        }
+        Ok(())
+    }
+
     /// The objects in the `output` of `job`.
-    pub(crate) fn finish(&self, job: HelmJob, output: Result<Vec<(String, Value)>, Unrendered>) -> Content {
+    pub(crate) fn finish(&self, job: HelmJob, output: Result<Vec<TemplatedObject>, Unrendered>) -> Content {
         let HelmJob {
             mut release,
             paths: _,
@@ -358,100 +457,109 @@ impl<'t> Charts<'t> {
         content
             .used
             .extend(release.inputs.iter().filter_map(|file| file.path.clone()));
-        let inputs: Arc<[Arc<SourceFile>]> = release.inputs.clone().into();
-        let budget = &self.files.budget;
-        release.unrendered = output.as_ref().err().cloned();
-        for (template, value) in output.unwrap_or_default() {
-            if budget.is_spent() {
-                break;
-            }
-            let template = release.chart.directory.as_ref().zip(template.split_once('/'));
-            let template = template.and_then(|(directory, (_, name))| self.files.read(&directory.join(name)).ok());
-            let (file, line) = match &template {
-                Some(template) => {
-                    let kind = format!("kind: {}", text(&value, "/kind"));
-                    (
-                        &template.source,
-                        1 + template
-                            .source
-                            .text
-                            .lines()
-                            .position(|it| it.trim_end() == kind)
-                            .unwrap_or_default(),
-                    )
-                }
-                None => (&release.declaration.file, release.declaration.file_and_line("").1),
-            };
-            let document = Document {
-                inputs: Arc::clone(&inputs),
-                ..Document::generated(file, line, value)
-            };
-            content
-                .documents
-                .push(document.with_default_namespace(&release.namespace, budget));
+
+        match output {
+            Ok(objects) => content.documents = self.documents(objects, &release),
+            Err(why) => release.unrendered = Some(why),
         }
         content.releases.push(release);
         content
     }
-}
 
-impl HelmJob {
-    /// Runs `helm template`. Returns each object with the path of its template.
-    pub(crate) fn run(&self, budget: &RenderBudget) -> Result<Vec<(String, Value)>, Unrendered> {
-        let [chart, values] = self.paths.as_ref().map_err(Clone::clone)?;
-        let Release { name, namespace, .. } = &self.release;
-        let output = helm(NetworkAccess::Blocked, budget, |command| {
-            // A schema can refer to any file or URL.
-            command.args([
-                "template",
-                "--skip-schema-validation",
-                "--skip-tests",
-                "--api-versions",
-                API_VERSIONS,
-            ]);
-            command.arg(format!("--namespace={}", first_set([namespace, "default"])));
-            command.arg("--values").arg(values).arg("--").arg(name).arg(chart)
-        })?;
-        let mut objects = Vec::new();
-        for document in decode::documents(&output) {
-            if document
-                .text
-                .lines()
-                .any(|line| line == "kind: CustomResourceDefinition")
-            {
-                continue;
+    /// The `objects` of `release`, each located at its template if that is in the tree, and else at the release.
+    fn documents(&self, objects: Vec<TemplatedObject>, release: &Release) -> Vec<Document> {
+        let budget = &self.files.budget;
+        let inputs: Arc<[Arc<SourceFile>]> = release.inputs.clone().into();
+        let mut documents = Vec::new();
+        for TemplatedObject { template, value } in objects {
+            if budget.is_spent() {
+                break;
             }
-            let template = document
-                .text
-                .lines()
-                .find_map(|line| line.strip_prefix("# Source: "))
-                .unwrap_or_default();
-            if let Some(object) = parse_within(document.text, budget).filter(Value::is_object) {
-                budget.spend_objects(1);
-                objects.push((template.to_owned(), object));
-            }
+            let mut document = match self.template_file(release, &template) {
+                Some(file) => Document::generated(&file, line_of_kind(&file.text, &value), value),
+                None => {
+                    let (_, line) = release.declaration.file_and_line("");
+                    Document::generated(&release.declaration.file, line, value)
+                }
+            };
+            document.inputs = Arc::clone(&inputs);
+            documents.push(document.with_default_namespace(&release.namespace, budget));
         }
-        Ok(objects)
+        documents
+    }
+
+    /// The file of the tree that Helm calls `template`; `None` for one of a remote chart or of a copied dependency.
+    fn template_file(&self, release: &Release, template: &str) -> Option<Arc<SourceFile>> {
+        let directory = release.chart.directory.as_ref()?;
+        let (_chart_name, relative) = template.split_once('/')?;
+        let file = self.files.read(&directory.join(relative)).ok()?;
+        Some(Arc::clone(&file.source))
     }
 }
 
+/// The line of `template` that has the kind of `object`, or else the first line.
+fn line_of_kind(template: &str, object: &Value) -> usize {
+    let kind_line = format!("kind: {}", string_at(object, "/kind"));
+    let index = template.lines().position(|line| line.trim_end() == kind_line);
+    index.unwrap_or_default() + 1
+}
+
+impl HelmJob {
+    /// Runs `helm template`.
+    pub(crate) fn run(&self, budget: &RenderBudget) -> Result<Vec<TemplatedObject>, Unrendered> {
+        let HelmPaths { chart, values } = self.paths.as_ref().map_err(Clone::clone)?;
+        let Release { name, namespace, .. } = &self.release;
+
+        let mut command = Command::new("helm");
+        command.arg("template");
+        // A schema can refer to any file or URL.
+        command.arg("--skip-schema-validation");
+        command.args(["--skip-tests", "--api-versions", API_VERSIONS]);
+        command.arg(format!("--namespace={}", first_non_empty([namespace, "default"])));
+        command.arg("--values").arg(values).arg("--").arg(name).arg(chart);
+
+        let output = run_helm(&command, NetworkAccess::Blocked, budget)?;
+        Ok(parse_output(&output, budget))
+    }
+}
+
+/// The objects in the `output` of `helm template`, without CRDs.
+fn parse_output(output: &str, budget: &RenderBudget) -> Vec<TemplatedObject> {
+    let mut objects = Vec::new();
+    for document in decode::documents(output) {
+        let text = document.text;
+        if text.lines().any(|line| line == "kind: CustomResourceDefinition") {
+            continue;
+        }
+        let template = text.lines().find_map(|line| line.strip_prefix("# Source: "));
+        let template = template.unwrap_or_default().to_owned();
+        if let Some(value @ Value::Object(_)) = parse_within(text, budget) {
+            budget.spend_objects(1);
+            objects.push(TemplatedObject { template, value });
+        }
+    }
+    objects
+}
+
 fn dependency_chart(dependency: &Value) -> Chart {
-    let [name, version, repository] = ["/name", "/version", "/repository"].map(|it| text(dependency, it).to_owned());
     Chart {
-        name,
-        version,
-        repository,
+        name: string_at(dependency, "/name").to_owned(),
+        version: string_at(dependency, "/version").to_owned(),
+        repository: string_at(dependency, "/repository").to_owned(),
         directory: None,
     }
 }
 
 /// The part of `parent` that its `dependency` would render; `None` if the `values` disable it.
 fn dependency_release(parent: &Release, dependency: &Value, values: &Value) -> Option<Release> {
-    let condition = format!("/{}", text(dependency, "/condition").replace('.', "/"));
-    let own = values.get(first_set([text(dependency, "/alias"), text(dependency, "/name")]));
-    (values.pointer(&condition) != Some(&Value::Bool(false))).then(|| Release {
+    let condition = format!("/{}", string_at(dependency, "/condition").replace('.', "/"));
+    if values.pointer(&condition) == Some(&Value::Bool(false)) {
+        return None;
+    }
+    let section = first_non_empty([string_at(dependency, "/alias"), string_at(dependency, "/name")]);
+    Some(Release {
         chart: dependency_chart(dependency),
-        values: own.cloned().unwrap_or_else(|| json!({})),
+        values: values.get(section).cloned().unwrap_or_else(|| json!({})),
         unrendered: Some(Unrendered::Remote),
         ..parent.clone()
     })

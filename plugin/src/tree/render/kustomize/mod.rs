@@ -1,0 +1,22 @@
+//! Builds kustomizations with kustomize.
+//!
+//! Kustomize doesn't get the tree. Each kustomization is written again to a temporary directory, from a list of allowed
+//! fields, with copies of the files that it names. So it can't read outside the tree, fetch a remote base or run a
+//! plugin. The copies also carry the location of each object.
+//!
+//! `stage` writes the copies, for one of two purposes: `build_copy` has kustomize build them, and `check_original` only
+//! finds out whether kustomize may get the original.
+
+mod build_copy;
+mod check_original;
+mod data_generators;
+mod job;
+mod original;
+mod output;
+mod patches;
+mod stage;
+
+pub(crate) use self::build_copy::BuildCopy;
+pub(crate) use self::check_original::{Violation, check_original};
+pub(crate) use self::job::{KustomizeJob, build, is_remote};
+pub(crate) use self::stage::Stage;
