@@ -1,9 +1,10 @@
 //! Decodes the objects of one cluster of a tree, each with its place in the source files.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
+use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::{KindAndKey, Sources};
@@ -58,39 +59,56 @@ pub(crate) struct TreeCluster {
     pub(crate) ignored: Vec<ManifestFinding>,
 }
 
-fn identity(object: &AnyObject) -> KindAndKey {
-    (object.kind().to_owned(), object.key())
-}
-
 /// Whether the object exists, but its contents can't be known.
 fn is_opaque(document: &Document) -> bool {
     let holds_data = document.is("", "Secret") || document.is("", "ConfigMap");
     holds_data && (document.is_encrypted() || !document.unknown_fields.is_empty() || expected::is_replica(document))
 }
 
-/// The text that the decoder gets for `document`.
-fn decoder_text(document: &Document) -> std::borrow::Cow<'_, str> {
+/// Whether the findings about `document` are reported even if no Gateway, Route or policy refers to it.
+fn is_always_reported(document: &Document) -> bool {
+    let has_gateway_kind =
+        ObjectKind::named(&document.kind).is_some_and(|kind| kind.names().group.starts_with("gateway."));
+    document.is_named || document.is_of_gateway() || has_gateway_kind
+}
+
+/// Whether `later` gets a warning for defining the object of `earlier` again. `is_known_place` is whether the object
+/// was read from the file and line of `later` before.
+fn is_reported_duplicate(earlier: &Document, later: &Document, is_known_place: bool) -> bool {
+    if later.is_named {
+        return true;
+    }
+    let is_changed_service = later.is("", "Service") && earlier.value() != later.value();
+    if !later.is_of_gateway() && !is_changed_service {
+        return false;
+    }
+    if !is_known_place {
+        return true;
+    }
+    // Two Applications may deploy one file. That matters only if they render it differently.
+    earlier.location("") == later.location("") && earlier.value().get("spec") != later.value().get("spec")
+}
+
+/// The text that the decoder gets for `document`. It is borrowed if it is the text of the file.
+fn decoder_text(document: &Document) -> Cow<'_, str> {
     if document.rendered.is_none() && !document.is_encrypted() {
         return document.source_text().into();
     }
+
     let mut value = document.value().clone();
-    value
-        .as_object_mut()
-        .into_iter()
-        .for_each(|fields| drop(fields.shift_remove("sops")));
+    if let Value::Object(fields) = &mut value {
+        fields.shift_remove("sops");
+    }
     // Kustomize gives a namespace to every kind that it doesn't know, and the API server ignores that.
-    if document.known_kind().is_some_and(|kind| !kind.names().namespaced) {
-        value
-            .get_mut("metadata")
-            .and_then(Value::as_object_mut)
-            .into_iter()
-            .for_each(|it| drop(it.shift_remove("namespace")));
+    let is_cluster_scoped = document.known_kind().is_some_and(|kind| !kind.names().namespaced);
+    if is_cluster_scoped && let Some(Value::Object(metadata)) = value.get_mut("metadata") {
+        metadata.shift_remove("namespace");
     }
     value.to_string().into()
 }
 
 /// Moves the findings of `decoded`, whose lines count from the start of its text, to the files of `document`.
-fn locate(decoded: &mut DecodedFile, document: &Document, is_verbatim: bool) {
+fn move_findings(decoded: &mut DecodedFile, document: &Document, is_verbatim: bool) {
     let DecodedFile {
         objects,
         configurations: _,
@@ -98,21 +116,107 @@ fn locate(decoded: &mut DecodedFile, document: &Document, is_verbatim: bool) {
         errors,
         foreign,
     } = decoded;
-    let refused = objects.iter_mut().flat_map(|it| &mut it.refused);
-    for finding in warnings
-        .iter_mut()
-        .chain(errors)
-        .chain(refused)
-        .chain(foreign.iter_mut().map(|(_, it)| it))
-    {
-        let (file, line) = match is_verbatim {
-            true => (
-                document.file.name.as_str(),
-                document.line + finding.line.saturating_sub(1),
-            ),
-            false => document.file_and_line(&finding.path),
-        };
-        (finding.file, finding.line) = (file.to_owned(), line);
+    let refusals = objects.iter_mut().flat_map(|object| &mut object.refused);
+    let ignored = foreign.iter_mut().map(|(_, finding)| finding);
+    for finding in warnings.iter_mut().chain(errors).chain(refusals).chain(ignored) {
+        if is_verbatim {
+            finding.file.clone_from(&document.file.name);
+            finding.line = document.line + finding.line.saturating_sub(1);
+        } else {
+            let (file, line) = document.file_and_line(&finding.path);
+            file.clone_into(&mut finding.file);
+            finding.line = line;
+        }
+    }
+}
+
+/// Keeps the first of each finding that repeats, as it does for a file that is deployed twice.
+fn remove_repeats(findings: &mut Vec<ManifestFinding>) {
+    let mut seen = BTreeSet::new();
+    findings.retain(|finding| seen.insert(finding.to_string()));
+}
+
+/// One sentence for each reason, with all that wasn't checked for it.
+fn not_checked_sentences(not_checked: &BTreeSet<(String, String)>) -> Vec<String> {
+    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (why, what) in not_checked {
+        by_reason.entry(why).or_default().push(what);
+    }
+    by_reason
+        .into_iter()
+        .map(|(why, subjects)| format!("{}: {why}", list(subjects, "and")))
+        .collect()
+}
+
+/// The settings for decoding the documents of one cluster, and what that has set aside.
+struct Decoding<'a> {
+    as_stored: bool,
+    /// The namespace of objects that have none.
+    namespace: Option<&'a str>,
+    extension_kinds: Vec<GroupVersionKind>,
+    /// How many documents had a syntax error.
+    syntax_errors: usize,
+    /// The errors that matter only if a Gateway, Route or policy refers to their object.
+    incidental_errors: Vec<ManifestFinding>,
+    /// The warnings that matter only then.
+    incidental_warnings: Vec<ManifestFinding>,
+    /// The files and objects that aren't checked, each with the reason.
+    unchecked: Vec<(String, String)>,
+}
+
+impl Decoding<'_> {
+    /// Whether `document` has to be an object, or has a kind that translation may read.
+    fn wants(&self, document: &Document) -> bool {
+        let mut extension_kinds = self.extension_kinds.iter();
+        let is_extension = extension_kinds.any(|kind| document.is(&kind.group, &kind.kind));
+        let is_read = ObjectKind::named(&document.kind).is_some() || document.kind.ends_with("List") || is_extension;
+        document.is_named || document.is_of_gateway() || (document.is_manifest() && is_read)
+    }
+
+    /// `decoded` with the locations of `document`; `None` if the document can't be checked. `text` is what was decoded,
+    /// and `is_verbatim` if it is the text of the file.
+    fn locate(
+        &mut self,
+        document: &Document,
+        text: &str,
+        is_verbatim: bool,
+        mut decoded: DecodedFile,
+    ) -> Option<DecodedFile> {
+        if !decoded.errors.is_empty() && !document.is_named && document.is_template() {
+            if document.is_of_gateway() {
+                let why = "a template that belongs to no chart".to_owned();
+                self.unchecked.push((document.file.name.clone(), why));
+            }
+            return None;
+        }
+        if !is_verbatim && text.contains("ENC[AES") {
+            self.unchecked
+                .push((document.name_and_location(), "encrypted".to_owned()));
+            return None;
+        }
+
+        // The message of a syntax error may contain a line number. To correct that too, the text is decoded again,
+        // after as many empty lines as precede it in its file.
+        let has_syntax_error = decoded.errors.iter().any(|error| error.object.is_none());
+        if is_verbatim && document.line > 1 && has_syntax_error {
+            self.syntax_errors += 1;
+            if self.syntax_errors <= MAX_SYNTAX_ERRORS {
+                let padded = "\n".repeat(document.line - 1) + text;
+                let file = std::iter::once((document.file.name.as_str(), padded.as_str()));
+                return Some(decode::files(file, self.as_stored).pop().unwrap_or(decoded));
+            }
+        }
+        move_findings(&mut decoded, document, is_verbatim);
+        Some(decoded)
+    }
+
+    /// Lists those `errors` as not checked that are about a field with the placeholder of a variable.
+    fn set_aside_placeholder_errors(&mut self, document: &Document, errors: &mut Vec<ManifestFinding>) {
+        for error in errors.extract_if(.., |error| document.is_unknown_field(&error.path)) {
+            let object = format!("{} ({})", document.reported(), error.location());
+            let why = format!("{} needs the value of a variable", error.path);
+            self.unchecked.push((object, why));
+        }
     }
 }
 
@@ -129,222 +233,191 @@ impl TreeCluster {
             mut content,
             assumed,
         } = content;
-        let found = match named {
-            Some(named) => FoundConfiguration {
-                configuration: named.clone(),
-                ..FoundConfiguration::default()
-            },
-            None => configuration::find(&content)?,
-        };
         let mut cluster = Self {
             name,
-            configuration: found.configuration,
-            configuration_warnings: found.warnings,
-            assumed: assumed.into_iter().chain(found.assumed).collect(),
+            assumed: Vec::from_iter(assumed),
             ..Self::default()
         };
-        cluster.configuration.settings.input_lacks_control_plane = true;
-        content
-            .unchecked
-            .extend(content.documents.extract_if(.., |it| !as_stored && is_opaque(it)));
-        let incidental = cluster.add_objects(&mut content, as_stored, namespace);
+        cluster.set_configuration(named, &content)?;
+
         if !as_stored {
-            cluster.expected = expected::find(
-                &mut cluster.objects,
-                &cluster.sources.faults,
-                &content,
-                &cluster.configuration.settings,
-            );
+            let opaque = content.documents.extract_if(.., |document| is_opaque(document));
+            content.unchecked.extend(opaque);
         }
-        let is_referenced = |it: &ManifestFinding| {
-            cluster
-                .expected
-                .referenced
-                .iter()
-                .any(|(kind, key)| it.is_about(kind, key))
+        let mut decoding = Decoding {
+            as_stored,
+            namespace,
+            extension_kinds: cluster.configuration.settings.extension_kinds(),
+            syntax_errors: 0,
+            incidental_errors: Vec::new(),
+            incidental_warnings: Vec::new(),
+            unchecked: Vec::new(),
         };
-        cluster
-            .sources
-            .faults
-            .extend(incidental.errors.into_iter().filter(is_referenced));
-        cluster
-            .sources
-            .warnings
-            .extend(incidental.warnings.into_iter().filter(is_referenced));
-        cluster.sources.unknowns = std::mem::take(&mut cluster.expected.unknowns);
-        cluster.add_variables(&content.variables);
-        cluster
-            .findings
-            .extend(content.findings.iter().chain(&cluster.expected.findings).cloned());
-        cluster.assumed.extend(cluster.assumed_variables.clone());
-        cluster.assumed.append(&mut cluster.expected.assumed);
-        cluster.not_checked.extend(expected::releases::not_checked(&content));
-        let mut by_reason: BTreeMap<String, Vec<String>> = BTreeMap::new();
-        content
-            .not_checked
-            .into_iter()
-            .for_each(|(why, what)| by_reason.entry(why).or_default().push(what));
-        cluster.not_checked.extend(
-            by_reason
-                .into_iter()
-                .map(|(why, all)| format!("{}: {why}", list(all, "and"))),
-        );
+        cluster.add_documents(&content.documents, &mut decoding);
+        for (what, why) in decoding.unchecked {
+            content.leave_unchecked(what, why);
+        }
+
+        if !as_stored {
+            let settings = &cluster.configuration.settings;
+            cluster.expected = expected::find(&mut cluster.objects, &cluster.sources.faults, &content, settings);
+        }
+        let errors = cluster.about_referenced_objects(decoding.incidental_errors);
+        cluster.sources.faults.extend(errors);
+        let warnings = cluster.about_referenced_objects(decoding.incidental_warnings);
+        cluster.sources.warnings.extend(warnings);
+
+        cluster.add_notes(&content);
         Ok(cluster)
     }
 
-    /// Adds the objects of `content`. Returns the findings that only matter if a Gateway or Route uses their object.
-    fn add_objects(&mut self, content: &mut Content, as_stored: bool, namespace: Option<&str>) -> DecodedFile {
-        let kinds = self.configuration.settings.extension_kinds();
-        let is_decoded = |it: &&Document| {
-            let is_extension = kinds.iter().any(|kind| it.is(&kind.group, &kind.kind));
-            let is_used = ObjectKind::named(&it.kind).is_some() || it.kind.ends_with("List") || is_extension;
-            it.is_named || it.is_of_gateway() || (it.is_manifest() && is_used)
-        };
-        let documents: Vec<&Document> = content.documents.iter().filter(is_decoded).collect();
-        let texts: Vec<_> = documents.iter().map(|it| decoder_text(it)).collect();
-        let all = decode::files(
-            documents
-                .iter()
-                .zip(&texts)
-                .map(|(it, text)| (it.file.name.as_str(), &**text)),
-            as_stored,
-        );
-        let mut incidental = DecodedFile::default();
-        let mut unchecked = Vec::new();
-        let mut syntax_errors = 0;
-        for ((document, text), mut decoded) in documents.into_iter().zip(&texts).zip(all) {
-            let is_verbatim = matches!(text, std::borrow::Cow::Borrowed(_));
-            if !decoded.errors.is_empty() && !document.is_named && document.is_template() {
-                let why = "a template that belongs to no chart".to_owned();
-                unchecked.extend(document.is_of_gateway().then(|| (document.file.name.clone(), why)));
-                continue;
-            }
-            if !is_verbatim && text.contains("ENC[AES") {
-                unchecked.push((
-                    format!("{} ({})", document.reported(), document.location("")),
-                    "encrypted".to_owned(),
-                ));
-                continue;
-            }
-            let has_syntax_error =
-                is_verbatim && document.line > 1 && decoded.errors.iter().any(|it| it.object.is_none());
-            syntax_errors += usize::from(has_syntax_error);
-            if has_syntax_error && syntax_errors <= MAX_SYNTAX_ERRORS {
-                // Such a message may have a line number of its own.
-                let padded = "\n".repeat(document.line - 1) + text;
-                decoded = decode::files([(document.file.name.as_str(), padded.as_str())].into_iter(), as_stored)
-                    .pop()
-                    .unwrap_or(decoded);
-            } else {
-                locate(&mut decoded, document, is_verbatim);
-            }
-            let DecodedFile {
-                objects,
-                configurations: _,
+    /// Uses the configuration from `--config`, or else the one in `content`.
+    fn set_configuration(&mut self, named: Option<&Configuration>, content: &Content) -> Result<(), Failure> {
+        if let Some(named) = named {
+            self.configuration = named.clone();
+        } else {
+            let FoundConfiguration {
+                configuration,
                 warnings,
-                mut errors,
-                foreign,
-            } = decoded.with_extension_kinds(&kinds);
-            for error in errors.extract_if(.., |it| {
-                document.unknown_fields.iter().any(|(path, _)| *path == it.path)
-            }) {
-                let why = format!("{} needs the value of a variable", error.path);
-                unchecked.push((format!("{} ({})", document.reported(), error.location()), why));
-            }
-            self.invalid_files
-                .extend((objects.is_empty() && !document.is_generated).then(|| Arc::clone(&document.file)));
-            let is_ours = ObjectKind::named(&document.kind).is_some_and(|it| it.names().group.starts_with("gateway."));
-            if document.is_named || document.is_of_gateway() || is_ours {
-                self.sources.warnings.extend(warnings);
-                self.sources.faults.extend(errors);
-            } else {
-                incidental.warnings.extend(warnings);
-                if document.is("", "Service") {
-                    &mut self.sources.faults
-                } else {
-                    &mut incidental.errors
-                }
-                .extend(errors);
-            }
-            self.ignored.extend(foreign.into_iter().map(|(_, finding)| finding));
-            objects
-                .into_iter()
-                .for_each(|object| self.add_object(object, document, namespace));
+                assumed,
+            } = configuration::find(content)?;
+            self.configuration = configuration;
+            self.configuration_warnings = warnings;
+            self.assumed.extend(assumed);
         }
-        unchecked
-            .into_iter()
-            .for_each(|(what, why)| content.leave_unchecked(what, why));
-        for findings in [&mut self.sources.faults, &mut self.sources.warnings] {
-            let mut seen = BTreeSet::new();
-            findings.retain(|it| seen.insert(it.to_string()));
+        self.configuration.settings.input_lacks_control_plane = true;
+        Ok(())
+    }
+
+    /// Decodes those of `documents` that translation may read, and adds their objects and findings.
+    fn add_documents(&mut self, documents: &[Document], decoding: &mut Decoding<'_>) {
+        let documents: Vec<&Document> = documents.iter().filter(|document| decoding.wants(document)).collect();
+        let texts: Vec<Cow<'_, str>> = documents.iter().map(|document| decoder_text(document)).collect();
+        let names = documents.iter().map(|document| document.file.name.as_str());
+        let results = decode::files(names.zip(texts.iter().map(|text| &**text)), decoding.as_stored);
+
+        for ((document, text), decoded) in documents.iter().zip(&texts).zip(results) {
+            let is_verbatim = matches!(text, Cow::Borrowed(_));
+            if let Some(decoded) = decoding.locate(document, text, is_verbatim, decoded) {
+                self.add_decoded(document, decoded, decoding);
+            }
         }
-        incidental
+        remove_repeats(&mut self.sources.faults);
+        remove_repeats(&mut self.sources.warnings);
+    }
+
+    fn add_decoded(&mut self, document: &Document, decoded: DecodedFile, decoding: &mut Decoding<'_>) {
+        let DecodedFile {
+            objects,
+            configurations: _,
+            warnings,
+            mut errors,
+            foreign,
+        } = decoded.with_extension_kinds(&decoding.extension_kinds);
+        decoding.set_aside_placeholder_errors(document, &mut errors);
+
+        if is_always_reported(document) {
+            self.sources.warnings.extend(warnings);
+            self.sources.faults.extend(errors);
+        } else if document.is("", "Service") {
+            decoding.incidental_warnings.extend(warnings);
+            self.sources.faults.extend(errors);
+        } else {
+            decoding.incidental_warnings.extend(warnings);
+            decoding.incidental_errors.extend(errors);
+        }
+        self.ignored.extend(foreign.into_iter().map(|(_, finding)| finding));
+
+        if objects.is_empty() && !document.is_generated {
+            self.invalid_files.push(Arc::clone(&document.file));
+        }
+        for object in objects {
+            self.add_object(object, document, decoding.namespace);
+        }
     }
 
     fn add_object(&mut self, mut decoded: DecodedObject, document: &Document, namespace: Option<&str>) {
-        if let Some(moved) = namespace.and_then(|namespace| with_default_namespace(&decoded.object, namespace)) {
+        if let Some(namespace) = namespace
+            && let Some(moved) = with_default_namespace(&decoded.object, namespace)
+        {
             decoded.object = moved;
         }
-        let id = identity(&decoded.object);
+        let id = (decoded.object.kind().to_owned(), decoded.object.key());
         let place = document.location("");
-        if let Some(earlier) = self.documents.insert(id.clone(), document.clone()) {
+
+        let is_known_place = !self.places.insert((id.clone(), place.clone()));
+        if let Some(earlier) = self.documents.insert(id.clone(), document.clone())
+            && is_reported_duplicate(&earlier, document, is_known_place)
+        {
+            let (kind, key) = &id;
             let (file, line) = earlier.file_and_line("");
-            let is_harmless = !document.is_named
-                && !document.is_of_gateway()
-                && (!document.is("", "Service") || earlier.value() == document.value());
-            // Two Applications may deploy one file.
-            let is_repeated = !self.places.insert((id.clone(), place.clone()))
-                && (earlier.location("") != place || earlier.value().get("spec") == document.value().get("spec"));
-            if !is_harmless && (document.is_named || !is_repeated) {
-                let object = format!("{} {}", id.0, id.1);
-                self.sources.warnings.push(ManifestFinding::duplicate_definition(
-                    file.to_owned(),
-                    line,
-                    object,
-                    &place,
-                ));
-            }
+            let warning = ManifestFinding::duplicate_definition(file.to_owned(), line, format!("{kind} {key}"), &place);
+            self.sources.warnings.push(warning);
         }
-        self.places.insert((id.clone(), place.clone()));
+
         self.sources.origins.insert(id, place);
         self.objects.push(decoded);
     }
 
-    fn add_variables(&mut self, variables: &BTreeMap<String, MissingVariable>) {
-        for (
-            name,
-            MissingVariable {
-                object,
-                path,
-                is_undefined,
-            },
-        ) in variables
-        {
-            if *is_undefined {
-                let cause = format!("the variable {name} has no value, so Flux replaces it with nothing");
-                let fix = "define it in `spec.postBuild` of the Kustomization, or set it with --var";
-                self.findings
-                    .push(UNDEFINED_VARIABLE.found(object.clone(), cause).at(path).fix(fix));
-            } else {
-                self.assumed_variables.push(format!(
-                    "the variable {name} is `{}`, since its value can't be read; set it with --var",
-                    placeholder(name)
-                ));
+    /// Those of `findings` whose object a Gateway, Route or policy refers to.
+    fn about_referenced_objects(&self, mut findings: Vec<ManifestFinding>) -> Vec<ManifestFinding> {
+        let referenced = &self.expected.referenced;
+        findings.retain(|finding| referenced.iter().any(|(kind, key)| finding.is_about(kind, key)));
+        findings
+    }
+
+    /// Adds the findings about the tree, and what is unknown, assumed or not checked.
+    fn add_notes(&mut self, content: &Content) {
+        self.sources.unknowns = std::mem::take(&mut self.expected.unknowns);
+        for (name, variable) in &content.variables {
+            self.add_missing_variable(name, variable);
+        }
+        self.mark_fields_with_placeholders();
+
+        self.findings.extend_from_slice(&content.findings);
+        self.findings.extend_from_slice(&self.expected.findings);
+
+        self.assumed.extend_from_slice(&self.assumed_variables);
+        self.assumed.append(&mut self.expected.assumed);
+
+        self.not_checked.extend(expected::releases::not_checked(content));
+        self.not_checked.extend(not_checked_sentences(&content.not_checked));
+    }
+
+    /// Reports the variable `name` as undefined, or its placeholder as assumed.
+    fn add_missing_variable(&mut self, name: &str, variable: &MissingVariable) {
+        let MissingVariable {
+            object,
+            path,
+            is_undefined,
+        } = variable;
+        let placeholder = placeholder(name);
+        if *is_undefined {
+            let cause = format!("the variable {name} has no value, so Flux replaces it with nothing");
+            let fix = "define it in `spec.postBuild` of the Kustomization, or set it with --var";
+            self.findings
+                .push(UNDEFINED_VARIABLE.found(object.clone(), cause).at(path).fix(fix));
+        } else {
+            self.assumed_variables.push(format!(
+                "the variable {name} is `{placeholder}`, since its value can't be read; set it with --var"
+            ));
+        }
+        self.sources.unknowns.placeholders.insert(placeholder);
+    }
+
+    /// Marks the fields that depend on a variable without a value as unknown.
+    fn mark_fields_with_placeholders(&mut self) {
+        for (id, document) in &self.documents {
+            for (path, variable) in &document.unknown_fields {
+                let fields = self.sources.unknowns.fields.entry(id.clone()).or_default();
+                fields.push((path.clone(), format!("the variable {variable} has no value")));
             }
-            self.sources.unknowns.placeholders.insert(placeholder(name));
         }
-        for (id, document) in self.documents.iter().filter(|(_, it)| !it.unknown_fields.is_empty()) {
-            let fields = document
-                .unknown_fields
-                .iter()
-                .map(|(path, name)| (path.clone(), format!("the variable {name} has no value")));
-            self.sources
-                .unknowns
-                .fields
-                .entry(id.clone())
-                .or_default()
-                .extend(fields);
-        }
+    }
+
+    /// Whether it has no object, and nothing that explains why.
+    pub(super) fn is_empty(&self) -> bool {
+        self.objects.is_empty() && self.not_checked.is_empty() && self.findings.is_empty()
     }
 
     /// The document of `object`.

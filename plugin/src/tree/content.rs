@@ -91,13 +91,11 @@ impl Content {
         for (why, what) in &self.not_checked {
             budget.spend_bytes(VALUE_BYTES + why.len() + what.len());
         }
-        for name in self
-            .remote
-            .iter()
-            .map(String::len)
-            .chain(self.used.iter().map(|it| it.as_os_str().len()))
-        {
-            budget.spend_bytes(VALUE_BYTES + name);
+        for url in &self.remote {
+            budget.spend_bytes(VALUE_BYTES + url.len());
+        }
+        for path in &self.used {
+            budget.spend_bytes(VALUE_BYTES + path.as_os_str().len());
         }
     }
 
@@ -108,18 +106,16 @@ impl Content {
 
     /// Whether it has a Gateway.
     pub(crate) fn has_gateway(&self) -> bool {
-        self.documents
-            .iter()
-            .any(|it| it.kind == "Gateway" && it.is_of_gateway())
+        self.documents.iter().any(Document::is_gateway)
     }
 
     /// The last object of this kind, name and namespace. One without a namespace may be in any.
     pub(crate) fn find(&self, kind: &str, namespace: &str, name: &str) -> Option<&Document> {
-        let is_in = |it: &Document| namespace.is_empty() || it.namespace().is_empty() || it.namespace() == namespace;
-        self.documents
-            .iter()
-            .rev()
-            .find(|it| it.kind == kind && it.name() == name && is_in(it))
+        self.documents.iter().rev().find(|document| {
+            document.kind == kind
+                && document.name() == name
+                && (namespace.is_empty() || document.namespace().is_empty() || document.namespace() == namespace)
+        })
     }
 }
 
@@ -190,8 +186,9 @@ pub(crate) struct Chart {
 pub(crate) fn merge_values(values: &mut Value, over: &Value) {
     match (values, over) {
         (Value::Object(fields), Value::Object(more)) => {
-            more.iter()
-                .for_each(|(name, value)| merge_values(fields.entry(name).or_insert(Value::Null), value));
+            for (name, value) in more {
+                merge_values(fields.entry(name).or_insert(Value::Null), value);
+            }
         }
         (values, over) => over.clone_into(values),
     }
@@ -199,34 +196,51 @@ pub(crate) fn merge_values(values: &mut Value, over: &Value) {
 
 /// Sets `value` at `path` in `values`. The path has the form of `helm --set`: `a.b[0].c`.
 pub(crate) fn set_value(values: &mut Value, path: &str, value: Value, budget: &RenderBudget) {
-    const LONGEST_LIST: usize = 1000;
+    const MAX_STEPS: usize = 64;
     budget.spend_value(&value);
     if budget.is_spent() {
         return;
     }
-    let escaped = path.replace("\\.", "\0");
+
+    // An escaped dot is part of a key. A NUL stands for it while the path is split.
+    let path = path.replace("\\.", "\0");
+    let steps = path.split(['.', '[']).filter(|step| !step.is_empty());
     let mut place = values;
-    for step in escaped.split(['.', '[']).filter(|step| !step.is_empty()).take(64) {
-        let index = step
-            .strip_suffix(']')
-            .and_then(|it| it.parse::<usize>().ok())
-            .filter(|it| *it < LONGEST_LIST);
-        match (index, &*place) {
-            (Some(_), Value::Array(_)) | (None, Value::Object(_)) => {}
-            (Some(_), _) => *place = Value::Array(Vec::new()),
-            (None, _) => *place = Value::Object(serde_json::Map::new()),
-        }
-        let next = match (place, index) {
-            (Value::Array(items), Some(index)) => {
-                budget.spend_bytes((index + 1).saturating_sub(items.len()) * VALUE_BYTES);
-                items.resize(items.len().max(index + 1), Value::Null);
-                items.get_mut(index)
-            }
-            (Value::Object(fields), _) => Some(fields.entry(step.replace('\0', ".")).or_insert(Value::Null)),
-            _ => None,
+    for step in steps.take(MAX_STEPS) {
+        let next = match list_index(step) {
+            Some(index) => make_item(place, index, budget),
+            None => make_field(place, step.replace('\0', ".")),
         };
         let Some(next) = next else { return };
         place = next;
     }
     *place = value;
+}
+
+/// The index in a step such as `3]`. One that would make a very long list counts as a key.
+fn list_index(step: &str) -> Option<usize> {
+    const LONGEST_LIST: usize = 1000;
+    let index: usize = step.strip_suffix(']')?.parse().ok()?;
+    (index < LONGEST_LIST).then_some(index)
+}
+
+/// Makes `place` a list that has an item at `index`, and returns that item.
+fn make_item<'v>(place: &'v mut Value, index: usize, budget: &RenderBudget) -> Option<&'v mut Value> {
+    if !place.is_array() {
+        *place = Value::Array(Vec::new());
+    }
+    let items = place.as_array_mut()?;
+    if items.len() <= index {
+        budget.spend_bytes((index + 1 - items.len()) * VALUE_BYTES);
+        items.resize(index + 1, Value::Null);
+    }
+    items.get_mut(index)
+}
+
+/// Makes `place` a mapping that has the field `name`, and returns that field.
+fn make_field(place: &mut Value, name: String) -> Option<&mut Value> {
+    if !place.is_object() {
+        *place = Value::Object(serde_json::Map::new());
+    }
+    Some(place.as_object_mut()?.entry(name).or_insert(Value::Null))
 }

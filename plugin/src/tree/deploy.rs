@@ -1,7 +1,7 @@
 //! Renders one entry point, and then all that its Flux and Argo CD objects deploy.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use gateway_shared::reports::findings::BUILD_FAILS;
 use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
@@ -10,9 +10,10 @@ use serde_json::Value;
 use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::{Content, Unrendered};
 use super::document::Document;
+use super::files::Files;
 use super::gitops::source::{Repository, Source, Target, Unfollowed};
 use super::gitops::{argo, flux};
-use super::render::helm::{Charts, HelmJob};
+use super::render::helm::{Charts, HelmJob, TemplatedObject};
 use super::render::kustomize::{KustomizeJob, Stage};
 use super::render::tool::{ToolError, in_parallel};
 use super::variables::Variables;
@@ -34,16 +35,28 @@ pub(super) struct Deployer<'t> {
 /// What an entry point deploys, by the cluster that Argo CD sends it to. Its own cluster has the empty name.
 pub(super) type Deployed = BTreeMap<String, Content>;
 
+/// What has to run to render one source.
 enum Job {
     Done(Content),
     Kustomize(KustomizeJob),
-    Helm(HelmJob),
+    Helm(Box<HelmJob>),
 }
 
+/// The result of running a [`Job`].
 enum Output {
     None,
     Kustomize(Result<Vec<Value>, ToolError>),
-    Helm(Result<Vec<(String, Value)>, Unrendered>),
+    Helm(Result<Vec<TemplatedObject>, Unrendered>),
+}
+
+impl Job {
+    fn run(&self, budget: &RenderBudget) -> Output {
+        match self {
+            Self::Done(_) => Output::None,
+            Self::Kustomize(job) => Output::Kustomize(job.run(budget)),
+            Self::Helm(job) => Output::Helm(job.run(budget)),
+        }
+    }
 }
 
 /// Whether `document` makes Flux or Argo CD deploy a path.
@@ -53,20 +66,246 @@ pub(super) fn is_declaration(document: &Document) -> bool {
 
 /// What `document` deploys, unless it is a HelmRelease.
 pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Vec<Result<Source, Unfollowed>> {
-    match document {
-        _ if repository.files.budget.is_spent() => Vec::new(),
-        _ if flux::is_kustomization(document) => vec![flux::source(document, repository)],
-        _ if argo::is_application(document) => argo::sources(document, repository),
-        _ => Vec::new(),
+    if repository.files.budget.is_spent() {
+        Vec::new()
+    } else if flux::is_kustomization(document) {
+        vec![flux::source(document, repository)]
+    } else if argo::is_application(document) {
+        argo::sources(document, repository)
+    } else {
+        Vec::new()
+    }
+}
+
+impl Deployer<'_> {
+    /// Renders `first`, and all that it deploys. The sources of one level are rendered in parallel.
+    pub(super) fn deploy(&mut self, first: Source) -> Deployed {
+        let repository = self.repository;
+        let budget = &*repository.files.budget;
+        let mut progress = Progress {
+            queue: vec![first],
+            ..Progress::default()
+        };
+        for _ in 0..MAX_DEPTH {
+            // A HelmRelease comes last, because its source and its values may be deployed by any Kustomization.
+            if progress.queue.is_empty() {
+                progress.queue_releases(repository);
+            }
+            if progress.queue.is_empty() || budget.is_spent() {
+                break;
+            }
+            self.deploy_level(&mut progress);
+        }
+
+        // A spent budget refuses the whole tree.
+        if !budget.is_spent() {
+            progress.note_depth_limit();
+        }
+        progress.deployed
+    }
+
+    /// Renders the sources in the queue, and queues those that they deploy.
+    fn deploy_level(&mut self, progress: &mut Progress) {
+        let sources = std::mem::take(&mut progress.queue);
+        let rendered = self.render(&sources);
+        let variables: Vec<Variables> = sources
+            .iter()
+            .map(|source| self.variables_for(source, &progress.deployed, &rendered))
+            .collect();
+        for ((source, content), variables) in sources.into_iter().zip(rendered).zip(variables) {
+            progress.add(source, content, &variables, self.repository);
+        }
+    }
+
+    /// Renders `sources` alone, without what they deploy.
+    pub(super) fn render(&mut self, sources: &[Source]) -> Vec<Content> {
+        let budget = &*self.repository.files.budget;
+        let jobs: Vec<Job> = sources.iter().map(|source| self.prepare(&source.target)).collect();
+        let outputs = in_parallel(&jobs, |job| job.run(budget));
+
+        let mut contents = Vec::new();
+        for ((job, output), source) in jobs.into_iter().zip(outputs).zip(sources) {
+            contents.push(self.finish(job, output, source));
+        }
+        contents
+    }
+
+    fn prepare(&mut self, target: &Target) -> Job {
+        let budget = &*self.repository.files.budget;
+        if budget.is_spent() {
+            return Job::Done(Content::default());
+        }
+        match target {
+            Target::Documents(documents) => as_written(documents.clone(), budget),
+            Target::Chart(release) => Job::Helm(Box::new(self.charts.prepare((**release).clone()))),
+            Target::Directory { path, resources, added } => self.prepare_directory(path, resources, added),
+        }
+    }
+
+    fn prepare_directory(&mut self, path: &Path, resources: &[PathBuf], added: &Value) -> Job {
+        let files = self.repository.files;
+        if let Some(content) = self.built.get(&(path.to_path_buf(), added.to_string())) {
+            content.spend_copy(&files.budget);
+            return Job::Done(content.clone());
+        }
+
+        let has_added_fields = added.as_object().is_some_and(|fields| !fields.is_empty());
+        let needs_kustomize = has_added_fields
+            || files.kustomization_in(path).is_some()
+            || resources.iter().any(|resource| resource.is_dir());
+        if !needs_kustomize {
+            let documents = resources.iter().flat_map(|file| files.documents(file)).collect();
+            return as_written(documents, &files.budget);
+        }
+
+        let mut resources = resources.to_vec();
+        resources.retain(|resource| resource.is_dir() || files.documents(resource).iter().any(Document::is_applicable));
+        Job::Kustomize(self.stage.prepare(path, &resources, added))
+    }
+
+    /// The content that `job` has rendered for `source`.
+    fn finish(&mut self, job: Job, output: Output, source: &Source) -> Content {
+        match (job, output) {
+            (Job::Done(content), _) => content,
+            (Job::Helm(job), Output::Helm(output)) => self.charts.finish(*job, output),
+            (Job::Kustomize(job), Output::Kustomize(output)) => {
+                let content = self.stage.finish(job, output, source.declaration.as_ref());
+                if let Target::Directory { path, added, .. } = &source.target {
+                    self.built.insert((path.clone(), added.to_string()), content.clone());
+                }
+                content
+            }
+            // `Job::run` never returns the output of another tool.
+            (Job::Kustomize(_) | Job::Helm(_), _) => Content::default(),
+        }
+    }
+
+    /// The variables for `source`. Their ConfigMap may be `deployed` already, `rendered` beside it, or only be in the tree.
+    fn variables_for(&self, source: &Source, deployed: &Deployed, rendered: &[Content]) -> Variables {
+        let files = self.repository.files;
+        if files.budget.is_spent() {
+            return Variables::default();
+        }
+
+        let mut variables = Variables::default();
+        if let Some(declaration) = &source.declaration {
+            let find_object = |kind: &str, namespace: &str, name: &str| {
+                if files.budget.is_spent() {
+                    return None;
+                }
+                let mut contents = deployed.get(&source.destination).into_iter().chain(rendered);
+                match contents.find_map(|content| content.find(kind, namespace, name)) {
+                    Some(document) => Some(document.clone()),
+                    None => nearest(written_objects(files, kind, name), declaration),
+                }
+            };
+            variables = flux::variables(declaration, find_object);
+        }
+
+        for (name, value) in &variables.values {
+            let value_bytes = value.as_ref().map_or(0, String::len);
+            files.budget.spend_bytes(VALUE_BYTES + name.len() + value_bytes);
+        }
+        variables.values.extend(self.variables.values.clone());
+        variables
+    }
+}
+
+/// Identifies a Flux or Argo CD object, so that each is followed once.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct DeclarationId {
+    destination: String,
+    kind: String,
+    key: String,
+    location: String,
+}
+
+/// How far the deployment of one entry point has come.
+#[derive(Default)]
+struct Progress {
+    deployed: Deployed,
+    followed: BTreeSet<DeclarationId>,
+    /// The sources of the next level.
+    queue: Vec<Source>,
+    /// The HelmReleases that aren't queued yet, each with its destination.
+    releases: Vec<(String, Document)>,
+}
+
+impl Progress {
+    fn queue_releases(&mut self, repository: &Repository<'_>) {
+        for (destination, document) in std::mem::take(&mut self.releases) {
+            if let Some(content) = self.deployed.get(&destination) {
+                let source = flux::release(&document, content, repository);
+                self.queue.push(Source { destination, ..source });
+            }
+        }
+    }
+
+    /// Adds the rendered `content` of `source`, with its variables and namespace, and follows its Flux and Argo CD objects.
+    fn add(&mut self, source: Source, mut content: Content, variables: &Variables, repository: &Repository<'_>) {
+        let budget = &*repository.files.budget;
+        let namespace = source.namespace.unwrap_or_else(|| likely_namespace(&content));
+        for document in std::mem::take(&mut content.documents) {
+            if budget.is_spent() {
+                return;
+            }
+            let document = variables.substitute(document, &mut content, budget);
+            let document = document.with_default_namespace(&namespace, budget);
+            if is_declaration(&document) || flux::is_release(&document) {
+                self.follow(&document, &source.destination, &mut content, repository);
+            }
+            content.documents.push(document);
+        }
+
+        content.is_gitops = source.declaration.as_ref().is_some_and(is_declaration);
+        self.deployed.entry(source.destination).or_default().extend(content);
+    }
+
+    /// Queues what `document` deploys, unless it was followed before. What can't be followed is noted in `content`.
+    fn follow(&mut self, document: &Document, destination: &str, content: &mut Content, repository: &Repository<'_>) {
+        let is_new = self.followed.insert(DeclarationId {
+            destination: destination.to_owned(),
+            kind: document.kind.clone(),
+            key: document.reported().key(),
+            location: document.location(""),
+        });
+        if !is_new {
+            return;
+        }
+
+        if flux::is_release(document) {
+            self.releases.push((destination.to_owned(), document.clone()));
+        }
+        for result in sources_of(document, repository) {
+            match result {
+                Ok(mut source) => {
+                    // Without a destination of its own, it goes to the cluster that `document` is in.
+                    if source.destination.is_empty() {
+                        destination.clone_into(&mut source.destination);
+                    }
+                    self.queue.push(source);
+                }
+                Err(why) => note_unfollowed(document, why, content),
+            }
+        }
+    }
+
+    /// Lists what is left after [`MAX_DEPTH`] levels as not checked.
+    fn note_depth_limit(&mut self) {
+        for source in std::mem::take(&mut self.queue) {
+            if let Some(declaration) = &source.declaration {
+                let why = Unfollowed::Unknown(format!("it is nested more than {MAX_DEPTH} levels deep"));
+                note_unfollowed(declaration, why, self.deployed.entry(source.destination).or_default());
+            }
+        }
     }
 }
 
 /// The job for `documents` that no tool changes.
 fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
-    let applied = documents.iter().filter(|it| it.is_manifest() || it.is_of_gateway());
-    let used = applied.filter_map(|it| it.file.path.clone()).collect();
+    let applied = documents.iter().filter(|document| document.is_applicable());
     let content = Content {
-        used,
+        used: applied.filter_map(|document| document.file.path.clone()).collect(),
         documents,
         ..Content::default()
     };
@@ -77,242 +316,86 @@ fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
 /// The namespace that most objects of `content` name.
 fn likely_namespace(content: &Content) -> String {
     let mut counts: BTreeMap<&str, usize> = BTreeMap::new();
-    let named = content
-        .documents
-        .iter()
-        .map(Document::namespace)
-        .filter(|it| !matches!(*it, "" | "default"));
-    named.for_each(|namespace| *counts.entry(namespace).or_default() += 1);
-    counts
-        .into_iter()
-        .max_by_key(|(_, count)| *count)
-        .map(|(namespace, _)| namespace.to_owned())
-        .unwrap_or_default()
+    for namespace in content.documents.iter().map(Document::namespace) {
+        if !matches!(namespace, "" | "default") {
+            *counts.entry(namespace).or_default() += 1;
+        }
+    }
+    match counts.into_iter().max_by_key(|(_, count)| *count) {
+        Some((namespace, _)) => namespace.to_owned(),
+        None => String::new(),
+    }
 }
 
-/// The one of `documents` whose file shares the longest path with that of `user`; `None` if two are as near.
-fn nearest(mut documents: Vec<Document>, user: &Document) -> Option<Document> {
-    let shared = |it: &Document| {
-        let [own, other] = [user, it].map(|it| it.file.path.iter().flat_map(|path| path.components()));
-        own.zip(other).take_while(|(a, b)| a == b).count()
+/// The objects of this kind and name in the listed files. A file that can't be read is listed as skipped.
+fn written_objects(files: &Files, kind: &str, name: &str) -> Vec<Document> {
+    let mut found = Vec::new();
+    for path in &files.listed {
+        let Ok(file) = files.read(path) else { continue };
+        for document in &file.documents {
+            if document.kind == kind && document.name() == name {
+                found.push(document.clone());
+            }
+        }
+    }
+    found
+}
+
+/// The one of `candidates` whose file shares the longest path with that of `referrer`; `None` if two are as near.
+fn nearest(mut candidates: Vec<Document>, referrer: &Document) -> Option<Document> {
+    candidates.sort_by_key(|candidate| shared_steps(candidate, referrer));
+    let best = candidates.pop()?;
+    if let Some(second_best) = candidates.last()
+        && shared_steps(second_best, referrer) == shared_steps(&best, referrer)
+    {
+        return None;
+    }
+    Some(best)
+}
+
+/// How many leading steps the paths of the two documents' files have in common.
+fn shared_steps(first: &Document, second: &Document) -> usize {
+    let (Some(first), Some(second)) = (&first.file.path, &second.file.path) else {
+        return 0;
     };
-    documents.sort_by_key(shared);
-    let last = documents.pop()?;
-    documents
-        .last()
-        .is_none_or(|next| shared(next) < shared(&last))
-        .then_some(last)
+    let pairs = first.components().zip(second.components());
+    pairs.take_while(|(a, b)| a == b).count()
 }
 
+/// Notes in `content` why a source of `document` isn't rendered.
 fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) {
+    let has_variable_in_path = document
+        .unknown_fields
+        .iter()
+        .any(|(field, _)| field.ends_with(".path"));
     match why {
-        Unfollowed::Remote(what) => drop(content.remote.insert(what)),
-        Unfollowed::Missing(path)
-            if document
-                .unknown_fields
-                .iter()
-                .any(|(field, _)| field.ends_with(".path")) =>
-        {
-            note_unfollowed(
-                document,
-                Unfollowed::Unknown(format!("the path {path} has a variable without a value")),
-                content,
-            );
+        Unfollowed::Remote(source) => {
+            content.remote.insert(source);
         }
-        Unfollowed::Missing(path) => {
-            let object = ReportedObject {
-                origin: Some(document.location("spec.path")),
-                ..document.reported()
-            };
-            let finding = BUILD_FAILS.found(object, format!("the path {path} doesn't exist"));
-            let finding = finding.fix(format!("correct the path, or remove {}", document.reported()));
-            content.findings.push(Finding {
-                severity: Severity::Warning,
-                ..finding
-            });
+        Unfollowed::Missing(path) if has_variable_in_path => {
+            let why = format!("the path {path} has a variable without a value");
+            note_unknown_paths(document, why, content);
         }
-        Unfollowed::Unknown(why) => {
-            content.has_unknown_paths = true;
-            content.leave_unchecked(format!("{} ({})", document.reported(), document.location("")), why);
-        }
+        Unfollowed::Missing(path) => content.findings.push(missing_path_finding(document, &path)),
+        Unfollowed::Unknown(why) => note_unknown_paths(document, why, content),
     }
 }
 
-impl Deployer<'_> {
-    /// Renders `first`, and all that it deploys.
-    pub(super) fn deploy(&mut self, first: Source) -> Deployed {
-        let budget = &*self.repository.files.budget;
-        let mut deployed = Deployed::new();
-        let mut followed = BTreeSet::new();
-        let mut queue = vec![first];
-        let mut releases = Vec::<(String, Document)>::new();
-        for _ in 0..MAX_DEPTH {
-            // A HelmRelease comes last, because its source and its values may be deployed by any Kustomization.
-            if queue.is_empty() {
-                let each = releases.drain(..).filter_map(|(destination, document)| {
-                    let source = flux::release(&document, deployed.get(&destination)?, self.repository);
-                    Some(Source { destination, ..source })
-                });
-                queue.extend(each);
-            }
-            if queue.is_empty() || budget.is_spent() {
-                break;
-            }
-            let rendered = self.render(&queue);
-            let mut next = Vec::new();
-            let variables: Vec<_> = queue
-                .iter()
-                .map(|source| self.variables_of(source, &deployed, &rendered))
-                .collect();
-            for ((source, mut content), variables) in queue.into_iter().zip(rendered).zip(variables) {
-                let namespace = source.namespace.unwrap_or_else(|| likely_namespace(&content));
-                for document in std::mem::take(&mut content.documents) {
-                    if budget.is_spent() {
-                        return deployed;
-                    }
-                    let document = variables.substitute(document, &mut content, budget);
-                    let document = document.with_default_namespace(&namespace, budget);
-                    let is_followed = is_declaration(&document) || flux::is_release(&document);
-                    let identity = || {
-                        (
-                            source.destination.clone(),
-                            document.kind.clone(),
-                            document.reported().key(),
-                        )
-                    };
-                    if is_followed && followed.insert((identity(), document.location(""))) {
-                        releases.extend(
-                            flux::is_release(&document).then(|| (source.destination.clone(), document.clone())),
-                        );
-                        for found in sources_of(&document, self.repository) {
-                            match found {
-                                Ok(found) if found.destination.is_empty() => next.push(Source {
-                                    destination: source.destination.clone(),
-                                    ..found
-                                }),
-                                Ok(found) => next.push(found),
-                                Err(why) => note_unfollowed(&document, why, &mut content),
-                            }
-                        }
-                    }
-                    content.documents.push(document);
-                }
-                content.is_gitops = source.declaration.as_ref().is_some_and(is_declaration);
-                deployed.entry(source.destination).or_default().extend(content);
-            }
-            queue = next;
-        }
-        for Source {
-            declaration,
-            destination,
-            ..
-        } in queue
-        {
-            let why = Unfollowed::Unknown(format!("it is nested more than {MAX_DEPTH} levels deep"));
-            declaration
-                .iter()
-                .zip([why])
-                .for_each(|(it, why)| note_unfollowed(it, why, deployed.entry(destination.clone()).or_default()));
-        }
-        deployed
-    }
+fn note_unknown_paths(document: &Document, why: String, content: &mut Content) {
+    content.has_unknown_paths = true;
+    content.leave_unchecked(document.name_and_location(), why);
+}
 
-    /// Renders `sources` alone.
-    pub(super) fn render(&mut self, sources: &[Source]) -> Vec<Content> {
-        let budget = &*self.repository.files.budget;
-        let jobs: Vec<Job> = sources.iter().map(|source| self.prepare(&source.target)).collect();
-        let outputs = in_parallel(&jobs, |job| match job {
-            Job::Done(_) => Output::None,
-            Job::Kustomize(job) => Output::Kustomize(job.run(budget)),
-            Job::Helm(job) => Output::Helm(job.run(budget)),
-        });
-        let each = jobs
-            .into_iter()
-            .zip(outputs)
-            .zip(sources)
-            .map(|(result, source)| match result {
-                (Job::Kustomize(job), Output::Kustomize(output)) => {
-                    let content = self.stage.finish(job, output, source.declaration.as_ref());
-                    if let Target::Directory {
-                        path,
-                        resources: _,
-                        added,
-                    } = &source.target
-                    {
-                        self.built.insert((path.clone(), added.to_string()), content.clone());
-                    }
-                    content
-                }
-                (Job::Helm(job), Output::Helm(output)) => self.charts.finish(job, output),
-                (Job::Done(content), _) => content,
-                (Job::Kustomize(_) | Job::Helm(_), _) => Content::default(),
-            });
-        each.collect()
-    }
-
-    fn prepare(&mut self, target: &Target) -> Job {
-        let files = self.repository.files;
-        let budget = &*files.budget;
-        match target {
-            _ if budget.is_spent() => Job::Done(Content::default()),
-            Target::Documents(documents) => as_written(documents.clone(), budget),
-            Target::Chart(release) => Job::Helm(self.charts.prepare((**release).clone())),
-            Target::Directory { path, resources, added } => {
-                if let Some(content) = self.built.get(&(path.clone(), added.to_string())) {
-                    content.spend_copy(budget);
-                    return Job::Done(content.clone());
-                }
-                let is_changed = added.as_object().is_some_and(|it| !it.is_empty());
-                if is_changed || files.kustomization_in(path).is_some() || resources.iter().any(|it| it.is_dir()) {
-                    let is_used = |it: &&PathBuf| {
-                        it.is_dir()
-                            || files
-                                .documents(it)
-                                .iter()
-                                .any(|it| it.is_manifest() || it.is_of_gateway())
-                    };
-                    let resources: Vec<PathBuf> = resources.iter().filter(is_used).cloned().collect();
-                    return Job::Kustomize(self.stage.prepare(path, &resources, added));
-                }
-                as_written(
-                    resources.iter().flat_map(|file| files.documents(file)).collect(),
-                    budget,
-                )
-            }
-        }
-    }
-
-    /// The variables for `source`. Their ConfigMap may be deployed already, beside it, or only be in the tree.
-    fn variables_of(&self, source: &Source, deployed: &Deployed, rendered: &[Content]) -> Variables {
-        let files = self.repository.files;
-        if files.budget.is_spent() {
-            return Variables::default();
-        }
-        let find = |kind: &str, namespace: &str, name: &str| {
-            if files.budget.is_spent() {
-                return None;
-            }
-            let mut contents = deployed.get(&source.destination).into_iter().chain(rendered);
-            contents
-                .find_map(|content| content.find(kind, namespace, name))
-                .cloned()
-                .or_else(|| {
-                    let written = files.listed.iter().filter_map(|path| files.read(path).ok());
-                    let is_it = |it: &&Document| it.kind == kind && it.name() == name;
-                    let all: Vec<Document> = written
-                        .flat_map(|it| it.documents.iter().filter(is_it).cloned().collect::<Vec<_>>())
-                        .collect();
-                    nearest(all, source.declaration.as_ref()?)
-                })
-        };
-        let of_flux = source.declaration.as_ref().and_then(|it| flux::variables(it, find));
-        let mut variables = of_flux.unwrap_or_default();
-        for (name, value) in &variables.values {
-            files
-                .budget
-                .spend_bytes(VALUE_BYTES + name.len() + value.as_ref().map_or(0, String::len));
-        }
-        variables.values.extend(self.variables.values.clone());
-        variables
+fn missing_path_finding(document: &Document, path: &str) -> Finding {
+    let object = ReportedObject {
+        origin: Some(document.location("spec.path")),
+        ..document.reported()
+    };
+    let finding = BUILD_FAILS
+        .found(object, format!("the path {path} doesn't exist"))
+        .fix(format!("correct the path, or remove {}", document.reported()));
+    Finding {
+        severity: Severity::Warning,
+        ..finding
     }
 }

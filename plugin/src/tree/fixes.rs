@@ -3,181 +3,275 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::Arc;
 
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::preview::access::{self, review::review};
+use gateway_shared::preview::access;
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::fix::{Action, Patch, edit};
 use gateway_shared::reports::report::{ReportedObject, Severity};
 use gateway_shared::reports::status::{ObjectState, status};
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::cluster::TreeCluster;
 use super::document::{Document, field_name, walk};
+use super::files::edited_text;
 use super::translation::{TreeInput, assuming_fetches};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::fix_check::{CheckResult, FixRefusal, PlannedFix, print_reachable};
+use crate::fix_review::review;
 use crate::input::{Reader, SourceFile};
 use crate::render::printer::Printer;
 
-/// How well all clusters of a tree are.
+/// Identifies a row of `status` in a tree.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct RowId {
+    cluster: String,
+    object: String,
+    parent: String,
+}
+
+/// The state of an object at one of its parents.
+#[derive(PartialEq, Eq)]
+struct RowState {
+    is_broken: bool,
+    why: String,
+}
+
+/// The state of all clusters of a tree.
 #[derive(Default)]
 struct Health {
     /// The number of errors in files and builds.
     errors: usize,
-    /// By cluster, object and parent: whether it is broken, and why.
-    objects: BTreeMap<[String; 3], (bool, String)>,
+    rows: BTreeMap<RowId, RowState>,
     /// The translation of each cluster.
     outcomes: BTreeMap<String, PipelineOutput>,
 }
 
 impl Health {
     /// Reads the tree again, with `edits` instead of what is on disk. `piped` is the input from stdin.
-    fn of(input: &TreeInput<'_>, edits: &Edits, piped: Option<&SourceFile>) -> Result<Self, Failure> {
+    fn read(input: &TreeInput<'_>, edits: &Edits, piped: Option<&SourceFile>) -> Result<Self, Failure> {
+        let mut stdin = piped.map_or("", |file| edits.current_text(file)).as_bytes();
+        let tree = input.read_edited(&edits.by_path, &mut Reader::new(&mut stdin))?;
+
         let mut health = Self::default();
-        let mut piped = piped.map(|file| edits.text(file)).unwrap_or_default().as_bytes();
-        for cluster in input
-            .read_edited(&edits.by_path, &mut Reader::new(&mut piped))?
-            .clusters
-        {
-            health.errors += cluster.sources.faults.len()
-                + cluster
-                    .findings
-                    .iter()
-                    .filter(|it| it.severity == Severity::Error)
-                    .count();
-            let translated = input.translate(cluster);
-            for row in status(&translated.context(), &Filter::default()).items {
-                let key = [translated.cluster.name.clone(), row.object.to_string(), row.parent];
-                health.objects.insert(key, (row.state == ObjectState::Broken, row.why));
-            }
-            // An OIDC policy fails closed until its issuer responds, which would hide what it protects.
-            let outcome = assuming_fetches(translated.outcome);
-            health.outcomes.insert(translated.cluster.name, outcome);
+        for cluster in tree.clusters {
+            health.add_cluster(input, cluster);
         }
         Ok(health)
     }
 
-    /// The requests that are reachable now and weren't `before`, if nothing but the objects `own` has changed.
-    fn review(&self, before: &Self, own: &[ReportedObject]) -> CheckResult {
+    fn add_cluster(&mut self, input: &TreeInput<'_>, cluster: TreeCluster) {
+        let findings = cluster.findings.iter();
+        self.errors += findings.filter(|finding| finding.severity == Severity::Error).count();
+        self.errors += cluster.sources.faults.len();
+
+        let translated = input.translate(cluster);
+        for row in status(&translated.context(), &Filter::default()).items {
+            let id = RowId {
+                cluster: translated.cluster.name.clone(),
+                object: row.object.to_string(),
+                parent: row.parent,
+            };
+            let state = RowState {
+                is_broken: row.state == ObjectState::Broken,
+                why: row.why,
+            };
+            self.rows.insert(id, state);
+        }
+
+        // An OIDC policy fails closed until its issuer responds, which would hide what it protects.
+        let outcome = assuming_fetches(translated.outcome);
+        self.outcomes.insert(translated.cluster.name, outcome);
+    }
+
+    /// The requests that are reachable now and weren't `before`, if nothing but the objects `fixed` has changed.
+    fn review(&self, before: &Self, fixed: &[ReportedObject]) -> CheckResult {
         if !self.outcomes.keys().eq(before.outcomes.keys()) {
             return Err(FixRefusal::Unchecked(
                 "it changes which clusters the files have".to_owned(),
             ));
         }
+
         let mut reachable = Vec::new();
         for ((cluster, new), old) in self.outcomes.iter().zip(before.outcomes.values()) {
-            let located = |text: String| {
-                if cluster.is_empty() {
-                    text
-                } else {
-                    format!("{text} in cluster {cluster}")
-                }
-            };
-            let requests = review(&access::changes(old, new), own).map_err(|why| FixRefusal::Harmful(located(why)))?;
-            reachable.extend(requests.into_iter().map(located));
+            match review(&access::changes(old, new), fixed) {
+                Ok(requests) => reachable.extend(requests.iter().map(|request| in_cluster(request, cluster))),
+                Err(why) => return Err(FixRefusal::Harmful(in_cluster(&why, cluster))),
+            }
         }
         Ok(reachable)
     }
 
-    /// What is worse than `before`.
+    /// What is worse than `before`: an object that worked and is broken, or more errors in the files.
     fn worse_than(&self, before: &Self) -> Option<FixRefusal> {
-        let states = |health: &'_ Self, broken| -> BTreeSet<[String; 2]> {
-            let keys = health
-                .objects
-                .iter()
-                .filter(|(_, (is_broken, _))| *is_broken == broken)
-                .map(|(key, _)| key);
-            keys.map(|[cluster, object, _]| [cluster.clone(), object.clone()])
-                .collect()
-        };
-        let worked = &states(before, false) - &states(before, true);
-        let of_object = states(self, true)
-            .intersection(&worked)
-            .next()
-            .map(|[cluster, object]| match cluster.as_str() {
-                "" => format!("it breaks {object}"),
-                cluster => format!("it breaks {object} in cluster {cluster}"),
-            });
-        let of_file = || FixRefusal::Unchecked("it makes a file invalid".to_owned());
-        of_object
-            .map(FixRefusal::Harmful)
-            .or_else(|| (self.errors > before.errors).then(of_file))
+        let existed = before.objects_where(|_| true);
+        let was_broken = before.objects_where(|state| state.is_broken);
+        for key in self.objects_where(|state| state.is_broken) {
+            if existed.contains(&key) && !was_broken.contains(&key) {
+                let (cluster, object) = key;
+                return Some(FixRefusal::Harmful(in_cluster(&format!("it breaks {object}"), cluster)));
+            }
+        }
+
+        if self.errors > before.errors {
+            return Some(FixRefusal::Unchecked("it makes a file invalid".to_owned()));
+        }
+        None
+    }
+
+    /// The cluster and name of each object that has a row whose state `is_wanted`.
+    fn objects_where(&self, is_wanted: impl Fn(&RowState) -> bool) -> BTreeSet<(&str, &str)> {
+        let rows = self.rows.iter().filter(|(_, state)| is_wanted(state));
+        rows.map(|(id, _)| (id.cluster.as_str(), id.object.as_str())).collect()
     }
 }
 
-/// The assumption that the values of `action` rest on.
+/// `text`, followed by the name of `cluster` if it has one.
+fn in_cluster(text: &str, cluster: &str) -> String {
+    if cluster.is_empty() {
+        text.to_owned()
+    } else {
+        format!("{text} in cluster {cluster}")
+    }
+}
+
+/// The first assumption that the values of `action` rest on. `has_namespace` is whether the user passed `--namespace`.
 fn assumption(action: &Action, cluster: &TreeCluster, has_namespace: bool) -> Option<String> {
-    let values: Vec<Value> = match action {
-        Action::Patch(patch) => {
-            let each = patch
-                .operations
-                .iter()
-                .filter_map(|it| Some((it.path.as_ref()?.rsplit('/').next()?, it.value.as_ref()?)));
-            each.map(|(field, value)| json!({field: value})).collect()
+    let is_patch = matches!(action, Action::Patch(_));
+    let placeholders = &cluster.sources.unknowns.placeholders;
+
+    for (field, text) in written_strings(action) {
+        if placeholders.iter().any(|placeholder| text.contains(placeholder)) {
+            return Some(format!("{text} has a variable without a value"));
         }
-        Action::Create(manifest) => vec![manifest.clone()],
-        Action::Command(_) => Vec::new(),
+        if field == "namespace"
+            && text == "default"
+            && !has_namespace
+            && let Some(object) = object_without_namespace(cluster)
+        {
+            return Some(format!("{object} has no namespace, and `default` is only assumed"));
+        }
+        if is_patch && matches!(field.as_str(), "name" | "gatewayClassName") && is_stand_in(&text, cluster) {
+            return Some(format!("{text} is only assumed to exist"));
+        }
+    }
+    None
+}
+
+/// The strings that `action` writes, each after the name of its field.
+fn written_strings(action: &Action) -> Vec<(String, String)> {
+    let mut strings = Vec::new();
+    let mut add_string = |path: &str, value: &Value| {
+        if let Some(text) = value.as_str() {
+            strings.push((field_name(path).to_owned(), text.to_owned()));
+        }
     };
-    let without_namespace = || {
-        cluster.documents.iter().find(|((_, key), it)| {
-            &*key.namespace == "default" && it.namespace().is_empty() && !it.kind.ends_with("List")
-        })
-    };
-    let is_stand_in = |name: &str| {
-        cluster
-            .expected
-            .stand_ins
-            .iter()
-            .any(|it| it.row() != ObjectKind::Namespace && *it.key().name == *name)
-    };
-    let mut found = None;
-    walk(&values.into(), "", &mut |path, value| {
-        let Some(text) = value.as_str().filter(|_| found.is_none()) else {
-            return;
-        };
-        found = match field_name(path) {
-            _ if cluster.sources.unknowns.placeholders.iter().any(|it| text.contains(it)) => {
-                Some(format!("{text} has a variable without a value"))
+    match action {
+        Action::Patch(patch) => {
+            for operation in &patch.operations {
+                if let Some(pointer) = &operation.path
+                    && let Some(field) = pointer.rsplit('/').next()
+                    && let Some(value) = &operation.value
+                {
+                    walk(value, field, &mut add_string);
+                }
             }
-            "namespace" if text == "default" && !has_namespace => without_namespace()
-                .map(|((kind, key), _)| format!("{kind} {} has no namespace, and `default` is only assumed", key.name)),
-            "name" | "gatewayClassName" if matches!(action, Action::Patch(_)) && is_stand_in(text) => {
-                Some(format!("{text} is only assumed to exist"))
-            }
-            _ => None,
-        };
-    });
-    found
+        }
+        Action::Create(manifest) => walk(manifest, "", &mut add_string),
+        Action::Command(_) => {}
+    }
+    strings
+}
+
+/// The kind and name of the first object that is in `default` only because its file names no namespace.
+fn object_without_namespace(cluster: &TreeCluster) -> Option<String> {
+    for ((kind, key), document) in &cluster.documents {
+        if &*key.namespace == "default" && document.namespace().is_empty() && !document.kind.ends_with("List") {
+            return Some(format!("{kind} {}", key.name));
+        }
+    }
+    None
+}
+
+/// Whether `name` is that of an object that is only expected to exist.
+fn is_stand_in(name: &str, cluster: &TreeCluster) -> bool {
+    let mut stand_ins = cluster.expected.stand_ins.iter();
+    stand_ins.any(|object| object.row() != ObjectKind::Namespace && *object.key().name == *name)
 }
 
 /// Why editing the text of `document` wouldn't have the effect of `patch`.
 fn obstacle(document: &Document, patch: &Patch) -> Option<String> {
     if document.is_generated {
-        return Some(format!(
-            "the object comes from a template or generator ({})",
-            document.location("")
-        ));
+        let location = document.location("");
+        return Some(format!("the object comes from a template or generator ({location})"));
     }
+
     let written = document.source()?;
     let rendered = document.rendered.as_deref()?;
-    let mut pointers = patch
-        .operations
-        .iter()
-        .filter_map(|it| Some(it.path.as_deref()?.trim_end_matches("/-")));
-    // A patch that adds a list item moves the others.
-    let differs = |pointer: &str| {
-        let mut lists = pointer.match_indices('/').filter_map(|(end, _)| pointer.get(..end));
-        let length = |value: &Value, list| value.pointer(list).and_then(Value::as_array).map(Vec::len);
-        written.pointer(pointer) != rendered.pointer(pointer)
-            || lists.any(|list| length(written, list) != length(rendered, list))
-    };
-    pointers
-        .any(differs)
-        .then(|| "a patch or a variable sets the field".to_owned())
+    for operation in &patch.operations {
+        if let Some(pointer) = &operation.path
+            && is_changed_by_rendering(pointer.trim_end_matches("/-"), written, rendered)
+        {
+            return Some("a patch or a variable sets the field".to_owned());
+        }
+    }
+    None
+}
+
+/// Whether rendering changes the field at `pointer`, or the length of a list above it, which moves that list's items.
+fn is_changed_by_rendering(pointer: &str, written: &Value, rendered: &Value) -> bool {
+    if written.pointer(pointer) != rendered.pointer(pointer) {
+        return true;
+    }
+    let list_length = |value: &Value, parent: &str| value.pointer(parent).and_then(Value::as_array).map(Vec::len);
+    let mut parents = pointer.match_indices('/').filter_map(|(end, _)| pointer.get(..end));
+    parents.any(|parent| list_length(written, parent) != list_length(rendered, parent))
+}
+
+/// The namespaces and names that the object of `patch` may have in its file, the most likely first.
+fn possible_keys(patch: &Patch, document: Option<&Document>) -> Vec<(String, String)> {
+    let mut keys = Vec::new();
+    if let Some(written) = document.and_then(Document::as_written)
+        && written.kind == patch.kind
+    {
+        keys.push((written.namespace, written.name));
+    }
+    keys.push((patch.namespace.clone(), patch.name.clone()));
+    // The file may name no namespace.
+    keys.push(("default".to_owned(), patch.name.clone()));
+    keys
+}
+
+/// The new text of one file.
+struct FileEdit<'c> {
+    file: &'c SourceFile,
+    text: String,
+}
+
+/// Why a fix isn't made.
+enum EditError {
+    /// This fix is refused. Other fixes can still be made.
+    Refused(FixRefusal),
+    /// The command fails.
+    Failed(Failure),
+}
+
+impl EditError {
+    fn unchecked(why: impl Into<String>) -> Self {
+        Self::Refused(FixRefusal::Unchecked(why.into()))
+    }
+
+    fn not_applicable() -> Self {
+        Self::unchecked("it doesn't apply to these files")
+    }
+}
+
+impl From<Failure> for EditError {
+    fn from(failure: Failure) -> Self {
+        Self::Failed(failure)
+    }
 }
 
 /// The new texts of files.
@@ -189,10 +283,11 @@ struct Edits {
 }
 
 impl Edits {
-    fn text<'t>(&'t self, file: &'t SourceFile) -> &'t str {
+    /// The text of `file` with these edits.
+    fn current_text<'t>(&'t self, file: &'t SourceFile) -> &'t str {
         let edited = match &file.path {
-            Some(path) => path.canonicalize().ok().and_then(|path| self.by_path.get(&path)),
-            None => self.piped.as_ref(),
+            Some(path) => edited_text(&self.by_path, path),
+            None => self.piped.as_deref(),
         };
         edited.unwrap_or(&file.text)
     }
@@ -201,58 +296,50 @@ impl Edits {
     fn with(&self, file: &SourceFile, text: String) -> Result<Self, Failure> {
         let mut edits = self.clone();
         match &file.path {
-            Some(path) => drop(
-                edits
-                    .by_path
-                    .insert(path.canonicalize().map_err(|it| unwritable(file, &it))?, text),
-            ),
+            Some(path) => {
+                let canonical = path.canonicalize().map_err(|error| unwritable(file, &error))?;
+                edits.by_path.insert(canonical, text);
+            }
             None => edits.piped = Some(text),
         }
         Ok(edits)
     }
 
-    /// The file that `patch` changes and its new text, or why there is none.
-    fn patched<'c>(
-        &self,
-        patch: &Patch,
-        cluster: &'c TreeCluster,
-    ) -> Result<Result<(&'c Arc<SourceFile>, String), String>, Failure> {
-        let document = cluster
-            .documents
-            .get(&(patch.kind.clone(), ObjectKey::new(&patch.namespace, &patch.name)));
-        if let Some(why) = document.and_then(|it| obstacle(it, patch)) {
-            return Ok(Err(why));
+    /// The edit that applies `patch` to the file of its object.
+    fn patched<'c>(&self, patch: &Patch, cluster: &'c TreeCluster) -> Result<FileEdit<'c>, EditError> {
+        let id = (patch.kind.clone(), ObjectKey::new(&patch.namespace, &patch.name));
+        let document = cluster.documents.get(&id);
+        if let Some(document) = document
+            && let Some(why) = obstacle(document, patch)
+        {
+            return Err(EditError::unchecked(why));
         }
-        // An object with an error has no document, and its file may name no namespace.
-        let files: Vec<_> = document.map_or_else(|| cluster.invalid_files.iter().rev().collect(), |it| vec![&it.file]);
-        let written = document
-            .and_then(Document::as_written)
-            .filter(|it| it.kind == patch.kind)
-            .map(|it| (it.namespace, it.name));
-        let names = written
-            .into_iter()
-            .chain([&*patch.namespace, "default"].map(|it| (it.to_owned(), patch.name.clone())));
-        for (namespace, name) in names {
-            for file in &files {
-                let text = edit::patched(
-                    self.text(file),
-                    &Patch {
-                        namespace: namespace.clone(),
-                        name: name.clone(),
-                        ..patch.clone()
-                    },
-                );
-                let failed = |why| {
-                    Failure::new(Exit::BadInput, format!("{}: {why}", file.name))
-                        .hint("print the change: --fix without `=apply`")
-                };
-                if let Some(text) = text.map_err(failed)? {
-                    return Ok(Ok((file, text)));
+
+        let files: Vec<&SourceFile> = match document {
+            Some(document) => vec![&*document.file],
+            // An object with an error has no document.
+            None => cluster.invalid_files.iter().rev().map(|file| &**file).collect(),
+        };
+        for (namespace, name) in possible_keys(patch, document) {
+            let renamed = Patch {
+                namespace,
+                name,
+                ..patch.clone()
+            };
+            for &file in &files {
+                let patched =
+                    edit::patched(self.current_text(file), &renamed).map_err(|why| unpatchable(file, &why))?;
+                if let Some(text) = patched {
+                    return Ok(FileEdit { file, text });
                 }
             }
         }
-        Ok(Err("it doesn't apply to these files".to_owned()))
+        Err(EditError::not_applicable())
     }
+}
+
+fn unpatchable(file: &SourceFile, why: &str) -> Failure {
+    Failure::new(Exit::BadInput, format!("{}: {why}", file.name)).hint("print the change: --fix without `=apply`")
 }
 
 fn unwritable(file: &SourceFile, error: &std::io::Error) -> Failure {
@@ -292,100 +379,112 @@ impl<'a> TreeFixer<'a> {
 
     /// Checks `planned`, and changes no file.
     pub(crate) fn check(&mut self, planned: &PlannedFix<'_>) -> CheckResult {
-        let checked = self
-            .try_in_memory(planned)
-            .map_err(|failure| FixRefusal::Unchecked(failure.short_reason()))?;
-        checked.map(|edit| edit.reachable)
+        match self.try_in_memory(planned) {
+            Ok(checked) => Ok(checked.reachable),
+            Err(EditError::Refused(refusal)) => Err(refusal),
+            Err(EditError::Failed(failure)) => Err(FixRefusal::Unchecked(failure.short_reason())),
+        }
     }
 
     /// Applies those of `fixes` that pass their check. The input from stdin goes to stdout.
     pub(crate) fn apply(&mut self, fixes: &[PlannedFix<'_>], printer: &mut Printer<'_>) -> CommandResult {
         let mut exit = Exit::Success;
         for planned in fixes {
-            match self.try_in_memory(planned)? {
-                Ok(CheckedEdit {
-                    file,
-                    edits,
-                    health,
-                    reachable,
-                }) => {
-                    if let Some(path) = &file.path {
-                        std::fs::write(path, edits.text(file)).map_err(|error| unwritable(file, &error))?;
-                    }
-                    printer.note(&format!("{}: {}", file.name, planned.fix.text));
-                    print_reachable(&reachable, printer);
-                    (self.edits, self.health) = (edits, Some(health));
-                }
-                Err(refusal) => {
+            match self.try_in_memory(planned) {
+                Ok(checked) => self.write(checked, planned, printer)?,
+                Err(EditError::Refused(refusal)) => {
                     refusal.print(planned.fix, printer);
                     exit = Exit::Problem;
                 }
+                Err(EditError::Failed(failure)) => return Err(failure),
             }
         }
-        if let Some(file) = &self.piped {
-            printer.manifests(self.edits.text(file))?;
+        if let Some(file) = self.piped {
+            printer.manifests(self.edits.current_text(file))?;
         }
         Ok(exit)
     }
 
-    /// The file that `planned` changes and its new text, or why there is none. A new object goes into the file of `beside`.
-    fn edit(
-        &self,
+    /// Writes the file of a fix that has passed its check, and reports that.
+    fn write(
+        &mut self,
+        checked: CheckedEdit<'_>,
         planned: &PlannedFix<'_>,
-        beside: Option<&'a Document>,
-    ) -> Result<Result<(&'a Arc<SourceFile>, String), String>, Failure> {
-        let action = planned.fix.action.as_ref();
-        if let Some(why) = action.and_then(|it| assumption(it, self.cluster, self.input.namespace.is_some())) {
-            return Ok(Err(why));
-        }
-        match (action, beside) {
-            (Some(Action::Patch(patch)), _) => self.edits.patched(patch, self.cluster),
-            (Some(Action::Create(manifest)), Some(document)) if !document.is_generated => {
-                Ok(edit::with_object(self.edits.text(&document.file), manifest).map(|text| (&document.file, text)))
-            }
-            _ => Ok(Err("it doesn't apply to these files".to_owned())),
-        }
-    }
-
-    fn try_in_memory(&mut self, planned: &PlannedFix<'_>) -> Result<Result<CheckedEdit<'a>, FixRefusal>, Failure> {
-        let beside = planned
-            .objects
-            .first()
-            .and_then(|object| self.cluster.document_of(object));
-        let (file, text) = match self.edit(planned, beside)? {
-            Ok(edit) => edit,
-            Err(why) => return Ok(Err(FixRefusal::Unchecked(why))),
-        };
-        if file.path.is_none() && self.piped != Some(&**file) {
-            return Ok(Err(FixRefusal::Unchecked(
-                "the object comes from the output of a tool".to_owned(),
-            )));
-        }
-        let edits = self.edits.with(file, text)?;
-        let before = match self.health.take() {
-            Some(health) => health,
-            None => Health::of(self.input, &self.edits, self.piped)?,
-        };
-        let before = self.health.insert(before);
-        let health = match Health::of(self.input, &edits, self.piped) {
-            Ok(health) => health,
-            Err(failure) => return Ok(Err(FixRefusal::Unchecked(failure.to_string()))),
-        };
-        if let Some(refusal) = health.worse_than(before) {
-            return Ok(Err(refusal));
-        }
-        // Kustomize may move a new object to another namespace.
-        let may_miss =
-            matches!(planned.fix.action, Some(Action::Create(_))) && beside.is_some_and(|it| it.rendered.is_some());
-        if may_miss && (health.errors, &health.objects) == (before.errors, &before.objects) {
-            return Ok(Err(FixRefusal::Unchecked(format!("it has no effect in {}", file.name))));
-        }
-        let reviewed = health.review(before, &planned.own());
-        Ok(reviewed.map(|reachable| CheckedEdit {
+        printer: &mut Printer<'_>,
+    ) -> Result<(), Failure> {
+        let CheckedEdit {
             file,
             edits,
             health,
             reachable,
-        }))
+        } = checked;
+        if let Some(path) = &file.path {
+            std::fs::write(path, edits.current_text(file)).map_err(|error| unwritable(file, &error))?;
+        }
+        printer.note(&format!("{}: {}", file.name, planned.fix.text));
+        print_reachable(&reachable, printer);
+
+        self.edits = edits;
+        self.health = Some(health);
+        Ok(())
+    }
+
+    /// The edit that makes the fix `planned`. A new object goes into the file of `beside`.
+    fn edit(&self, planned: &PlannedFix<'_>, beside: Option<&'a Document>) -> Result<FileEdit<'a>, EditError> {
+        let Some(action) = &planned.fix.action else {
+            return Err(EditError::not_applicable());
+        };
+        if let Some(why) = assumption(action, self.cluster, self.input.namespace.is_some()) {
+            return Err(EditError::unchecked(why));
+        }
+
+        match (action, beside) {
+            (Action::Patch(patch), _) => self.edits.patched(patch, self.cluster),
+            (Action::Create(manifest), Some(document)) if !document.is_generated => {
+                let file = &*document.file;
+                let text = edit::with_object(self.edits.current_text(file), manifest).map_err(EditError::unchecked)?;
+                Ok(FileEdit { file, text })
+            }
+            _ => Err(EditError::not_applicable()),
+        }
+    }
+
+    /// Makes the edit in memory, reads the tree with it, and compares the result with the tree before.
+    fn try_in_memory(&mut self, planned: &PlannedFix<'_>) -> Result<CheckedEdit<'a>, EditError> {
+        let first_object = planned.objects.first();
+        let beside = first_object.and_then(|object| self.cluster.document_of(object));
+        let FileEdit { file, text } = self.edit(planned, beside)?;
+        if file.path.is_none() && self.piped != Some(file) {
+            return Err(EditError::unchecked("the object comes from the output of a tool"));
+        }
+        let edits = self.edits.with(file, text)?;
+
+        let before = match self.health.take() {
+            Some(health) => health,
+            None => Health::read(self.input, &self.edits, self.piped)?,
+        };
+        let before = self.health.insert(before);
+        let after = Health::read(self.input, &edits, self.piped)
+            .map_err(|failure| EditError::unchecked(failure.to_string()))?;
+        if let Some(refusal) = after.worse_than(before) {
+            return Err(EditError::Refused(refusal));
+        }
+
+        // Kustomize may move a new object to another namespace, where it has no effect.
+        let creates_object = matches!(planned.fix.action, Some(Action::Create(_)));
+        let is_rendered = beside.is_some_and(|document| document.rendered.is_some());
+        if creates_object && is_rendered && after.errors == before.errors && after.rows == before.rows {
+            return Err(EditError::unchecked(format!("it has no effect in {}", file.name)));
+        }
+
+        let reachable = after
+            .review(before, &planned.affected_objects())
+            .map_err(EditError::Refused)?;
+        Ok(CheckedEdit {
+            file,
+            edits,
+            health: after,
+            reachable,
+        })
     }
 }

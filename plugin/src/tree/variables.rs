@@ -44,30 +44,47 @@ pub(super) fn placeholder(name: &str) -> String {
 
 /// The placeholder for `name` in the field at `path`, whose text is `written`.
 fn placeholder_at(name: &str, path: &str, written: &str) -> String {
-    let address = format!(
-        "192.0.2.{}",
-        2 + name.bytes().fold(0, |sum: u32, it| (sum * 31 + u32::from(it)) % 251)
-    );
+    if path.to_lowercase().contains("cidr") {
+        let prefix_length = if written.contains('/') { "" } else { "/32" };
+        return placeholder_address(name) + prefix_length;
+    }
+
     let field = field_name(path).to_lowercase();
+    let is_gateway_address = field == "value" && path.starts_with("spec.addresses");
+    if is_gateway_address || matches!(field.as_str(), "address" | "loadbalancerip" | "clusterip") {
+        return placeholder_address(name);
+    }
+
     let is_url = ["issuer", "uri", "url", "endpoint"]
         .iter()
         .any(|ending| field.ends_with(ending));
-    match field.as_str() {
-        _ if path.to_lowercase().contains("cidr") => address + if written.contains('/') { "" } else { "/32" },
-        "address" | "loadbalancerip" | "clusterip" => address,
-        "value" if path.starts_with("spec.addresses") => address,
-        _ if is_url && written.starts_with("${") => format!("https://{}", placeholder(name)),
-        _ => placeholder(name),
+    if is_url && written.starts_with("${") {
+        return format!("https://{}", placeholder(name));
     }
+    placeholder(name)
+}
+
+/// An address in the range for documentation. It comes from a hash of `name`, so that two variables rarely get the same.
+fn placeholder_address(name: &str) -> String {
+    let mut hash: u32 = 0;
+    for byte in name.bytes() {
+        hash = (hash * 31 + u32::from(byte)) % 251;
+    }
+    format!("192.0.2.{}", hash + 2)
 }
 
 /// The length of `text` up to the brace that closes a `${` before it.
 fn closing_brace(text: &str) -> Option<usize> {
-    let mut depth = 1;
-    text.bytes().position(|byte| {
-        depth += i32::from(byte == b'{') - i32::from(byte == b'}');
-        depth == 0
-    })
+    let mut depth: usize = 1;
+    for (index, byte) in text.bytes().enumerate() {
+        match byte {
+            b'{' => depth += 1,
+            b'}' if depth == 1 => return Some(index),
+            b'}' => depth -= 1,
+            _ => {}
+        }
+    }
+    None
 }
 
 /// `value` after an operation of the shell's parameter expansion, such as `/./-`; `None` for one that Flux lacks.
@@ -77,42 +94,82 @@ fn transformed(value: &str, operation: &str, budget: &RenderBudget) -> Option<St
         return None;
     }
     let mut characters = operation.chars();
-    let (Some(operator), rest) = (characters.next(), characters.as_str()) else {
+    let Some(operator) = characters.next() else {
         return Some(value.to_owned());
     };
-    let (is_doubled, rest) = rest.strip_prefix(operator).map_or((false, rest), |rest| (true, rest));
-    let kept = match (operator, rest.split_once('*')) {
-        ('/', _) => {
-            let (from, to) = rest.split_once('/').unwrap_or((rest, ""));
-            let count = if is_doubled { value.matches(from).count() } else { 1 };
-            budget.spend_bytes(count.saturating_mul(to.len()).saturating_mul(COPIES));
-            return (!budget.is_spent()).then(|| value.replacen(from, to, count));
-        }
-        ('^', _) if is_doubled => return Some(value.to_uppercase()),
-        (',', _) if is_doubled => return Some(value.to_lowercase()),
-        (':', _) => {
-            let (start, length) = rest
-                .split_once(':')
-                .map_or((rest, Some(usize::MAX)), |(a, b)| (a, b.parse().ok()));
-            return Some(value.chars().skip(start.parse().ok()?).take(length?).collect());
-        }
-        ('%', None) => value.strip_suffix(rest),
-        ('#', None) => value.strip_prefix(rest),
-        ('%', Some((mark, ""))) => if is_doubled {
-            value.split_once(mark)
-        } else {
-            value.rsplit_once(mark)
-        }
-        .map(|it| it.0),
-        ('#', Some(("", mark))) => if is_doubled {
-            value.rsplit_once(mark)
-        } else {
-            value.split_once(mark)
-        }
-        .map(|it| it.1),
-        _ => return None,
+    let after_operator = characters.as_str();
+    let is_doubled = after_operator.starts_with(operator);
+    let argument = after_operator.strip_prefix(operator).unwrap_or(after_operator);
+
+    match operator {
+        '/' => replaced(value, argument, is_doubled, budget),
+        '^' if is_doubled => Some(value.to_uppercase()),
+        ',' if is_doubled => Some(value.to_lowercase()),
+        ':' => substring(value, argument),
+        '%' => without_suffix(value, argument, is_doubled).map(str::to_owned),
+        '#' => without_prefix(value, argument, is_doubled).map(str::to_owned),
+        _ => None,
+    }
+}
+
+/// `${NAME/FROM/TO}`, or `${NAME//FROM/TO}` for every match. `argument` is `FROM/TO`.
+fn replaced(value: &str, argument: &str, replaces_all: bool, budget: &RenderBudget) -> Option<String> {
+    let (from, to) = argument.split_once('/').unwrap_or((argument, ""));
+    let count = if replaces_all { value.matches(from).count() } else { 1 };
+    budget.spend_bytes(count.saturating_mul(to.len()).saturating_mul(COPIES));
+    if budget.is_spent() {
+        return None;
+    }
+    Some(value.replacen(from, to, count))
+}
+
+/// `${NAME:START}` or `${NAME:START:LENGTH}`. `argument` is what follows the first colon.
+fn substring(value: &str, argument: &str) -> Option<String> {
+    let (start, length) = match argument.split_once(':') {
+        Some((start, length)) => (start, length.parse().ok()?),
+        None => (argument, usize::MAX),
     };
-    Some(kept.unwrap_or(value).to_owned())
+    Some(value.chars().skip(start.parse().ok()?).take(length).collect())
+}
+
+/// `${NAME%PATTERN}`, or `${NAME%%PATTERN}` for the longest match. The pattern is `TEXT` or `TEXT*`.
+fn without_suffix<'v>(value: &'v str, pattern: &str, is_longest: bool) -> Option<&'v str> {
+    let rest = match pattern.split_once('*') {
+        None => value.strip_suffix(pattern),
+        Some((text, "")) if is_longest => value.split_once(text).map(|(before, _)| before),
+        Some((text, "")) => value.rsplit_once(text).map(|(before, _)| before),
+        Some(_) => return None,
+    };
+    Some(rest.unwrap_or(value))
+}
+
+/// `${NAME#PATTERN}`, or `${NAME##PATTERN}` for the longest match. The pattern is `TEXT` or `*TEXT`.
+fn without_prefix<'v>(value: &'v str, pattern: &str, is_longest: bool) -> Option<&'v str> {
+    let rest = match pattern.split_once('*') {
+        None => value.strip_prefix(pattern),
+        Some(("", text)) if is_longest => value.rsplit_once(text).map(|(_, after)| after),
+        Some(("", text)) => value.split_once(text).map(|(_, after)| after),
+        Some(_) => return None,
+    };
+    Some(rest.unwrap_or(value))
+}
+
+/// Splits the inside of `${…}` into the variable's name and the operation after it; `None` if it has no valid name.
+fn split_name(expression: &str) -> Option<(&str, &str)> {
+    if !expression.starts_with(|first: char| first.is_ascii_alphabetic() || first == '_') {
+        return None;
+    }
+    let end = expression
+        .find(|character: char| !character.is_ascii_alphanumeric() && character != '_')
+        .unwrap_or(expression.len());
+    expression.split_at_checked(end)
+}
+
+/// Whether the field at `path` has any text, such as a script or a header value, in which `${…}` may be meant literally.
+fn is_free_text(path: &str) -> bool {
+    matches!(field_name(path), "inline" | "text" | "substitution" | "value")
+        && !path.ends_with("path.value")
+        && !path.starts_with("spec.addresses")
 }
 
 /// The substitution in one document.
@@ -124,29 +181,21 @@ struct Substitution<'v> {
 }
 
 impl Substitution<'_> {
-    fn value(&mut self, value: &mut Value, path: &str) {
+    /// Replaces the variables in all strings and keys of `value`, which is the field at `path`.
+    fn substitute_value(&mut self, value: &mut Value, path: &str) {
         match value {
             Value::String(written) if written.contains("${") => {
-                let text = self.text(written, path, 0);
-                // Flux substitutes in YAML text, where such a string has no quotes.
-                let may_be_typed = written.starts_with("${") && text != *written;
-                let typed = if may_be_typed {
-                    parse_within(&text, self.budget)
-                } else {
-                    None
-                };
-                *value = typed
-                    .filter(|it| it.is_number() || it.is_boolean() || it.is_array())
-                    .unwrap_or(text.into());
+                *value = self.substitute_string(written, path);
             }
-            Value::Array(all) => all
-                .iter_mut()
-                .enumerate()
-                .for_each(|(at, it)| self.value(it, &format!("{path}[{at}]"))),
+            Value::Array(items) => {
+                for (index, item) in items.iter_mut().enumerate() {
+                    self.substitute_value(item, &format!("{path}[{index}]"));
+                }
+            }
             Value::Object(fields) => {
                 for (name, mut field) in std::mem::take(fields) {
-                    let name = self.text(&name, path, 0);
-                    self.value(&mut field, &child_path(path, &name));
+                    let name = self.substitute_text(&name, path, 0);
+                    self.substitute_value(&mut field, &child_path(path, &name));
                     fields.insert(name, field);
                 }
             }
@@ -154,140 +203,184 @@ impl Substitution<'_> {
         }
     }
 
-    fn text(&mut self, written: &str, path: &str, depth: usize) -> String {
+    /// The value that the string `written` becomes.
+    fn substitute_string(&mut self, written: &str, path: &str) -> Value {
+        let text = self.substitute_text(written, path, 0);
+        // Flux substitutes in YAML text. A string that starts with a variable has no quotes there, so its type can change.
+        if written.starts_with("${")
+            && text != written
+            && let Some(typed) = parse_within(&text, self.budget)
+            && (typed.is_number() || typed.is_boolean() || typed.is_array())
+        {
+            return typed;
+        }
+        Value::String(text)
+    }
+
+    /// `written` with each `${…}` replaced. `depth` is the number of defaults that it is nested in.
+    fn substitute_text(&mut self, written: &str, path: &str, depth: usize) -> String {
         let mut result = String::new();
         let mut rest = written;
         while let Some((before, after)) = rest.split_once("${") {
             if self.budget.is_spent() {
                 break;
             }
-            let Some((inside, tail)) = closing_brace(after).and_then(|end| after.split_at_checked(end)) else {
+            let Some((expression, tail)) = closing_brace(after).and_then(|end| after.split_at_checked(end)) else {
                 break;
             };
-            let escaped = before.strip_suffix('$').filter(|_| self.variables.is_post_build);
-            let value = escaped
-                .is_none()
-                .then(|| self.expand(inside, path, written, depth))
-                .flatten();
-            result.push_str(escaped.unwrap_or(before));
-            result.push_str(&value.unwrap_or_else(|| format!("${{{inside}}}")));
+
+            // For Flux, `$${NAME}` is the literal text `${NAME}`.
+            let value = if self.variables.is_post_build
+                && let Some(before_escape) = before.strip_suffix('$')
+            {
+                result.push_str(before_escape);
+                None
+            } else {
+                result.push_str(before);
+                self.expand(expression, path, written, depth)
+            };
+            match value {
+                Some(value) => result.push_str(&value),
+                None => result.push_str(&format!("${{{expression}}}")),
+            }
             rest = tail.strip_prefix('}').unwrap_or(tail);
         }
         result + rest
     }
 
-    /// The value of `${inside}`; `None` if it is literal text.
-    fn expand(&mut self, inside: &str, path: &str, written: &str, depth: usize) -> Option<String> {
-        let end = inside
-            .find(|it: char| !it.is_ascii_alphanumeric() && it != '_')
-            .unwrap_or(inside.len());
-        let (name, operation) = inside.split_at_checked(end)?;
-        let known = self.variables.values.get(name);
-        let is_free_text = matches!(field_name(path), "inline" | "text" | "substitution" | "value")
-            && !path.ends_with("path.value")
-            && !path.starts_with("spec.addresses");
-        let may_be_literal = !self.variables.is_post_build && (is_free_text || name != name.to_uppercase());
-        if !name.starts_with(|it: char| it.is_ascii_alphabetic() || it == '_') || (known.is_none() && may_be_literal) {
+    /// The value of `${expression}` in the text `written` at `path`; `None` if it is literal text.
+    fn expand(&mut self, expression: &str, path: &str, written: &str, depth: usize) -> Option<String> {
+        let (name, operation) = split_name(expression)?;
+        let definition = self.variables.values.get(name);
+        let may_be_literal = !self.variables.is_post_build && (is_free_text(path) || name != name.to_uppercase());
+        if definition.is_none() && may_be_literal {
             return None;
         }
+
         let default = [":=", ":-", "=", "-"]
             .into_iter()
-            .find_map(|it| operation.strip_prefix(it));
+            .find_map(|operator| operation.strip_prefix(operator));
         let operation = if default.is_some() { "" } else { operation };
-        match (known, default) {
-            (Some(Some(value)), _) if !value.is_empty() || default.is_none() => {
-                transformed(value, operation, self.budget)
-            }
-            (Some(Some(_)) | None, Some(default)) if depth < MAX_DEPTH => Some(self.text(default, path, depth + 1)),
-            _ => {
-                self.budget.spend_bytes(VALUE_BYTES + path.len());
-                self.unknown.push((path.to_owned(), name.to_owned()));
-                let text = placeholder_at(name, path, written);
-                Some(transformed(&text, operation, self.budget).unwrap_or(text))
+
+        // An empty value counts as unset if there is a default.
+        if let Some(Some(value)) = definition
+            && (!value.is_empty() || default.is_none())
+        {
+            return transformed(value, operation, self.budget);
+        }
+        let is_encrypted = matches!(definition, Some(None));
+        if let Some(default) = default
+            && !is_encrypted
+            && depth < MAX_DEPTH
+        {
+            return Some(self.substitute_text(default, path, depth + 1));
+        }
+
+        self.budget.spend_bytes(VALUE_BYTES + path.len());
+        self.unknown.push((path.to_owned(), name.to_owned()));
+        let text = placeholder_at(name, path, written);
+        Some(transformed(&text, operation, self.budget).unwrap_or(text))
+    }
+}
+
+/// Gives the `fields` of `manifest` placeholders of the type that their schema requires. It tries one candidate after
+/// the other in the fields that are still rejected.
+fn fit_types(manifest: &mut Value, fields: &[(String, String)]) {
+    let candidates = [
+        json!(1),
+        json!(true),
+        json!("1s"),
+        json!("var.invalid"),
+        json!("var"),
+        json!("192.0.2.2"),
+        json!("192.0.2.0/24"),
+        json!("https://var.invalid"),
+        json!("/var"),
+    ];
+    for candidate in candidates {
+        let rejected = rejected_paths(manifest, fields);
+        if rejected.is_empty() {
+            return;
+        }
+        for path in rejected {
+            let pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
+            if let Some(value) = manifest.pointer_mut(&pointer) {
+                candidate.clone_into(value);
             }
         }
     }
 }
 
-/// Gives the `fields` of `manifest` placeholders of the type that their schema requires.
-fn fit_types(manifest: &mut Value, fields: &[(String, String)]) {
-    let texts = [
-        "1s",
-        "var.invalid",
-        "var",
-        "192.0.2.2",
-        "192.0.2.0/24",
-        "https://var.invalid",
-        "/var",
-    ];
-    for candidate in [json!(1), json!(true)].into_iter().chain(texts.map(Value::from)) {
-        let decoded = decode::applied("", &manifest.to_string());
-        let errors = decoded
-            .errors
-            .iter()
-            .chain(decoded.objects.iter().flat_map(|it| &it.refused));
-        let wrong: Vec<&String> = errors
-            .flat_map(|error| fields.iter().map(|(path, _)| path).filter(|path| **path == error.path))
-            .collect();
-        if wrong.is_empty() {
-            return;
-        }
-        for path in wrong {
-            let pointer = format!("/{}", path.replace(['.', '['], "/").replace(']', ""));
-            manifest
-                .pointer_mut(&pointer)
-                .into_iter()
-                .for_each(|value| candidate.clone_into(value));
+/// The paths of those `fields` whose value in `manifest` an API server would reject.
+fn rejected_paths<'f>(manifest: &Value, fields: &'f [(String, String)]) -> Vec<&'f String> {
+    let decoded = decode::applied("", &manifest.to_string());
+    let refusals = decoded.objects.iter().flat_map(|object| &object.refused);
+    let mut rejected = Vec::new();
+    for error in decoded.errors.iter().chain(refusals) {
+        if let Some((path, _)) = fields.iter().find(|(path, _)| *path == error.path) {
+            rejected.push(path);
         }
     }
+    rejected
+}
+
+/// Whether `document` may have a variable, and doesn't turn substitution off.
+fn needs_substitution(document: &Document) -> bool {
+    let may_have_variable = document.rendered.is_some() || document.source_text().contains("${");
+    if !may_have_variable || document.kind == "CustomResourceDefinition" {
+        return false;
+    }
+    let is_disabled_in = |field: &str| document.string_at(&format!("/metadata/{field}/{SWITCH}")) == "disabled";
+    !is_disabled_in("annotations") && !is_disabled_in("labels")
 }
 
 impl Variables {
     /// `document` with its variables replaced. Those without a value are noted in `content` if they affect the result.
     pub(super) fn substitute(&self, document: Document, content: &mut Content, budget: &RenderBudget) -> Document {
-        let may_have_any = document.rendered.is_some() || document.source_text().contains("${");
-        let is_off = |place| document.text(&format!("/metadata/{place}/{SWITCH}")) == "disabled";
-        if !may_have_any || document.kind == "CustomResourceDefinition" || is_off("annotations") || is_off("labels") {
+        if !needs_substitution(&document) {
             return document;
         }
+
         let mut value = document.value().clone();
         let mut substitution = Substitution {
             variables: self,
             budget,
             unknown: Vec::new(),
         };
-        substitution.value(&mut value, "");
+        substitution.substitute_value(&mut value, "");
         if value == *document.value() || budget.is_spent() {
             return document;
         }
         budget.spend_value(&value);
-        let Substitution {
-            variables: _,
-            budget: _,
-            unknown,
-        } = substitution;
-        let is_checked = document.is_of_gateway() || document.is("", "Service");
-        if is_checked && !unknown.is_empty() {
-            fit_types(&mut value, &unknown);
+
+        let unknown_fields = substitution.unknown;
+        let affects_result = document.is_of_gateway() || document.is("", "Service");
+        if affects_result && !unknown_fields.is_empty() {
+            fit_types(&mut value, &unknown_fields);
         }
         let mut document = document.with_value(value);
-        for (path, name) in unknown
-            .iter()
-            .filter(|(path, _)| is_checked && !path.contains("annotations"))
-        {
-            let is_undefined = self.is_post_build && self.is_complete && !self.values.contains_key(name);
-            content.variables.entry(name.clone()).or_insert_with(|| {
-                let mut object = document.reported();
-                object.origin = Some(document.location(path));
-                MissingVariable {
-                    object,
-                    path: path.clone(),
-                    is_undefined,
-                }
-            });
+        if affects_result {
+            self.note_missing(&document, &unknown_fields, content);
         }
-        document.unknown_fields.extend(unknown);
+        document.unknown_fields.extend(unknown_fields);
         document
+    }
+
+    /// Notes in `content` the first use of each variable in the `unknown_fields` of `document`.
+    fn note_missing(&self, document: &Document, unknown_fields: &[(String, String)], content: &mut Content) {
+        for (path, name) in unknown_fields {
+            if path.contains("annotations") || content.variables.contains_key(name) {
+                continue;
+            }
+            let mut object = document.reported();
+            object.origin = Some(document.location(path));
+            let variable = MissingVariable {
+                object,
+                path: path.clone(),
+                is_undefined: self.is_post_build && self.is_complete && !self.values.contains_key(name),
+            };
+            content.variables.insert(name.clone(), variable);
+        }
     }
 }
 
@@ -323,7 +416,7 @@ mod tests {
                     budget: &budget,
                     unknown: Vec::new()
                 }
-                .text(written, "spec.a", 0),
+                .substitute_text(written, "spec.a", 0),
                 expected
             );
         }

@@ -286,11 +286,9 @@ fn fix_that_makes_another_route_reachable_needs_that_route_named() {
 
 #[test]
 fn unknown_field_like_one_that_is_set_is_removed_and_overwrites_nothing() {
-    let (edge, shop, admin) = (
-        gateway("edge", &[HTTP]),
-        route("shop/shop", EDGE),
-        route("shop/admin", EDGE),
-    );
+    let edge = gateway("edge", &[HTTP]);
+    let shop = route("shop/shop", EDGE);
+    let admin = route("shop/admin", EDGE);
     let guard = |more: &str| {
         policy(
             "shop/office",
@@ -351,10 +349,8 @@ fn fix_that_overrides_the_authorization_of_a_tcp_listener_is_refused() {
 #[test]
 fn fix_that_adds_a_plain_way_to_a_route_with_tls_is_refused() {
     let parents = "{name: edge, namespace: infra, sectionName: https}, {name: plian, namespace: infra}";
-    let (edge, tls) = (
-        gateway("edge", &[&https("{from: All}")]),
-        certificate("edge-tls", "*.example.com"),
-    );
+    let edge = gateway("edge", &[&https("{from: All}")]);
+    let tls = certificate("edge-tls", "*.example.com");
     not_fixed(
         "httproute/shop -n shop",
         &[&edge, &tls, &gateway("plain", &[HTTP]), &route("shop/shop", parents)],

@@ -80,7 +80,9 @@ struct Output(Exit, String);
 impl Repository {
     fn with(files: &[(&str, &str)]) -> Self {
         let repository = Self(tempfile::tempdir().unwrap());
-        files.iter().for_each(|(name, text)| repository.write(name, text));
+        for (name, text) in files {
+            repository.write(name, text);
+        }
         repository
     }
 
@@ -122,9 +124,9 @@ impl Output {
     #[track_caller]
     fn is(&self, exit: Exit, parts: &[&str]) -> &Self {
         assert_eq!(self.0, exit, "{}", self.1);
-        parts
-            .iter()
-            .for_each(|part| assert!(self.1.contains(part), "no {part:?} in: {}", self.1));
+        for part in parts {
+            assert!(self.1.contains(part), "no {part:?} in: {}", self.1);
+        }
         self
     }
 

@@ -6,7 +6,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::KindAndKey;
 use serde_json::Value;
 
-use crate::tree::document::{field_name, first_set, text, walk};
+use crate::tree::document::{field_name, field_or_null, first_non_empty, string_at, walk};
 
 /// One reference.
 #[derive(Clone, Debug)]
@@ -24,45 +24,55 @@ pub(super) struct Reference {
 }
 
 /// The references of `object`.
-pub(super) fn of(object: &AnyObject) -> Vec<Reference> {
-    let mut found = Vec::new();
-    let own = object.key();
+pub(super) fn references_in(object: &AnyObject) -> Vec<Reference> {
+    let mut references = Vec::new();
     if !object.group().starts_with("gateway.") || object.row() == ObjectKind::ReferenceGrant {
-        return found;
+        return references;
     }
+
+    // A decoded object can always be encoded.
     let manifest = object.manifest().unwrap_or_default();
-    walk(
-        manifest.get("spec").unwrap_or(&Value::Null),
-        "spec",
-        &mut |path, value| {
-            let default_kind = match field_name(path) {
-                "gatewayClassName" => "GatewayClass",
-                // The proxies' pod template names objects that translation doesn't read.
-                _ if path.starts_with("spec.provider") || !value.is_object() => return,
-                "backendRef" | "backendRefs" | "kubernetesService" => "Service",
-                "parentRef" | "parentRefs" => "Gateway",
-                "users" | "clientSecret" => "Secret",
-                field if field.ends_with("Ref") || field.ends_with("Refs") => "Secret",
-                _ => return,
-            };
-            let name = value.as_str().unwrap_or_else(|| text(value, "/name"));
-            let Some(kind) =
-                ObjectKind::named(first_set([text(value, "/kind"), default_kind])).filter(|_| !name.is_empty())
-            else {
-                return;
-            };
-            let key = match kind.names().namespaced {
-                true => ObjectKey::new(first_set([text(value, "/namespace"), &own.namespace]), name),
-                false => ObjectKey::cluster(name),
-            };
-            found.push(Reference {
-                from: (object.kind().to_owned(), own.clone()),
-                path: path.to_owned(),
-                kind,
-                key,
-                value: value.clone(),
-            });
-        },
-    );
-    found
+    walk(field_or_null(&manifest, "spec"), "spec", &mut |path, value| {
+        references.extend(reference_at(object, path, value));
+    });
+    references
+}
+
+/// The reference that `value`, the field at `path` in `object`, is; `None` if it is none, or names an unknown kind.
+fn reference_at(object: &AnyObject, path: &str, value: &Value) -> Option<Reference> {
+    let default_kind = default_kind(path, value)?;
+    let kind = ObjectKind::named(first_non_empty([string_at(value, "/kind"), default_kind]))?;
+    let name = value.as_str().unwrap_or_else(|| string_at(value, "/name"));
+    if name.is_empty() {
+        return None;
+    }
+
+    let referrer = object.key();
+    let key = if kind.names().namespaced {
+        let namespace = first_non_empty([string_at(value, "/namespace"), &referrer.namespace]);
+        ObjectKey::new(namespace, name)
+    } else {
+        ObjectKey::cluster(name)
+    };
+    Some(Reference {
+        from: (object.kind().to_owned(), referrer),
+        path: path.to_owned(),
+        kind,
+        key,
+        value: value.clone(),
+    })
+}
+
+/// The kind that a reference at `path` names unless it has a `kind`; `None` if that field is no reference.
+fn default_kind(path: &str, value: &Value) -> Option<&'static str> {
+    match field_name(path) {
+        "gatewayClassName" => Some("GatewayClass"),
+        // The proxies' pod template names objects that translation doesn't read.
+        _ if path.starts_with("spec.provider") || !value.is_object() => None,
+        "backendRef" | "backendRefs" | "kubernetesService" => Some("Service"),
+        "parentRef" | "parentRefs" => Some("Gateway"),
+        "users" | "clientSecret" => Some("Secret"),
+        field if field.ends_with("Ref") || field.ends_with("Refs") => Some("Secret"),
+        _ => None,
+    }
 }

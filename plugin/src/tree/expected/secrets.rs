@@ -8,7 +8,20 @@ use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use serde_json::{Map, Value, json};
 
 use super::references::Reference;
-use crate::tree::document::{Document, field_name, first_set, items, text, walk};
+use crate::tree::document::{
+    Document, field_name, field_or_null, first_non_empty, items_at, string_at, strings_at, walk,
+};
+
+/// Kinds that name Secrets, but create none.
+const SECRET_USERS: [&str; 7] = [
+    "PushSecret",
+    "SecretStore",
+    "ClusterSecretStore",
+    "HelmRelease",
+    "Kustomization",
+    "Application",
+    "CustomResourceDefinition",
+];
 
 /// The object that makes a Secret or ConfigMap exist.
 pub(super) struct Creator<'d> {
@@ -17,82 +30,82 @@ pub(super) struct Creator<'d> {
     pub(super) names: Vec<String>,
 }
 
+/// Whether an annotation anywhere in `value` has one of `words` in its name.
 fn has_annotation(value: &Value, words: &[&str]) -> bool {
     let mut found = false;
     walk(value, "", &mut |path, _| {
-        found |= path.contains("annotations") && words.iter().any(|word| path.contains(word))
+        if path.contains("annotations") && words.iter().any(|word| path.contains(word)) {
+            found = true;
+        }
     });
     found
 }
 
 /// Whether `document` is an empty Secret or ConfigMap that a controller fills from another one.
 pub(crate) fn is_replica(document: &Document) -> bool {
-    let metadata = document.value().get("metadata").unwrap_or(&Value::Null);
-    has_annotation(
-        metadata,
-        &["/reflects", "/replicate-from", "secret-generator.", "/inject-cabundle"],
-    )
+    let words = ["/reflects", "/replicate-from", "secret-generator.", "/inject-cabundle"];
+    has_annotation(field_or_null(document.value(), "metadata"), &words)
 }
 
-/// The names of the objects of `kind` that `document` creates.
-fn created<'d>(document: &'d Document, kind: &str) -> Vec<&'d str> {
-    let own = |pointer| vec![first_set([document.text(pointer), document.name()])];
-    match (document.kind.as_str(), kind) {
-        (same, _) if same == kind => vec![document.name()],
-        ("Bundle", _) => vec![document.name()],
-        ("ExternalSecret", _) => own("/spec/target/name"),
-        (_, "ConfigMap") => Vec::new(),
-        ("Certificate", _) => vec![document.text("/spec/secretName")],
-        ("SealedSecret", _) => own("/spec/template/metadata/name"),
-        ("ClusterExternalSecret", _) => {
-            vec![first_set([
-                document.text("/spec/externalSecretSpec/target/name"),
-                document.text("/spec/externalSecretName"),
-                document.name(),
-            ])]
+/// Whether cert-manager creates the certificates of the Gateway or ListenerSet `document`.
+fn has_issuer(document: &Document) -> bool {
+    let words = ["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"];
+    has_annotation(field_or_null(document.value(), "metadata"), &words)
+}
+
+/// Whether what `document` creates is in, or is copied to, other namespaces than its own.
+fn reaches_other_namespaces(document: &Document) -> bool {
+    let words = ["/reflection-auto-enabled", "/replicate-to", "kubed.", "/sync"];
+    document.kind.starts_with("Cluster") || document.kind == "Bundle" || has_annotation(document.value(), &words)
+}
+
+/// The names of the objects of `kind`, which is Secret or ConfigMap, that `document` creates.
+fn created_names<'d>(document: &'d Document, kind: &str) -> Vec<&'d str> {
+    let name_at_or_own = |pointer: &str| first_non_empty([document.string_at(pointer), document.name()]);
+    match document.kind.as_str() {
+        same if same == kind => vec![document.name()],
+        "Bundle" => vec![document.name()],
+        "ExternalSecret" => vec![name_at_or_own("/spec/target/name")],
+        // The kinds below create only Secrets.
+        _ if kind == "ConfigMap" => Vec::new(),
+        "Certificate" => vec![document.string_at("/spec/secretName")],
+        "SealedSecret" => vec![name_at_or_own("/spec/template/metadata/name")],
+        "ClusterExternalSecret" => {
+            let target = document.string_at("/spec/externalSecretSpec/target/name");
+            vec![first_non_empty([target, name_at_or_own("/spec/externalSecretName")])]
         }
-        ("Gateway" | "ListenerSet", _)
-            if has_annotation(
-                document.value().get("metadata").unwrap_or(&Value::Null),
-                &["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"],
-            ) =>
-        {
-            let references = items(document.value(), "/spec/listeners")
-                .iter()
-                .flat_map(|it| items(it, "/tls/certificateRefs"));
-            references.map(|it| text(it, "/name")).collect()
-        }
-        (
-            "PushSecret"
-            | "SecretStore"
-            | "ClusterSecretStore"
-            | "HelmRelease"
-            | "Kustomization"
-            | "Application"
-            | "CustomResourceDefinition",
-            _,
-        ) => Vec::new(),
-        _ if !document.group().contains('.') || document.group().ends_with("k8s.io") || document.is_of_gateway() => {
-            Vec::new()
-        }
-        // Other operators have a kind or a field that says so.
-        (other, _) => {
-            let is_about_secrets = other.contains("Secret") || other == "OnePasswordItem";
-            let mut names = Vec::from_iter(is_about_secrets.then(|| document.name()));
-            walk(
-                document.value().get("spec").unwrap_or(&Value::Null),
-                "",
-                &mut |path, value| {
-                    names.extend(
-                        value
-                            .as_str()
-                            .filter(|_| is_about_secrets || path.to_lowercase().contains("secretname")),
-                    );
-                },
-            );
-            names
-        }
+        "Gateway" | "ListenerSet" if has_issuer(document) => certificate_ref_names(document),
+        _ => names_from_other_operator(document),
     }
+}
+
+/// The names in the `certificateRefs` of a Gateway or ListenerSet.
+fn certificate_ref_names(document: &Document) -> Vec<&str> {
+    let listeners = items_at(document.value(), "/spec/listeners").iter();
+    let references = listeners.flat_map(|listener| items_at(listener, "/tls/certificateRefs"));
+    references.map(|reference| string_at(reference, "/name")).collect()
+}
+
+/// The Secrets that the custom resource of an unknown operator may create, to judge by its kind and its fields.
+fn names_from_other_operator(document: &Document) -> Vec<&str> {
+    let is_built_in = !document.group().contains('.') || document.group().ends_with("k8s.io");
+    if is_built_in || document.is_of_gateway() || SECRET_USERS.contains(&document.kind.as_str()) {
+        return Vec::new();
+    }
+
+    let is_about_secrets = document.kind.contains("Secret") || document.kind == "OnePasswordItem";
+    let mut names = Vec::new();
+    if is_about_secrets {
+        names.push(document.name());
+    }
+    walk(field_or_null(document.value(), "spec"), "", &mut |path, value| {
+        if let Some(name) = value.as_str()
+            && (is_about_secrets || path.to_lowercase().contains("secretname"))
+        {
+            names.push(name);
+        }
+    });
+    names
 }
 
 /// The one of `documents` that creates the object `key` of `kind`.
@@ -101,75 +114,82 @@ pub(super) fn creator<'d>(
     kind: &str,
     key: &ObjectKey,
 ) -> Option<Creator<'d>> {
-    let is_copied = |it: &Document| {
-        it.kind.starts_with("Cluster")
-            || it.kind == "Bundle"
-            || has_annotation(
-                it.value(),
-                &["/reflection-auto-enabled", "/replicate-to", "kubed.", "/sync"],
-            )
-    };
-    let is_in_namespace =
-        |it: &Document| it.namespace().is_empty() || *it.namespace() == *key.namespace || is_copied(it);
-    let document = documents.find(|it| created(it, kind).contains(&&*key.name) && is_in_namespace(it))?;
-    let is_known = document.kind == "Certificate" && document.unknown_fields.is_empty();
-    let names = items(document.value(), "/spec/dnsNames")
-        .iter()
-        .filter_map(Value::as_str)
-        .filter(|_| is_known);
-    Some(Creator {
-        document,
-        names: names.map(str::to_owned).collect(),
+    let document = documents.find(|document| creates(document, kind, key))?;
+    let mut names = Vec::new();
+    if document.kind == "Certificate" && document.unknown_fields.is_empty() {
+        names.extend(strings_at(document.value(), "/spec/dnsNames").map(str::to_owned));
+    }
+    Some(Creator { document, names })
+}
+
+fn creates(document: &Document, kind: &str, key: &ObjectKey) -> bool {
+    if !created_names(document, kind).contains(&&*key.name) {
+        return false;
+    }
+    let namespace = document.namespace();
+    namespace.is_empty() || *namespace == *key.namespace || reaches_other_namespaces(document)
+}
+
+/// A certificate and its private key, in PEM.
+#[derive(Clone, Default)]
+struct CertifiedKey {
+    certificate: String,
+    key: String,
+}
+
+/// A self-signed certificate for `names`. Equal names get the same one, so two revisions don't differ.
+fn placeholder_certificate(names: &[String]) -> CertifiedKey {
+    static GENERATED: LazyLock<Mutex<BTreeMap<Vec<String>, CertifiedKey>>> = LazyLock::new(Mutex::default);
+    let mut generated = GENERATED.lock().unwrap_or_else(PoisonError::into_inner);
+    // If it can't be generated, translation reports the empty certificate as invalid.
+    let entry = generated
+        .entry(names.to_vec())
+        .or_insert_with(|| generate_certificate(names).unwrap_or_default());
+    entry.clone()
+}
+
+fn generate_certificate(names: &[String]) -> Result<CertifiedKey, rcgen::Error> {
+    let key = KeyPair::generate()?;
+    // With a name that isn't ASCII, it has no names, like a certificate whose names are unknown.
+    let mut parameters = CertificateParams::new(names).unwrap_or_default();
+    parameters.distinguished_name = DistinguishedName::new();
+    parameters
+        .distinguished_name
+        .push(DnType::OrganizationName, "placeholder");
+    Ok(CertifiedKey {
+        certificate: parameters.self_signed(&key)?.pem(),
+        key: key.serialize_pem(),
     })
 }
 
-/// A self-signed certificate for `names`, and its key. Equal names get the same one, so two revisions don't differ.
-fn certificate(names: &[String]) -> [String; 2] {
-    static MADE: LazyLock<Mutex<BTreeMap<Vec<String>, [String; 2]>>> = LazyLock::new(Mutex::default);
-    let make = || {
-        let key = KeyPair::generate().ok()?;
-        let mut parameters = CertificateParams::new(names).unwrap_or_default();
-        parameters.distinguished_name = DistinguishedName::new();
-        parameters
-            .distinguished_name
-            .push(DnType::OrganizationName, "placeholder");
-        Some([parameters.self_signed(&key).ok()?.pem(), key.serialize_pem()])
-    };
-    MADE.lock()
-        .unwrap_or_else(PoisonError::into_inner)
-        .entry(names.to_vec())
-        .or_insert_with(|| make().unwrap_or_default())
-        .clone()
-}
-
-/// Entries that satisfy all of `references` to one Secret or ConfigMap.
+/// Entries that satisfy all of `references` to one Secret or ConfigMap. `names` are those of its certificate.
 pub(super) fn entries(references: &[&Reference], names: &[String]) -> Map<String, Value> {
     let mut entries = Map::new();
-    for Reference {
-        from: _,
-        path,
-        kind: _,
-        key,
-        value,
-    } in references
-    {
-        let named = |default: &str| first_set([text(value, "/key"), default]).to_owned();
-        let more: Vec<(String, String)> = match field_name(path) {
-            "certificateRefs" | "clientCertificateRef" => ["tls.crt", "tls.key"]
-                .map(str::to_owned)
-                .into_iter()
-                .zip(certificate(names))
-                .collect(),
-            "caCertificateRefs" | "caCertificateRef" => [named("ca.crt")].into_iter().zip(certificate(&[])).collect(),
-            "users" => vec![(named(".htpasswd"), format!("placeholder:{{SHA}}{}=", "A".repeat(27)))],
-            "clientSecret" => vec![(named("client-secret"), "placeholder".to_owned())],
-            "clientIDRef" => vec![(named("client-id"), "placeholder".to_owned())],
-            "pullSecretRef" => vec![(named(".dockerconfigjson"), json!({"auths": {}}).to_string())],
-            _ if path.contains("lua") => vec![(named("lua"), "function envoy_on_request(handle) end".to_owned())],
-            _ if path.contains("credentialInjection") => vec![(named("credential"), "placeholder".to_owned())],
-            _ => vec![(named(&key.name), format!("placeholder-{}", key.name))],
-        };
-        entries.extend(more.into_iter().map(|(name, value)| (name, value.into())));
+    for reference in references {
+        if matches!(field_name(&reference.path), "certificateRefs" | "clientCertificateRef") {
+            let CertifiedKey { certificate, key } = placeholder_certificate(names);
+            entries.insert("tls.crt".to_owned(), certificate.into());
+            entries.insert("tls.key".to_owned(), key.into());
+        } else {
+            let (default_key, value) = placeholder_entry(reference);
+            let key = first_non_empty([string_at(&reference.value, "/key"), default_key]);
+            entries.insert(key.to_owned(), value.into());
+        }
     }
     entries
+}
+
+/// The key that `reference` reads unless it names one, and a valid value for it.
+fn placeholder_entry(reference: &Reference) -> (&str, String) {
+    let path = &reference.path;
+    match field_name(path) {
+        "caCertificateRefs" | "caCertificateRef" => ("ca.crt", placeholder_certificate(&[]).certificate),
+        "users" => (".htpasswd", format!("placeholder:{{SHA}}{}=", "A".repeat(27))),
+        "clientSecret" => ("client-secret", "placeholder".to_owned()),
+        "clientIDRef" => ("client-id", "placeholder".to_owned()),
+        "pullSecretRef" => (".dockerconfigjson", json!({"auths": {}}).to_string()),
+        _ if path.contains("lua") => ("lua", "function envoy_on_request(handle) end".to_owned()),
+        _ if path.contains("credentialInjection") => ("credential", "placeholder".to_owned()),
+        _ => (&*reference.key.name, format!("placeholder-{}", reference.key.name)),
+    }
 }

@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use globset::GlobBuilder;
-use serde_json::{Value, json};
+use globset::{GlobBuilder, GlobMatcher};
+use serde_json::{Map, Value, json};
 
 use super::source::{Repository, Unfollowed};
 use crate::tree::budget::{RenderBudget, VALUE_BYTES};
 use crate::tree::content::merge_values;
-use crate::tree::document::{items, text, walk};
+use crate::tree::document::{field_or_null, items_at, string_at, unquoted, walk};
 
 /// How many copies of a parameter's value exist at one time, after it is filled in.
 const COPIES: usize = 4;
@@ -21,19 +21,17 @@ type Parameters = BTreeMap<String, String>;
 pub(super) fn applications(set: &Value, repository: &Repository<'_>) -> Vec<Result<Value, Unfollowed>> {
     let budget = &*repository.files.budget;
     let mut applications = Vec::new();
-    for generator in items(set, "/spec/generators") {
-        let mut template = set.pointer("/spec/template").cloned().unwrap_or_default();
-        let own = generator
-            .as_object()
-            .into_iter()
-            .flat_map(|it| it.values())
-            .filter_map(|it| it.get("template"));
-        own.filter(|it| it.is_object())
-            .for_each(|own| merge_values(&mut template, own));
-        match parameters(generator, repository) {
-            Ok(all) => applications.extend(all.iter().map(|parameters| Ok(filled(&template, parameters, budget)))),
+    for generator in items_at(set, "/spec/generators") {
+        let template = template_for(set, generator);
+        match generate(generator, repository) {
+            Ok(generated) => {
+                for parameters in &generated {
+                    applications.push(Ok(filled(&template, parameters, budget)));
+                }
+            }
             Err(why) => applications.push(Err(why)),
         }
+        // A spent budget refuses the whole tree.
         if budget.is_spent() {
             return Vec::new();
         }
@@ -41,46 +39,69 @@ pub(super) fn applications(set: &Value, repository: &Repository<'_>) -> Vec<Resu
     applications
 }
 
-fn parameters(generator: &Value, repository: &Repository<'_>) -> Result<Vec<Parameters>, Unfollowed> {
-    let budget = &*repository.files.budget;
-    if let Some(git) = generator.get("git") {
-        return Ok(of_git(git, repository));
-    }
-    if let [first, second] = items(generator, "/matrix/generators") {
-        let mut all = Vec::new();
-        for outer in parameters(first, repository)? {
-            for mut combined in parameters(&filled(second, &outer, budget), repository)? {
-                budget.spend_bytes(
-                    outer
-                        .iter()
-                        .map(|(name, value)| VALUE_BYTES + name.len() + value.len())
-                        .sum(),
-                );
-                if budget.is_spent() {
-                    return Ok(Vec::new());
-                }
-                combined.extend(outer.clone());
-                all.push(combined);
-            }
+/// The template of `set`, with the fields that the template of `generator` overrides.
+fn template_for(set: &Value, generator: &Value) -> Value {
+    let mut template = set.pointer("/spec/template").cloned().unwrap_or_default();
+    let Value::Object(settings_by_type) = generator else {
+        return template;
+    };
+    for settings in settings_by_type.values() {
+        if let Some(overrides @ Value::Object(_)) = settings.get("template") {
+            merge_values(&mut template, overrides);
         }
-        return Ok(all);
     }
-    match generator.pointer("/list/elements").and_then(Value::as_array) {
-        Some(elements) => Ok(elements.iter().map(|element| flattened(element, budget)).collect()),
-        // The clusters are unknown. That matters only if the template has one in a path.
-        None if generator.get("clusters").is_some() => Ok(vec![Parameters::new()]),
-        None => Err(Unfollowed::Unknown(
-            "its generator needs a cluster or a remote service".to_owned(),
-        )),
-    }
+    template
 }
 
+/// The parameters of each Application that `generator` makes.
+fn generate(generator: &Value, repository: &Repository<'_>) -> Result<Vec<Parameters>, Unfollowed> {
+    let budget = &*repository.files.budget;
+    if let Some(git) = generator.get("git") {
+        return Ok(generate_from_git(git, repository));
+    }
+    if let [first, second] = items_at(generator, "/matrix/generators") {
+        return generate_matrix(first, second, repository);
+    }
+    if let Some(Value::Array(elements)) = generator.pointer("/list/elements") {
+        return Ok(elements.iter().map(|element| flattened(element, budget)).collect());
+    }
+    if generator.get("clusters").is_some() {
+        // The clusters are unknown. That matters only if the template has one in a path.
+        return Ok(vec![Parameters::new()]);
+    }
+    Err(Unfollowed::Unknown(
+        "its generator needs a cluster or a remote service".to_owned(),
+    ))
+}
+
+/// Every combination of the parameters of two generators. The `second` may use the parameters of the `first`.
+fn generate_matrix(first: &Value, second: &Value, repository: &Repository<'_>) -> Result<Vec<Parameters>, Unfollowed> {
+    let budget = &*repository.files.budget;
+    let mut combinations = Vec::new();
+    for outer in generate(first, repository)? {
+        let outer_bytes: usize = outer
+            .iter()
+            .map(|(name, value)| VALUE_BYTES + name.len() + value.len())
+            .sum();
+        for mut combined in generate(&filled(second, &outer, budget), repository)? {
+            budget.spend_bytes(outer_bytes);
+            if budget.is_spent() {
+                return Ok(Vec::new());
+            }
+            combined.extend(outer.clone());
+            combinations.push(combined);
+        }
+    }
+    Ok(combinations)
+}
+
+/// One parameter for each value in `value`, named by its field path.
 fn flattened(value: &Value, budget: &RenderBudget) -> Parameters {
     budget.spend_objects(1);
     let mut parameters = Parameters::new();
     walk(value, "", &mut |path, value| {
         if !budget.is_spent() {
-            let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            let text = unquoted(value);
             budget.spend_bytes(VALUE_BYTES + path.len() + text.len());
             parameters.insert(path.to_owned(), text);
         }
@@ -88,95 +109,150 @@ fn flattened(value: &Value, budget: &RenderBudget) -> Parameters {
     parameters
 }
 
-fn of_git(git: &Value, repository: &Repository<'_>) -> Vec<Parameters> {
+/// The parameters for each directory that the Git generator `git` selects, and for each entry of the files that it selects.
+fn generate_from_git(git: &Value, repository: &Repository<'_>) -> Vec<Parameters> {
     let budget = &*repository.files.budget;
-    let is_selected = |list: &str, path: &Path| {
-        if budget.is_spent() {
-            return false;
+    let mut generated = Vec::new();
+
+    let directories: BTreeSet<&Path> = repository
+        .manifests()
+        .flat_map(|file| file.ancestors().skip(1))
+        .collect();
+    for directory in directories {
+        if is_selected(git, PathList::Directories, directory, budget) {
+            generated.push(path_parameters(git, directory, json!({}), budget));
         }
-        let matches = |it: &&Value| {
-            let pattern = GlobBuilder::new(text(it, "/path").trim_start_matches("./").trim_end_matches('/'))
-                .literal_separator(list == "/directories")
-                .build();
-            pattern.is_ok_and(|pattern| pattern.compile_matcher().is_match(path))
-        };
-        let mut matching = items(git, list).iter().filter(matches).peekable();
-        matching.peek().is_some() && matching.all(|it| it.get("exclude") != Some(&Value::Bool(true)))
-    };
-    let files = repository.manifests();
-    let directories: BTreeSet<&Path> = files.clone().flat_map(|file| file.ancestors().skip(1)).collect();
-    let of_path = |directory: &Path, mut more: Value| {
-        let segments: Vec<_> = directory.iter().map(|it| it.to_string_lossy()).collect();
-        let path = segments.join("/");
-        let basename = segments.last().cloned().unwrap_or_default();
-        let normalized = basename
-            .to_lowercase()
-            .replace(|it: char| !it.is_ascii_alphanumeric() && it != '.', "-");
-        let own = json!({"path": path, "basename": basename, "basenameNormalized": normalized, "segments": segments});
-        merge_values(&mut more, &json!({"path": own}));
-        let mut parameters = flattened(&more, budget);
-        // Without `goTemplate`, these have other names.
-        parameters.extend(
-            segments
-                .iter()
-                .enumerate()
-                .map(|(at, it)| (format!("path[{at}]"), it.to_string())),
-        );
-        parameters.insert("path".to_owned(), path);
-        let values = filled(git.get("values").unwrap_or(&Value::Null), &parameters, budget);
-        let values = flattened(&json!({"values": values}), budget);
-        parameters.into_iter().chain(values).collect::<Parameters>()
-    };
-    let of_directories = directories
-        .into_iter()
-        .filter(|it| is_selected("/directories", it))
-        .map(|it| of_path(it, json!({})));
-    let of_files = files.filter(|it| is_selected("/files", it)).flat_map(|file| {
-        let documents = repository.files.documents(&repository.base.join(file));
-        let all = documents.iter().flat_map(|it| {
-            it.value()
-                .as_array()
-                .cloned()
-                .unwrap_or_else(|| vec![it.value().clone()])
-        });
-        all.map(|content| of_path(file.parent().unwrap_or(file), content))
-            .collect::<Vec<_>>()
+    }
+
+    for file in repository.manifests() {
+        if !is_selected(git, PathList::Files, file, budget) {
+            continue;
+        }
+        let directory = file.parent().unwrap_or(file);
+        for document in repository.files.documents(&repository.base.join(file)) {
+            let entries = match document.value() {
+                Value::Array(entries) => entries.as_slice(),
+                entry => std::slice::from_ref(entry),
+            };
+            for entry in entries {
+                generated.push(path_parameters(git, directory, entry.clone(), budget));
+            }
+        }
+    }
+    generated
+}
+
+/// One of the two lists of patterns in a Git generator.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum PathList {
+    Directories,
+    Files,
+}
+
+impl PathList {
+    fn entries(self, git: &Value) -> &[Value] {
+        match self {
+            Self::Directories => items_at(git, "/directories"),
+            Self::Files => items_at(git, "/files"),
+        }
+    }
+
+    /// The pattern of one `entry`. In a pattern for files, `*` also matches `/`.
+    fn pattern(self, entry: &Value) -> Result<GlobMatcher, globset::Error> {
+        let pattern = string_at(entry, "/path").trim_start_matches("./").trim_end_matches('/');
+        let glob = GlobBuilder::new(pattern)
+            .literal_separator(self == Self::Directories)
+            .build()?;
+        Ok(glob.compile_matcher())
+    }
+}
+
+/// Whether a pattern in `list` of the generator `git` matches `path`, and none that excludes.
+fn is_selected(git: &Value, list: PathList, path: &Path, budget: &RenderBudget) -> bool {
+    if budget.is_spent() {
+        return false;
+    }
+    let mut is_included = false;
+    for entry in list.entries(git) {
+        if list.pattern(entry).is_ok_and(|pattern| pattern.is_match(path)) {
+            if entry.get("exclude") == Some(&Value::Bool(true)) {
+                return false;
+            }
+            is_included = true;
+        }
+    }
+    is_included
+}
+
+/// The parameters for `directory`: the `fields` from a file in it, its path, and the `values` of the generator `git`.
+fn path_parameters(git: &Value, directory: &Path, mut fields: Value, budget: &RenderBudget) -> Parameters {
+    let segments: Vec<_> = directory.iter().map(|segment| segment.to_string_lossy()).collect();
+    let path = segments.join("/");
+    let basename = segments.last().cloned().unwrap_or_default();
+    let path_fields = json!({
+        "path": path,
+        "basename": basename,
+        "basenameNormalized": normalized_name(&basename),
+        "segments": segments,
     });
-    of_directories.chain(of_files).collect()
+    merge_values(&mut fields, &json!({"path": path_fields}));
+    let mut parameters = flattened(&fields, budget);
+
+    // Without `goTemplate`, these have other names.
+    for (index, segment) in segments.iter().enumerate() {
+        parameters.insert(format!("path[{index}]"), segment.to_string());
+    }
+    parameters.insert("path".to_owned(), path);
+
+    let values = filled(field_or_null(git, "values"), &parameters, budget);
+    parameters.extend(flattened(&json!({"values": values}), budget));
+    parameters
+}
+
+/// `name` with only the characters of a DNS name.
+fn normalized_name(name: &str) -> String {
+    let is_invalid = |character: char| !character.is_ascii_alphanumeric() && character != '.';
+    name.to_lowercase().replace(is_invalid, "-")
 }
 
 /// `template` with the actions replaced that name a parameter. Others stay as they are.
 fn filled(template: &Value, parameters: &Parameters, budget: &RenderBudget) -> Value {
     budget.spend_bytes(VALUE_BYTES);
+    if budget.is_spent() {
+        return Value::Null;
+    }
     match template {
-        _ if budget.is_spent() => Value::Null,
-        Value::String(text) => {
-            budget.spend_bytes(text.len());
-            let mut result = String::new();
-            let mut rest = text.as_str();
-            while let Some((before, (action, after))) =
-                rest.split_once("{{").and_then(|(a, b)| Some((a, b.split_once("}}")?)))
-            {
-                let value = evaluated(action, parameters).unwrap_or_else(|| format!("{{{{{action}}}}}"));
-                budget.spend_bytes(value.len().saturating_mul(COPIES));
-                if budget.is_spent() {
-                    return Value::Null;
-                }
-                result.push_str(before);
-                result.push_str(&value);
-                rest = after;
+        Value::String(text) => filled_text(text, parameters, budget),
+        Value::Array(items) => items.iter().map(|item| filled(item, parameters, budget)).collect(),
+        Value::Object(fields) => {
+            let mut result = Map::new();
+            for (name, field) in fields {
+                budget.spend_bytes(name.len());
+                result.insert(name.clone(), filled(field, parameters, budget));
             }
-            (result + rest).into()
-        }
-        Value::Array(all) => all.iter().map(|it| filled(it, parameters, budget)).collect(),
-        Value::Object(all) => {
-            budget.spend_bytes(all.keys().map(String::len).sum());
-            all.iter()
-                .map(|(name, it)| (name.clone(), filled(it, parameters, budget)))
-                .collect()
+            Value::Object(result)
         }
         other => other.clone(),
     }
+}
+
+fn filled_text(text: &str, parameters: &Parameters, budget: &RenderBudget) -> Value {
+    budget.spend_bytes(text.len());
+    let mut result = String::new();
+    let mut rest = text;
+    while let Some((before, opened)) = rest.split_once("{{")
+        && let Some((action, after)) = opened.split_once("}}")
+    {
+        let value = evaluated(action, parameters).unwrap_or_else(|| ["{{", action, "}}"].concat());
+        budget.spend_bytes(value.len().saturating_mul(COPIES));
+        if budget.is_spent() {
+            return Value::Null;
+        }
+        result.push_str(before);
+        result.push_str(&value);
+        rest = after;
+    }
+    Value::String(result + rest)
 }
 
 /// The value of a parameter, of `index LIST N`, or of a parameter with `default` or `or`.

@@ -3,170 +3,275 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use globset::Glob;
+use globset::{Glob, GlobMatcher};
 use serde_json::{Map, Value, json};
 
 use super::application_set;
-use super::source::{Repository, Source, Target, Unfollowed};
+use super::source::{DeclaredPath, Repository, Source, Target, Unfollowed, last_step};
+use crate::tree::budget::RenderBudget;
 use crate::tree::content::{Chart, Release, merge_values, set_value};
-use crate::tree::document::{Document, first_set, items, parse_within, text, walk};
-use crate::tree::files::Files;
+use crate::tree::document::{
+    Document, field_or_null, first_non_empty, items_at, parse_within, string_at, strings_at, walk,
+};
+use crate::tree::files::{Files, Unreadable};
+
+/// The fields in `kustomize` of a source that Argo CD adds to the kustomization.
+const KUSTOMIZE_FIELDS: [&str; 6] = [
+    "namespace",
+    "namePrefix",
+    "nameSuffix",
+    "commonLabels",
+    "components",
+    "patches",
+];
 
 /// Whether `document` is an Application or an ApplicationSet.
 pub(crate) fn is_application(document: &Document) -> bool {
     document.group() == "argoproj.io" && matches!(document.kind.as_str(), "Application" | "ApplicationSet")
 }
 
-/// The repositories and paths that `document` names, as far as they have no pattern.
-pub(crate) fn paths(document: &Document) -> Vec<(String, String)> {
+/// The paths that the sources and Git generators of `document` name, each up to its first pattern or parameter.
+pub(crate) fn declared_paths(document: &Document) -> Vec<DeclaredPath> {
     let mut found = Vec::new();
     walk(document.value(), "", &mut |_, value| {
-        let patterns = items(value, "/directories").iter().chain(items(value, "/files"));
-        for path in patterns
-            .chain([value])
-            .map(|it| text(it, "/path"))
-            .filter(|_| value.get("repoURL").is_some())
-        {
-            let fixed = path
-                .split('/')
-                .take_while(|step| !step.contains(['*', '{']))
-                .collect::<Vec<_>>()
-                .join("/");
-            found.push((text(value, "/repoURL").to_owned(), fixed));
+        if value.get("repoURL").is_none() {
+            return;
+        }
+        let patterns = items_at(value, "/directories").iter().chain(items_at(value, "/files"));
+        for entry in patterns.chain([value]) {
+            found.push(DeclaredPath {
+                source: string_at(value, "/repoURL").to_owned(),
+                path: literal_prefix(string_at(entry, "/path")),
+            });
         }
     });
     found
 }
 
+/// `apps` for `apps/*/base` or `apps/{{name}}`.
+fn literal_prefix(path: &str) -> String {
+    let steps: Vec<&str> = path.split('/').take_while(|step| !step.contains(['*', '{'])).collect();
+    steps.join("/")
+}
+
 /// What an Application or ApplicationSet deploys.
 pub(crate) fn sources(document: &Document, repository: &Repository<'_>) -> Vec<Result<Source, Unfollowed>> {
-    let applications = match document.kind.as_str() {
+    let manifests = match document.kind.as_str() {
         "ApplicationSet" => application_set::applications(document.value(), repository),
         _ => vec![Ok(document.value().clone())],
     };
-    let each = applications.into_iter().flat_map(|application| match application {
-        Ok(application) => of_application(document, &application, repository),
-        Err(why) => vec![Err(why)],
-    });
-    each.collect()
-}
 
-fn of_application(
-    document: &Document,
-    application: &Value,
-    repository: &Repository<'_>,
-) -> Vec<Result<Source, Unfollowed>> {
-    let several = items(application, "/spec/sources").iter();
-    let all = several
-        .chain(application.pointer("/spec/source"))
-        .filter(|it| it.get("chart").or(it.get("path")).is_some());
-    let namespace = text(application, "/spec/destination/namespace");
-    let destination = first_set([
-        text(application, "/spec/destination/name"),
-        text(application, "/spec/destination/server"),
-    ]);
-    let is_own =
-        destination == "in-cluster" || destination.contains("kubernetes.default") || destination.contains("{{");
-    let budget = &repository.files.budget;
-    let each = all.take_while(|_| !budget.is_spent()).map(|source| {
-        budget.spend_objects(1);
-        budget.spend_bytes(size_of::<Source>() + namespace.len() + destination.len());
-        let [name, version, url] = ["/chart", "/targetRevision", "/repoURL"].map(|it| text(source, it).to_owned());
-        let chart = |chart| Target::Chart(Box::new(release(document, application, source, chart, repository)));
-        let target = match url.strip_prefix("oci://").and_then(|it| it.rsplit_once('/')) {
-            _ if !name.is_empty() => chart(Chart {
-                name,
-                version,
-                repository: url,
-                directory: None,
-            }),
-            Some((registry, name)) => chart(Chart {
-                name: name.to_owned(),
-                version,
-                repository: registry.to_owned(),
-                directory: None,
-            }),
-            None => match repository.find(&url, text(source, "/path")) {
-                Err(Unfollowed::Remote(_)) if source.get("helm").is_some() => {
-                    let name = text(source, "/path")
-                        .trim_end_matches('/')
-                        .rsplit('/')
-                        .next()
-                        .unwrap_or_default()
-                        .to_owned();
-                    chart(Chart {
-                        name,
-                        version,
-                        ..Chart::default()
-                    })
-                }
-                Ok(path) if Files::is_chart(&path) && repository.files.kustomization_in(&path).is_none() => {
-                    let name = path.file_name().unwrap_or_default().display().to_string();
-                    chart(Chart {
-                        name,
-                        directory: Some(path),
-                        ..Chart::default()
-                    })
-                }
-                path => directory(source, path?, repository),
-            },
-        };
-        Ok(Source {
-            target,
-            namespace: (!namespace.contains("{{")).then(|| namespace.to_owned()),
-            declaration: Some(document.clone()),
-            destination: if is_own {
-                ""
-            } else {
-                destination.trim_start_matches("https://")
+    let mut sources = Vec::new();
+    for manifest in manifests {
+        match manifest {
+            Ok(manifest) => {
+                let application = Application {
+                    declaration: document,
+                    manifest: &manifest,
+                    repository,
+                };
+                sources.extend(application.sources());
             }
-            .to_owned(),
-        })
-    });
-    each.collect()
+            Err(why) => sources.push(Err(why)),
+        }
+    }
+    sources
 }
 
-fn directory(source: &Value, path: PathBuf, repository: &Repository<'_>) -> Target {
-    if repository.files.kustomization_in(&path).is_some() {
-        let fields = [
-            "namespace",
-            "namePrefix",
-            "nameSuffix",
-            "commonLabels",
-            "components",
-            "patches",
-        ]
-        .into_iter();
-        let added = fields.filter_map(|name| Some((name.to_owned(), source.get("kustomize")?.get(name)?.clone())));
-        return Target::Directory {
-            path,
-            resources: Vec::new(),
-            added: added.collect::<Map<_, _>>().into(),
-        };
+/// One Application, as it is written or as an ApplicationSet generates it.
+struct Application<'a> {
+    /// The Application or ApplicationSet in the tree.
+    declaration: &'a Document,
+    manifest: &'a Value,
+    repository: &'a Repository<'a>,
+}
+
+impl Application<'_> {
+    fn sources(&self) -> Vec<Result<Source, Unfollowed>> {
+        let budget = &self.repository.files.budget;
+        let namespace = string_at(self.manifest, "/spec/destination/namespace");
+        let destination = first_non_empty([
+            string_at(self.manifest, "/spec/destination/name"),
+            string_at(self.manifest, "/spec/destination/server"),
+        ]);
+        let listed = items_at(self.manifest, "/spec/sources").iter();
+
+        let mut sources = Vec::new();
+        for source in listed.chain(self.manifest.pointer("/spec/source")) {
+            // A source without either only provides values files.
+            if source.get("chart").is_none() && source.get("path").is_none() {
+                continue;
+            }
+            if budget.is_spent() {
+                break;
+            }
+            budget.spend_objects(1);
+            budget.spend_bytes(size_of::<Source>() + namespace.len() + destination.len());
+
+            sources.push(self.target(source).map(|target| Source {
+                target,
+                namespace: if_literal(namespace).map(str::to_owned),
+                declaration: Some(self.declaration.clone()),
+                destination: cluster_name(destination).to_owned(),
+            }));
+        }
+        sources
     }
-    let pattern = |name| {
-        Some(
-            Glob::new(
-                source
-                    .get("directory")?
-                    .get(name)?
-                    .as_str()
-                    .filter(|it| !it.is_empty())?,
-            )
-            .ok()?
-            .compile_matcher(),
-        )
+
+    /// The chart or directory that one `source` names.
+    fn target(&self, source: &Value) -> Result<Target, Unfollowed> {
+        if let Some(chart) = published_chart(source) {
+            return Ok(self.chart_target(source, chart));
+        }
+
+        let files = self.repository.files;
+        let path = string_at(source, "/path");
+        match self.repository.find(string_at(source, "/repoURL"), path) {
+            Ok(directory) if files.kustomization_in(&directory).is_some() => {
+                Ok(kustomization_target(source, directory))
+            }
+            Ok(directory) if Files::is_chart(&directory) => {
+                let chart = Chart {
+                    name: directory.file_name().unwrap_or_default().display().to_string(),
+                    directory: Some(directory),
+                    ..Chart::default()
+                };
+                Ok(self.chart_target(source, chart))
+            }
+            Ok(directory) => Ok(plain_directory_target(source, directory, files)),
+            // The chart is in another Git repository.
+            Err(Unfollowed::Remote(_)) if source.get("helm").is_some() => {
+                let chart = Chart {
+                    name: last_step(path).to_owned(),
+                    version: string_at(source, "/targetRevision").to_owned(),
+                    ..Chart::default()
+                };
+                Ok(self.chart_target(source, chart))
+            }
+            Err(why) => Err(why),
+        }
+    }
+
+    /// A release of `chart` with the Helm settings of `source`.
+    fn chart_target(&self, source: &Value, chart: Chart) -> Target {
+        let budget = &self.repository.files.budget;
+        let helm = field_or_null(source, "helm");
+        let name = first_non_empty([
+            string_at(helm, "/releaseName"),
+            string_at(self.manifest, "/metadata/name"),
+        ]);
+        let namespace = first_non_empty([
+            string_at(helm, "/namespace"),
+            string_at(self.manifest, "/spec/destination/namespace"),
+        ]);
+        let mut release = Release {
+            name: name.to_owned(),
+            namespace: if_literal(namespace).unwrap_or_default().to_owned(),
+            chart,
+            values: json!({}),
+            inputs: vec![Arc::clone(&self.declaration.file)],
+            declaration: self.declaration.clone(),
+            unrendered: None,
+        };
+
+        self.add_values_files(helm, &mut release);
+        add_inline_values(helm, &mut release.values, budget);
+        add_parameters(helm, &mut release.values, budget);
+        release.spend_copy(budget);
+        Target::Chart(Box::new(release))
+    }
+
+    fn add_values_files(&self, helm: &Value, release: &mut Release) {
+        let files = self.repository.files;
+        for reference in strings_at(helm, "/valueFiles") {
+            let Some(path) = self.values_path(reference, &release.chart) else {
+                continue;
+            };
+            let Ok(file) = path.and_then(|path| files.read(&path)) else {
+                continue;
+            };
+            for document in &file.documents {
+                if !files.budget.is_spent() && document.value().is_object() {
+                    merge_values(&mut release.values, document.value());
+                    files.budget.spend_objects(1);
+                    // A later file takes precedence, so it is searched first for the line of a value.
+                    release.inputs.insert(0, Arc::clone(&document.file));
+                }
+            }
+        }
+    }
+
+    /// The path of the values file `reference`; `None` if it is inside a chart that isn't in the tree.
+    fn values_path(&self, reference: &str, chart: &Chart) -> Option<Result<PathBuf, Unreadable>> {
+        let files = self.repository.files;
+        // `$NAME/` and `/` begin at the top of a repository.
+        if let Some((first_step, rest)) = reference.split_once('/')
+            && (first_step.is_empty() || first_step.starts_with('$'))
+        {
+            return Some(files.resolve(&self.repository.base, rest));
+        }
+        let directory = chart.directory.as_ref()?;
+        Some(files.resolve(directory, reference))
+    }
+}
+
+/// `text`, unless it has a parameter of an ApplicationSet whose value is unknown.
+fn if_literal(text: &str) -> Option<&str> {
+    if text.contains("{{") { None } else { Some(text) }
+}
+
+/// The name of the cluster at `destination`; empty for the one that Argo CD runs in, and for an unknown one.
+fn cluster_name(destination: &str) -> &str {
+    if destination == "in-cluster" || destination.contains("kubernetes.default") || destination.contains("{{") {
+        ""
+    } else {
+        destination.trim_start_matches("https://")
+    }
+}
+
+/// The chart of a `source` that names a Helm repository or an OCI registry.
+fn published_chart(source: &Value) -> Option<Chart> {
+    let url = string_at(source, "/repoURL");
+    let (repository, name) = match string_at(source, "/chart") {
+        "" => url.strip_prefix("oci://")?.rsplit_once('/')?,
+        name => (url, name),
     };
-    let include = pattern("include");
-    let exclude = pattern("exclude");
+    Some(Chart {
+        name: name.to_owned(),
+        version: string_at(source, "/targetRevision").to_owned(),
+        repository: repository.to_owned(),
+        directory: None,
+    })
+}
+
+fn kustomization_target(source: &Value, path: PathBuf) -> Target {
+    let settings = field_or_null(source, "kustomize");
+    let mut added = Map::new();
+    for name in KUSTOMIZE_FIELDS {
+        if let Some(value) = settings.get(name) {
+            added.insert(name.to_owned(), value.clone());
+        }
+    }
+    Target::Directory {
+        path,
+        resources: Vec::new(),
+        added: added.into(),
+    }
+}
+
+/// The manifests in `path` that the `directory` settings of `source` select.
+fn plain_directory_target(source: &Value, path: PathBuf, files: &Files) -> Target {
+    let include = file_pattern(source, "/directory/include");
+    let exclude = file_pattern(source, "/directory/exclude");
     let is_recursive = source.pointer("/directory/recurse") == Some(&Value::Bool(true));
-    let is_wanted = |relative: &Path| {
+    let is_selected = |relative: &Path| {
         (is_recursive || relative.components().count() == 1)
-            && include.as_ref().is_none_or(|it| it.is_match(relative))
-            && !exclude.as_ref().is_some_and(|it| it.is_match(relative))
+            && include.as_ref().is_none_or(|pattern| pattern.is_match(relative))
+            && !exclude.as_ref().is_some_and(|pattern| pattern.is_match(relative))
     };
-    let mut resources = repository.files.manifests_below(&path);
-    resources.retain(|file| file.strip_prefix(&path).is_ok_and(is_wanted) && !Files::is_kustomization(file));
+
+    let mut resources = files.manifests_below(&path);
+    resources.retain(|file| file.strip_prefix(&path).is_ok_and(is_selected) && !Files::is_kustomization(file));
     Target::Directory {
         path,
         resources,
@@ -174,70 +279,37 @@ fn directory(source: &Value, path: PathBuf, repository: &Repository<'_>) -> Targ
     }
 }
 
-fn release(
-    document: &Document,
-    application: &Value,
-    source: &Value,
-    chart: Chart,
-    repository: &Repository<'_>,
-) -> Release {
-    let files = repository.files;
-    let helm = source.get("helm").unwrap_or(&Value::Null);
-    let mut values = json!({});
-    let mut inputs = vec![Arc::clone(&document.file)];
-    for reference in items(helm, "/valueFiles").iter().filter_map(Value::as_str) {
-        // `$NAME/` and `/` begin at the top of a repository.
-        let path = match (reference.split_once('/'), &chart.directory) {
-            (Some((first, rest)), _) if first.is_empty() || first.starts_with('$') => {
-                files.resolve(&repository.base, rest)
-            }
-            (_, Some(directory)) => files.resolve(directory, reference),
-            (_, None) => continue,
-        };
-        for found in path
-            .iter()
-            .flat_map(|path| files.documents(path))
-            .filter(|it| it.value().is_object())
-        {
-            merge_values(&mut values, found.value());
-            files.budget.spend_objects(1);
-            inputs.insert(0, found.file);
-        }
+/// The pattern at `pointer` in `source`, if it has one.
+fn file_pattern(source: &Value, pointer: &str) -> Option<GlobMatcher> {
+    let pattern = string_at(source, pointer);
+    if pattern.is_empty() {
+        return None;
     }
-    let inline = helm
-        .get("valuesObject")
-        .cloned()
-        .or_else(|| parse_within(text(helm, "/values"), &files.budget));
-    inline
-        .filter(Value::is_object)
-        .iter()
-        .for_each(|more| merge_values(&mut values, more));
-    for parameter in items(helm, "/parameters") {
-        let written = text(parameter, "/value");
-        let typed = parse_within(written, &files.budget)
-            .filter(|it| (it.is_boolean() || it.is_i64()) && parameter.get("forceString").is_none());
-        set_value(
-            &mut values,
-            text(parameter, "/name"),
-            typed.unwrap_or_else(|| written.into()),
-            &files.budget,
-        );
-    }
-    let release = Release {
-        name: first_set([text(helm, "/releaseName"), text(application, "/metadata/name")]).to_owned(),
-        namespace: Some(first_set([
-            text(helm, "/namespace"),
-            text(application, "/spec/destination/namespace"),
-        ]))
-        .filter(|it| !it.contains("{{"))
-        .unwrap_or_default()
-        .to_owned(),
-        chart,
-        values,
-        inputs,
-        declaration: document.clone(),
-        unrendered: None,
+    Some(Glob::new(pattern).ok()?.compile_matcher())
+}
+
+/// Merges `valuesObject` into `values`, or else the text `values`.
+fn add_inline_values(helm: &Value, values: &mut Value, budget: &RenderBudget) {
+    let inline = match helm.get("valuesObject") {
+        Some(object) => Some(object.clone()),
+        None => parse_within(string_at(helm, "/values"), budget),
     };
-    release.spend_copy(&files.budget);
-    release
+    if let Some(inline) = inline
+        && inline.is_object()
+    {
+        merge_values(values, &inline);
+    }
+}
+
+/// Sets the `parameters` in `values`. As with `helm --set`, only booleans and integers have a type.
+fn add_parameters(helm: &Value, values: &mut Value, budget: &RenderBudget) {
+    for parameter in items_at(helm, "/parameters") {
+        let written = string_at(parameter, "/value");
+        let may_have_type = parameter.get("forceString").is_none();
+        let value = match parse_within(written, budget) {
+            Some(typed) if may_have_type && (typed.is_boolean() || typed.is_i64()) => typed,
+            _ => Value::from(written),
+        };
+        set_value(values, string_at(parameter, "/name"), value, budget);
+    }
 }

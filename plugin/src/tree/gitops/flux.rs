@@ -5,12 +5,23 @@ use std::sync::Arc;
 use base64::Engine as _;
 use serde_json::{Map, Value, json};
 
-use super::source::{Repository, Source, Target, Unfollowed};
+use super::source::{DeclaredPath, Repository, Source, Target, Unfollowed, last_step};
 use crate::tree::budget::RenderBudget;
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values, set_value};
-use crate::tree::document::{Document, first_set, items, parse_within, text};
+use crate::tree::document::{
+    Document, field_or_null, first_non_empty, items_at, parse_within, string_at, strings_at, unquoted,
+};
 use crate::tree::files::Files;
 use crate::tree::variables::Variables;
+
+/// The fields of a Kustomization's `spec` that Flux adds to the kustomization, each with its name there.
+const KUSTOMIZE_FIELDS: [(&str, &str); 5] = [
+    ("targetNamespace", "namespace"),
+    ("namePrefix", "namePrefix"),
+    ("nameSuffix", "nameSuffix"),
+    ("components", "components"),
+    ("patches", "patches"),
+];
 
 /// Whether `document` is a Flux Kustomization.
 pub(crate) fn is_kustomization(document: &Document) -> bool {
@@ -23,39 +34,23 @@ pub(crate) fn is_release(document: &Document) -> bool {
 }
 
 /// The source and the path of a Kustomization.
-pub(crate) fn path(document: &Document) -> (String, String) {
-    let source = format!(
-        "{} {}",
-        document.text("/spec/sourceRef/kind"),
-        document.text("/spec/sourceRef/name")
-    );
-    (source, document.text("/spec/path").to_owned())
+pub(crate) fn declared_path(document: &Document) -> DeclaredPath {
+    let kind = document.string_at("/spec/sourceRef/kind");
+    let name = document.string_at("/spec/sourceRef/name");
+    DeclaredPath {
+        source: format!("{kind} {name}"),
+        path: document.string_at("/spec/path").to_owned(),
+    }
 }
 
 /// What a Kustomization deploys.
 pub(crate) fn source(document: &Document, repository: &Repository<'_>) -> Result<Source, Unfollowed> {
-    let (name, path) = path(document);
-    let path = repository.find(&name, &path)?;
-    let spec = document.value().get("spec").unwrap_or(&Value::Null);
-    let names = [
-        ("targetNamespace", "namespace"),
-        ("namePrefix", "namePrefix"),
-        ("nameSuffix", "nameSuffix"),
-    ];
-    let names = names
-        .into_iter()
-        .chain(["components", "patches"].map(|name| (name, name)));
-    let mut added: Map<_, _> = names
-        .filter_map(|(own, name)| Some((name.to_owned(), spec.get(own)?.clone())))
-        .collect();
-    added.extend(
-        spec.pointer("/commonMetadata/labels")
-            .map(|pairs| ("labels".to_owned(), json!([{"pairs": pairs}]))),
-    );
+    let declared = declared_path(document);
+    let path = repository.find(&declared.source, &declared.path)?;
     let target = Target::Directory {
         resources: repository.resources_below(&path),
         path,
-        added: added.into(),
+        added: added_fields(field_or_null(document.value(), "spec")),
     };
     Ok(Source {
         declaration: Some(document.clone()),
@@ -63,127 +58,113 @@ pub(crate) fn source(document: &Document, repository: &Repository<'_>) -> Result
     })
 }
 
-/// The entries of a ConfigMap or Secret. A value is `None` if it is encrypted, or has a variable itself.
-fn entries(document: &Document) -> impl Iterator<Item = (&String, Option<String>)> {
-    let is_encrypted = document.is_encrypted();
-    ["data", "stringData"].into_iter().flat_map(move |field| {
-        let all = document
-            .value()
-            .get(field)
-            .and_then(Value::as_object)
-            .into_iter()
-            .flatten();
-        all.map(move |(key, value)| {
-            let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-            let decoded = || String::from_utf8(base64::engine::general_purpose::STANDARD.decode(&value).ok()?).ok();
-            let is_unknown = is_encrypted
-                || document
-                    .unknown_fields
-                    .iter()
-                    .any(|(path, _)| *path == format!("{field}.{key}") && !value.contains('\n'));
-            let value = if document.kind == "Secret" && field == "data" {
-                decoded()
-            } else {
-                Some(value.clone())
-            };
-            (key, value.filter(|_| !is_unknown))
-        })
-    })
+/// The fields that a Kustomization with `spec` adds to the kustomization at its path.
+fn added_fields(spec: &Value) -> Value {
+    let mut added = Map::new();
+    for (flux_name, kustomize_name) in KUSTOMIZE_FIELDS {
+        if let Some(value) = spec.get(flux_name) {
+            added.insert(kustomize_name.to_owned(), value.clone());
+        }
+    }
+    if let Some(pairs) = spec.pointer("/commonMetadata/labels") {
+        added.insert("labels".to_owned(), json!([{"pairs": pairs}]));
+    }
+    Value::Object(added)
+}
+
+/// One key of a ConfigMap or Secret.
+struct DataEntry<'d> {
+    document: &'d Document,
+    /// `data` or `stringData`.
+    field: &'static str,
+    key: &'d str,
+    written: &'d Value,
+}
+
+impl DataEntry<'_> {
+    /// Its text; `None` if it is encrypted, isn't text, or has a variable without a value.
+    fn value(&self) -> Option<String> {
+        let Self {
+            document,
+            field,
+            key,
+            written,
+        } = *self;
+        let text = unquoted(written);
+        // Several lines are a file, such as Helm values, which is still of use with a placeholder in it.
+        let is_placeholder = document.is_unknown_field(&format!("{field}.{key}")) && !text.contains('\n');
+        if is_placeholder || document.is_encrypted() {
+            return None;
+        }
+
+        if document.kind == "Secret" && field == "data" {
+            let bytes = base64::engine::general_purpose::STANDARD.decode(&text).ok()?;
+            return String::from_utf8(bytes).ok();
+        }
+        Some(text)
+    }
+}
+
+/// The entries of a ConfigMap or Secret.
+fn data_entries(document: &Document) -> Vec<DataEntry<'_>> {
+    let mut entries = Vec::new();
+    for field in ["data", "stringData"] {
+        let Some(Value::Object(data)) = document.value().get(field) else {
+            continue;
+        };
+        for (key, written) in data {
+            entries.push(DataEntry {
+                document,
+                field,
+                key,
+                written,
+            });
+        }
+    }
+    entries
 }
 
 /// The variables of a Kustomization. `find` looks up a ConfigMap or Secret by kind, namespace and name.
-pub(crate) fn variables(document: &Document, find: impl Fn(&str, &str, &str) -> Option<Document>) -> Option<Variables> {
-    let post_build = document.value().pointer("/spec/postBuild")?;
+pub(crate) fn variables(document: &Document, find: impl Fn(&str, &str, &str) -> Option<Document>) -> Variables {
+    let Some(post_build) = document.value().pointer("/spec/postBuild") else {
+        return Variables::default();
+    };
     let mut variables = Variables {
         is_post_build: true,
         is_complete: true,
         ..Variables::default()
     };
-    for reference in items(post_build, "/substituteFrom") {
-        match find(text(reference, "/kind"), document.namespace(), text(reference, "/name")) {
-            Some(found) => {
-                variables.is_complete &= entries(&found).next().is_some();
-                variables
-                    .values
-                    .extend(entries(&found).map(|(name, value)| (name.clone(), value)));
-            }
-            None => variables.is_complete = false,
+
+    for reference in items_at(post_build, "/substituteFrom") {
+        let kind = string_at(reference, "/kind");
+        let found = find(kind, document.namespace(), string_at(reference, "/name"));
+        let entries = found.as_ref().map(data_entries).unwrap_or_default();
+        // An object that is missing or empty gets its entries from outside the tree.
+        if entries.is_empty() {
+            variables.is_complete = false;
+        }
+        for entry in entries {
+            variables.values.insert(entry.key.to_owned(), entry.value());
         }
     }
-    for (name, value) in post_build
-        .get("substitute")
-        .and_then(Value::as_object)
-        .into_iter()
-        .flatten()
-    {
-        let is_unknown = document
-            .unknown_fields
-            .iter()
-            .any(|(path, _)| *path == format!("spec.postBuild.substitute.{name}"));
-        let value = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        variables.values.insert(name.clone(), (!is_unknown).then_some(value));
-    }
-    Some(variables)
-}
 
-/// The chart of a HelmRelease. Its source is among the objects of `content`.
-fn chart(document: &Document, content: &Content, repository: Option<&Repository<'_>>) -> Chart {
-    let spec = document.value().pointer("/spec/chart/spec").unwrap_or(&Value::Null);
-    let reference = document
-        .value()
-        .pointer("/spec/chartRef")
-        .or_else(|| spec.get("sourceRef"))
-        .unwrap_or(&Value::Null);
-    let kind = text(reference, "/kind");
-    let name = text(reference, "/name");
-    let source = content.find(
-        kind,
-        first_set([text(reference, "/namespace"), document.namespace()]),
-        name,
-    );
-    let of_source = |pointer| source.map(|it| it.text(pointer)).unwrap_or_default();
-    let (repository_url, chart, version) = match (kind, of_source("/spec/url").rsplit_once('/')) {
-        ("OCIRepository", Some((registry, chart))) => (
-            registry,
-            chart,
-            first_set([of_source("/spec/ref/tag"), of_source("/spec/ref/semver")]),
-        ),
-        ("HelmRepository", _) => (of_source("/spec/url"), text(spec, "/chart"), text(spec, "/version")),
-        _ => ("", first_set([text(spec, "/chart"), name]), ""),
-    };
-    let directory = repository
-        .filter(|_| kind == "GitRepository")
-        .and_then(|it| it.find(&format!("{kind} {name}"), chart).ok());
-    Chart {
-        name: chart
-            .trim_end_matches('/')
-            .rsplit('/')
-            .next()
-            .unwrap_or_default()
-            .to_owned(),
-        version: version.to_owned(),
-        repository: repository_url.to_owned(),
-        directory: directory.filter(|it| Files::is_chart(it)),
+    if let Some(Value::Object(inline)) = post_build.get("substitute") {
+        for (name, written) in inline {
+            let is_unknown = document.is_unknown_field(&format!("spec.postBuild.substitute.{name}"));
+            let value = if is_unknown { None } else { Some(unquoted(written)) };
+            variables.values.insert(name.clone(), value);
+        }
     }
+    variables
 }
 
 /// What a HelmRelease deploys. The objects with its chart's source and its values are in `content`.
 pub(crate) fn release(document: &Document, content: &Content, repository: &Repository<'_>) -> Source {
-    let chart = chart(document, content, Some(repository));
-    let files = repository.files;
-    let paths = items(document.value(), "/spec/chart/spec/valuesFiles")
-        .iter()
-        .filter_map(Value::as_str);
-    let paths = paths
-        .filter(|_| chart.directory.is_some())
-        .filter_map(|it| files.resolve(&repository.base, it).ok());
-    let mut values_files = Vec::new();
-    for path in paths {
-        let documents = files.documents(&path);
-        files.budget.spend_objects(documents.len());
-        values_files.extend(documents);
+    let mut release = without_values(document, chart(document, content, Some(repository)));
+    if release.chart.directory.is_some() {
+        add_values_files(document, repository, &mut release);
     }
-    let release = with_values(document, chart, values_files, content, &files.budget);
+    add_values(document, content, &mut release, &repository.files.budget);
     Source {
         declaration: Some(document.clone()),
         ..Source::plain(Target::Chart(Box::new(release)))
@@ -192,71 +173,133 @@ pub(crate) fn release(document: &Document, content: &Content, repository: &Repos
 
 /// The release of a HelmRelease that is in no tree, so that its chart isn't looked for.
 pub(crate) fn unrendered_release(document: &Document, content: &Content, budget: &RenderBudget) -> Release {
-    let release = with_values(document, chart(document, content, None), Vec::new(), content, budget);
-    Release {
-        unrendered: Some(Unrendered::Remote),
-        ..release
+    let mut release = without_values(document, chart(document, content, None));
+    release.unrendered = Some(Unrendered::Remote);
+    add_values(document, content, &mut release, budget);
+    release
+}
+
+/// The chart of a HelmRelease. Its source is among the objects of `content`.
+fn chart(document: &Document, content: &Content, repository: Option<&Repository<'_>>) -> Chart {
+    let spec = document.value().pointer("/spec/chart/spec").unwrap_or(&Value::Null);
+    let reference = match document.value().pointer("/spec/chartRef") {
+        Some(reference) => reference,
+        None => field_or_null(spec, "sourceRef"),
+    };
+    let kind = string_at(reference, "/kind");
+    let name = string_at(reference, "/name");
+    let namespace = first_non_empty([string_at(reference, "/namespace"), document.namespace()]);
+    let source = content
+        .find(kind, namespace, name)
+        .map_or(&Value::Null, Document::value);
+    let url = string_at(source, "/spec/url");
+
+    if kind == "OCIRepository"
+        && let Some((registry, chart_name)) = url.rsplit_once('/')
+    {
+        let version = first_non_empty([
+            string_at(source, "/spec/ref/tag"),
+            string_at(source, "/spec/ref/semver"),
+        ]);
+        return published_chart(registry, chart_name, version);
+    }
+    if kind == "HelmRepository" {
+        return published_chart(url, string_at(spec, "/chart"), string_at(spec, "/version"));
+    }
+
+    let path = first_non_empty([string_at(spec, "/chart"), name]);
+    let mut chart = Chart {
+        name: last_step(path).to_owned(),
+        ..Chart::default()
+    };
+    // A chart that isn't found in the tree counts as remote.
+    if kind == "GitRepository"
+        && let Some(repository) = repository
+        && let Ok(directory) = repository.find(&format!("{kind} {name}"), path)
+        && Files::is_chart(&directory)
+    {
+        chart.directory = Some(directory);
+    }
+    chart
+}
+
+fn published_chart(repository: &str, name: &str, version: &str) -> Chart {
+    Chart {
+        name: last_step(name).to_owned(),
+        version: version.to_owned(),
+        repository: repository.to_owned(),
+        directory: None,
     }
 }
 
-fn with_values(
-    document: &Document,
-    chart: Chart,
-    values_files: Vec<Document>,
-    content: &Content,
-    budget: &RenderBudget,
-) -> Release {
-    let mut values = json!({});
-    let mut inputs = vec![Arc::clone(&document.file)];
-    for found in values_files
-        .into_iter()
-        .filter(|it| !budget.is_spent() && it.value().is_object())
-    {
-        merge_values(&mut values, found.value());
-        inputs.push(found.file);
+/// The release of `chart` that the HelmRelease `document` declares, with no values yet.
+fn without_values(document: &Document, chart: Chart) -> Release {
+    let target_namespace = document.string_at("/spec/targetNamespace");
+    let default_name = if target_namespace.is_empty() {
+        document.name().to_owned()
+    } else {
+        format!("{target_namespace}-{}", document.name())
+    };
+    Release {
+        name: first_non_empty([document.string_at("/spec/releaseName"), &default_name]).to_owned(),
+        namespace: first_non_empty([target_namespace, document.namespace()]).to_owned(),
+        chart,
+        values: json!({}),
+        inputs: vec![Arc::clone(&document.file)],
+        declaration: document.clone(),
+        unrendered: None,
     }
-    for reference in items(document.value(), "/spec/valuesFrom") {
+}
+
+/// Merges the `valuesFiles` of the HelmRelease `document` into `release`.
+fn add_values_files(document: &Document, repository: &Repository<'_>, release: &mut Release) {
+    let files = repository.files;
+    for reference in strings_at(document.value(), "/spec/chart/spec/valuesFiles") {
+        let path = files.resolve(&repository.base, reference);
+        let Ok(file) = path.and_then(|path| files.read(&path)) else {
+            continue;
+        };
+        files.budget.spend_objects(file.documents.len());
+        for values in &file.documents {
+            if !files.budget.is_spent() && values.value().is_object() {
+                merge_values(&mut release.values, values.value());
+                release.inputs.push(Arc::clone(&values.file));
+            }
+        }
+    }
+}
+
+/// Merges `valuesFrom` and then `values` of the HelmRelease `document` into `release`.
+fn add_values(document: &Document, content: &Content, release: &mut Release, budget: &RenderBudget) {
+    for reference in items_at(document.value(), "/spec/valuesFrom") {
         if budget.is_spent() {
             break;
         }
-        let Some(found) = content.find(text(reference, "/kind"), document.namespace(), text(reference, "/name")) else {
-            continue;
-        };
-        let key = first_set([text(reference, "/valuesKey"), "values.yaml"]);
-        let Some((_, Some(value))) = entries(found).find(|(name, _)| *name == key) else {
-            continue;
-        };
-        match text(reference, "/targetPath") {
-            "" => {
-                if let Some(more) = parse_within(&value, budget).filter(Value::is_object) {
-                    merge_values(&mut values, &more);
-                }
-            }
-            path => set_value(&mut values, path, value.into(), budget),
+        let kind = string_at(reference, "/kind");
+        if let Some(object) = content.find(kind, document.namespace(), string_at(reference, "/name")) {
+            add_values_from(object, reference, release, budget);
         }
-        inputs.push(Arc::clone(&found.file));
     }
-    document
-        .value()
-        .pointer("/spec/values")
-        .into_iter()
-        .filter(|it| it.is_object())
-        .for_each(|it| merge_values(&mut values, it));
-    let target = document.text("/spec/targetNamespace");
-    let default_name = if target.is_empty() {
-        document.name().to_owned()
-    } else {
-        format!("{target}-{}", document.name())
-    };
-    let release = Release {
-        name: first_set([document.text("/spec/releaseName"), &default_name]).to_owned(),
-        namespace: first_set([target, document.namespace()]).to_owned(),
-        chart,
-        values,
-        inputs,
-        declaration: document.clone(),
-        unrendered: None,
-    };
+    if let Some(inline @ Value::Object(_)) = document.value().pointer("/spec/values") {
+        merge_values(&mut release.values, inline);
+    }
     release.spend_copy(budget);
-    release
+}
+
+/// Merges the entry of the ConfigMap or Secret `object` that `reference` names into `release`, if it can be read.
+fn add_values_from(object: &Document, reference: &Value, release: &mut Release, budget: &RenderBudget) {
+    let key = first_non_empty([string_at(reference, "/valuesKey"), "values.yaml"]);
+    let entries = data_entries(object);
+    let entry = entries.iter().find(|entry| entry.key == key);
+    let Some(text) = entry.and_then(DataEntry::value) else {
+        return;
+    };
+
+    let target_path = string_at(reference, "/targetPath");
+    if !target_path.is_empty() {
+        set_value(&mut release.values, target_path, text.into(), budget);
+    } else if let Some(values @ Value::Object(_)) = parse_within(&text, budget) {
+        merge_values(&mut release.values, &values);
+    }
+    release.inputs.push(Arc::clone(&object.file));
 }

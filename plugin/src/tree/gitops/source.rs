@@ -39,6 +39,17 @@ pub(crate) enum Target {
     Chart(Box<Release>),
 }
 
+impl Target {
+    /// The kustomization in the directory `path`, as it is written.
+    pub(crate) const fn kustomization(path: PathBuf) -> Self {
+        Self::Directory {
+            path,
+            resources: Vec::new(),
+            added: Value::Null,
+        }
+    }
+}
+
 impl Source {
     /// `target`, which no tool's object deploys.
     pub(crate) const fn plain(target: Target) -> Self {
@@ -62,17 +73,31 @@ pub(crate) enum Unfollowed {
     Unknown(String),
 }
 
+/// A path that a Flux or Argo CD object names.
+pub(crate) struct DeclaredPath {
+    /// The name or URL of the repository that it is in.
+    pub(crate) source: String,
+    pub(crate) path: String,
+}
+
 /// The Git repository that the tree is.
 pub(crate) struct Repository<'t> {
     pub(crate) files: &'t Files,
     /// The directory that paths begin at.
     pub(crate) base: PathBuf,
     /// The names or URLs of the sources that are this repository.
-    own: BTreeSet<String>,
+    own_sources: BTreeSet<String>,
     manifests: OnceCell<Vec<PathBuf>>,
 }
 
-fn is_whole(path: &str) -> bool {
+/// `app` for `charts/app/`.
+pub(super) fn last_step(path: &str) -> &str {
+    let path = path.trim_end_matches('/');
+    path.rsplit_once('/').map_or(path, |(_, step)| step)
+}
+
+/// Whether `path` names the top of a repository, which exists in every repository.
+fn is_top(path: &str) -> bool {
     path.trim_matches(['.', '/']).is_empty()
 }
 
@@ -87,61 +112,79 @@ fn identity(source: &str) -> String {
     parts.join("/").to_lowercase()
 }
 
+/// Those of `paths` that exist below `base`.
+fn existing_paths<'p>(files: &Files, base: &Path, paths: &'p [DeclaredPath]) -> Vec<&'p DeclaredPath> {
+    let exists = |path: &str| !is_top(path) && files.resolve(base, path.trim_start_matches('/')).is_ok();
+    paths.iter().filter(|declared| exists(&declared.path)).collect()
+}
+
 impl<'t> Repository<'t> {
-    /// Finds the repository's top from the `paths` that the tree's objects name, each with its source. It is the
-    /// directory at or above the named one in which most of them exist.
-    pub(crate) fn new(files: &'t Files, paths: &[(String, String)]) -> Self {
-        let found = |base: &'t Path| {
-            paths
-                .iter()
-                .filter(move |(_, path)| !is_whole(path) && files.resolve(base, path.trim_start_matches('/')).is_ok())
-        };
-        let candidates = files.directory.ancestors().take_while(|it| it.starts_with(&files.root));
-        let best = candidates
-            .map(|base| (found(base).count(), base))
-            .filter(|(count, _)| *count > 0)
-            .max_by_key(|it| it.0);
-        let base = best.map_or(files.directory.as_path(), |(_, base)| base);
+    /// Finds the repository's top from the `paths` that the tree's objects name. It is the directory at or above the
+    /// named one in which most of them exist.
+    pub(crate) fn new(files: &'t Files, paths: &[DeclaredPath]) -> Self {
+        let mut base = files.directory.as_path();
+        let mut found_at_base = Vec::new();
+        let ancestors = files.directory.ancestors();
+        for candidate in ancestors.take_while(|ancestor| ancestor.starts_with(&files.root)) {
+            let found = existing_paths(files, candidate, paths);
+            // In a tie, the higher directory wins.
+            if !found.is_empty() && found.len() >= found_at_base.len() {
+                base = candidate;
+                found_at_base = found;
+            }
+        }
+
         Self {
             files,
             base: base.to_path_buf(),
-            own: found(base).map(|(source, _)| identity(source)).collect(),
+            own_sources: found_at_base
+                .iter()
+                .map(|declared| identity(&declared.source))
+                .collect(),
             manifests: OnceCell::new(),
         }
     }
 
     /// The paths of all its YAML and JSON files, from its top.
-    pub(crate) fn manifests(&self) -> impl Iterator<Item = &Path> + Clone {
-        let all = self.manifests.get_or_init(|| self.files.manifests_below(&self.base));
-        all.iter().filter_map(|file| file.strip_prefix(&self.base).ok())
+    pub(crate) fn manifests(&self) -> impl Iterator<Item = &Path> {
+        let manifests = self.manifests.get_or_init(|| self.files.manifests_below(&self.base));
+        manifests.iter().filter_map(|file| file.strip_prefix(&self.base).ok())
     }
 
     /// The place of `path` of `source` in the tree.
     pub(crate) fn find(&self, source: &str, path: &str) -> Result<PathBuf, Unfollowed> {
-        let is_own = self.own.is_empty() || self.own.contains(&identity(source));
+        let is_this_repository = self.own_sources.contains(&identity(source));
+        let may_be_this_repository = is_this_repository || self.own_sources.is_empty();
         match self.files.resolve(&self.base, path.trim_start_matches('/')) {
-            Ok(found) if is_own || !is_whole(path) => Ok(found),
+            Ok(found) if may_be_this_repository || !is_top(path) => Ok(found),
             _ if path.contains("${") || path.contains("{{") => {
                 Err(Unfollowed::Unknown(format!("the path {path} has a variable")))
             }
-            Err(Unreadable::Missing) if is_own && !self.own.is_empty() => Err(Unfollowed::Missing(path.to_owned())),
-            Err(why) if is_own => Err(Unfollowed::Unknown(format!("{path} isn't read, because {why}"))),
-            _ => Err(Unfollowed::Remote(
-                format!("{path} of {source}").trim_start_matches(" of ").to_owned(),
-            )),
+            Err(Unreadable::Missing) if is_this_repository => Err(Unfollowed::Missing(path.to_owned())),
+            Err(why) if may_be_this_repository => Err(Unfollowed::Unknown(format!("{path} isn't read, because {why}"))),
+            _ if path.is_empty() => Err(Unfollowed::Remote(source.to_owned())),
+            _ => Err(Unfollowed::Remote(format!("{path} of {source}"))),
         }
     }
 
-    /// The manifests below `directory`, and the kustomizations in the place of their files, as Flux lists them.
+    /// The manifests below `directory`, as Flux lists them: a kustomization stands for its files, and charts are left out.
     pub(crate) fn resources_below(&self, directory: &Path) -> Vec<PathBuf> {
         if self.files.kustomization_in(directory).is_some() {
             return Vec::new();
         }
-        let each = self.files.manifests_below(directory).into_iter().filter_map(|path| {
-            let between = || path.ancestors().skip(1).take_while(|it| it.starts_with(directory));
-            let kustomization = between().filter(|it| self.files.kustomization_in(it).is_some()).last();
-            (!between().any(Files::is_chart)).then(|| kustomization.unwrap_or(&path).to_path_buf())
-        });
-        each.collect::<BTreeSet<_>>().into_iter().collect()
+
+        let mut resources = BTreeSet::new();
+        for path in self.files.manifests_below(directory) {
+            let ancestors = path.ancestors().skip(1);
+            let parents: Vec<&Path> = ancestors.take_while(|parent| parent.starts_with(directory)).collect();
+            if parents.iter().any(|parent| Files::is_chart(parent)) {
+                continue;
+            }
+            let outermost_kustomization = parents
+                .into_iter()
+                .rfind(|parent| self.files.kustomization_in(parent).is_some());
+            resources.insert(outermost_kustomization.unwrap_or(&path).to_path_buf());
+        }
+        resources.into_iter().collect()
     }
 }
