@@ -52,6 +52,25 @@ fn removed_route_changes_its_requests_to_404() {
 }
 
 #[test]
+fn revision_whose_file_git_lacks_is_undetermined() {
+    let repository = committed(ROUTE);
+    let found = std::process::Command::new("git")
+        .current_dir(repository.path(""))
+        .args(["rev-parse", "HEAD:shop/route.yaml"])
+        .output();
+    let id = String::from_utf8(found.unwrap().stdout).unwrap();
+    let (folder, name) = id.trim().split_at(2);
+    std::fs::remove_file(repository.path(&format!(".git/objects/{folder}/{name}"))).unwrap();
+
+    repository.write("shop/kustomization.yaml", "resources: [service.yaml]\n");
+    std::fs::remove_file(repository.path("shop/route.yaml")).unwrap();
+    repository
+        .run("diff TREE --against HEAD")
+        .is(Exit::Undetermined, &["Git lacks its version of shop/route.yaml"])
+        .lacks("nothing would change");
+}
+
+#[test]
 fn error_that_the_other_directory_has_too_is_not_new() {
     let old = shop(&wrong_port());
     let new = shop(&wrong_port());
