@@ -7,12 +7,13 @@ use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 use tempfile::TempDir;
 
 use super::budget::{RenderBudget, TIME_WITH_DOWNLOADS};
-use super::files;
+use super::files::{self, Files};
 use super::render::tool::{self, ToolError};
 use crate::exit::{Exit, Failure};
+use crate::input::{self, ReadError};
 
-/// Larger files are left out: no manifest or chart is that large.
-const MAX_FILE_BYTES: u64 = 16 << 20;
+/// A larger file is written as empty, unless it is a manifest or a chart archive. No ConfigMap can hold it.
+const MAX_OTHER_FILE_BYTES: u64 = 16 << 20;
 
 /// The size of all files of a revision. A few objects of Git can stand for any number of files.
 const MAX_REVISION_BYTES: u64 = 4 << 30;
@@ -31,6 +32,8 @@ pub(crate) struct Checkout {
 enum CheckoutError {
     /// Git lacks the contents of the file with this name.
     MissingObject(String),
+    /// The manifest or chart archive with this name is too large to read.
+    TooLarge(String),
     Failed(io::Error),
 }
 
@@ -47,6 +50,10 @@ impl CheckoutError {
                 let message = format!("{revision} can't be compared: Git lacks its version of {name}");
                 Failure::new(Exit::Undetermined, message)
                     .hint("a partial clone lacks the files of other revisions: clone without --filter")
+            }
+            Self::TooLarge(name) => {
+                let message = format!("{revision} can't be compared: {name}: {}", ReadError::TooLarge);
+                Failure::new(Exit::Undetermined, message)
             }
             Self::Failed(error) => Failure::new(Exit::BadInput, format!("{revision} can't be read: {error}")),
         }
@@ -166,6 +173,12 @@ impl<'l> TreeEntry<'l> {
             is_link: mode == LINK_MODE,
         })
     }
+
+    /// Whether it is named like a manifest, a kustomization or a chart archive.
+    fn may_have_objects(&self) -> bool {
+        let path = Path::new(self.name);
+        input::has_manifest_extension(path) || Files::is_kustomization(path) || self.name.ends_with(".tgz")
+    }
 }
 
 /// Writes the files and links of `listing` to the directory `target`.
@@ -220,8 +233,12 @@ fn read_contents(entry: &TreeEntry<'_>, blobs: &mut BlobReader) -> Result<Vec<u8
     let Some(size) = blobs.request(entry.object)? else {
         return Err(CheckoutError::MissingObject(entry.name.to_owned()));
     };
+    if entry.may_have_objects() && input::check_size(size).is_err() {
+        return Err(CheckoutError::TooLarge(entry.name.to_owned()));
+    }
+
     let mut bytes = Vec::new();
-    if size <= MAX_FILE_BYTES {
+    if entry.may_have_objects() || size <= MAX_OTHER_FILE_BYTES {
         blobs.copy_contents(size, &mut bytes)?;
     } else {
         blobs.copy_contents(size, &mut io::sink())?;
@@ -281,5 +298,33 @@ impl BlobReader {
         drop(responses);
         process.wait()?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn large_manifest_of_a_revision_is_written_whole_and_another_large_file_as_empty() {
+        let repository = tempfile::tempdir().unwrap();
+        let size = MAX_OTHER_FILE_BYTES + 1;
+        for name in ["all.yaml", "video.mp4"] {
+            let file = std::fs::File::create(repository.path().join(name)).unwrap();
+            file.set_len(size).unwrap();
+        }
+        for command in [
+            "init -q",
+            "add .",
+            "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm first",
+        ] {
+            let status = git(repository.path()).args(command.split(' ')).status();
+            assert!(status.unwrap().success(), "git {command}");
+        }
+
+        let checkout = Checkout::create(repository.path(), "HEAD").unwrap().unwrap();
+        let size_of_file = |name: &str| checkout.root().join(name).metadata().unwrap().len();
+        assert_eq!(size_of_file("all.yaml"), size);
+        assert_eq!(size_of_file("video.mp4"), 0);
     }
 }
