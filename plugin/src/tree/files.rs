@@ -219,6 +219,14 @@ impl Files {
         found
     }
 
+    /// Whether the `.helmignore` of the chart in `chart` matches `path`, or a directory above it.
+    pub(super) fn is_ignored_by_helm(&self, chart: &Path, path: &Path) -> bool {
+        let Some(patterns) = self.ignores.patterns(chart, ".helmignore", &self.budget) else {
+            return false;
+        };
+        path.starts_with(chart) && patterns.matched_path_or_any_parents(path, path.is_dir()).is_ignore()
+    }
+
     fn is_excluded(&self, path: &Path) -> bool {
         path.starts_with(&self.directory)
             && self

@@ -99,7 +99,7 @@ impl Ignores {
     }
 
     /// The patterns in the file `name` of `directory`. A file that can't be read has none, so more is checked, not less.
-    fn patterns(&self, directory: &Path, name: &str, budget: &RenderBudget) -> Option<Arc<Gitignore>> {
+    pub(super) fn patterns(&self, directory: &Path, name: &str, budget: &RenderBudget) -> Option<Arc<Gitignore>> {
         let path = directory.join(name);
         if let Some(known) = self.read.borrow().get(&path) {
             return Some(Arc::clone(known));

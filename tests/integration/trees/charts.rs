@@ -43,6 +43,28 @@ fn local_chart_is_rendered_with_the_values_of_its_application() {
         .is(Exit::Problem, &["EGX-2201: HTTPRoute shop/shop", "8181"]);
 }
 
+/// A Gateway, and the chart `app` that an Application with these `helm` settings deploys.
+fn with_local_chart(helm: &str) -> Repository {
+    let shop = application("shop", &format!("path: charts/app, helm: {helm}"), "namespace: shop");
+    let repository = Repository::with_gateway(&[("argo/apps.yaml", &joined(&[&infra(), &shop]))]);
+    write_chart(&repository, "charts/app");
+    repository
+}
+
+#[test]
+fn template_that_helmignore_matches_is_not_rendered() {
+    let repository = with_local_chart("{}");
+    let old = super::wrong_port()
+        .replace("name: shop,", "name: old,")
+        .replace("shop.example", "old.example");
+    repository.write("charts/app/templates/old/route.yaml", &old);
+    repository.analyze().is(Exit::Problem, &["HTTPRoute shop/old"]);
+    for pattern in ["templates/old/", "route.yaml", "/templates/old/*.yaml"] {
+        repository.write("charts/app/.helmignore", pattern);
+        repository.analyze().is_clean(&[]);
+    }
+}
+
 #[test]
 fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";

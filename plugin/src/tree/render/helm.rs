@@ -342,17 +342,26 @@ impl<'t> Charts<'t> {
             path: target,
             missing_dependencies: Vec::new(),
         };
-        let mut vendored = Vec::new();
-        if self.files.resolve(directory, "charts") != Err(Unreadable::Outside) {
-            vendored = paths_in(&directory.join("charts"));
-        }
-        // Git usually ignores the archives of dependencies, so the listing lacks them.
+        let vendored = self.vendored_dependencies(directory);
         let mut paths = self.files.below(directory);
+        paths.retain(|path| !self.files.is_ignored_by_helm(directory, path));
+        // Git usually ignores the archives of dependencies, so the listing lacks them.
         paths.extend_from_slice(&vendored);
 
         self.copy_files(directory, &paths, &staged)?;
         self.copy_dependencies(directory, &vendored, &chain, &mut staged)?;
         Ok(staged)
+    }
+
+    /// The archives and directories in `charts/` of the chart in `directory`.
+    fn vendored_dependencies(&self, directory: &Path) -> Vec<PathBuf> {
+        if self.files.resolve(directory, "charts") == Err(Unreadable::Outside) {
+            return Vec::new();
+        }
+        let mut paths = paths_in(&directory.join("charts"));
+        // An archive counts even if `.helmignore` matches it, since it stands for what the deployment tool fetches.
+        paths.retain(|path| !path.is_dir() || !self.files.is_ignored_by_helm(directory, path));
+        paths
     }
 
     /// Copies the files at `paths`, which are below the chart's `directory`.
