@@ -63,6 +63,30 @@ fn application_set_deploys_each_directory_of_its_git_generator() {
     );
 }
 
+/// An ApplicationSet with one `generator`, which deploys `path` to `namespace`.
+fn application_set(generator: &str, path: &str, namespace: &str) -> String {
+    format!(
+        "apiVersion: argoproj.io/v1alpha1\nkind: ApplicationSet\nmetadata: {{name: apps, namespace: argocd}}\nspec:\n  \
+         generators: [{generator}]\n  template:\n    spec:\n      source: {{repoURL: '{URL}', path: '{path}'}}\n      \
+         destination: {{namespace: '{namespace}'}}\n"
+    )
+}
+
+#[test]
+fn application_set_applies_lower_and_normalize_to_a_parameter() {
+    for (team, function, namespace) in [("Shop", "lower", "shop"), ("_My Shop.", "normalize", "my-shop")] {
+        let generator = format!("{{list: {{elements: [{{team: '{team}'}}]}}}}");
+        let set = application_set(&generator, "shop", &format!("{{{{ .team | {function} }}}}"));
+        let repository = Repository::with_gateway(&[
+            ("argo/apps.yaml", &joined(&[&infra(), &set])),
+            ("shop/app.yaml", &without_namespace(&joined(&[&wrong_port(), SERVICE]))),
+        ]);
+        repository
+            .analyze()
+            .is(Exit::Problem, &[&format!("EGX-2201: HTTPRoute {namespace}/shop")]);
+    }
+}
+
 #[test]
 fn destinations_are_separate_clusters() {
     let to = |cluster: &str| {

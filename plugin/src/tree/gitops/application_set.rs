@@ -209,10 +209,14 @@ fn path_parameters(git: &Value, directory: &Path, mut fields: Value, budget: &Re
     parameters
 }
 
-/// `name` with only the characters of a DNS name.
+/// `name` as a DNS name, as the function `normalize` of Argo CD makes it.
 fn normalized_name(name: &str) -> String {
+    const MAX_LENGTH: usize = 253;
     let is_invalid = |character: char| !character.is_ascii_alphanumeric() && character != '.';
-    name.to_lowercase().replace(is_invalid, "-")
+    let mut normalized = name.to_lowercase().replace(is_invalid, "-");
+    // Only ASCII is left, so this splits no character.
+    normalized.truncate(MAX_LENGTH);
+    normalized.trim_matches(['-', '.']).to_owned()
 }
 
 /// `template` with the actions replaced that name a parameter. Others stay as they are.
@@ -255,7 +259,7 @@ fn filled_text(text: &str, parameters: &Parameters, budget: &RenderBudget) -> Va
     Value::String(result + rest)
 }
 
-/// The value of a parameter, of `index LIST N`, or of a parameter with `default` or `or`.
+/// The value of a parameter, of `index LIST N`, or of a parameter with `lower`, `normalize`, `default` or `or`.
 fn evaluated(action: &str, parameters: &Parameters) -> Option<String> {
     let value = |word: &str| match word.strip_prefix('"') {
         Some(literal) => Some(literal.trim_end_matches('"').to_owned()),
@@ -263,7 +267,9 @@ fn evaluated(action: &str, parameters: &Parameters) -> Option<String> {
     };
     let words: Vec<&str> = action.split_whitespace().filter(|word| *word != "-").collect();
     match words.as_slice() {
-        [name] | [name, "|", "lower" | "normalize"] => value(name),
+        [name] => value(name),
+        [name, "|", "lower"] => Some(value(name)?.to_lowercase()),
+        [name, "|", "normalize"] => Some(normalized_name(&value(name)?)),
         ["index", list, index] => value(&format!("{list}[{index}]")),
         [name, "|", "default", default] | ["default", default, name] | ["or", name, default] => {
             value(name).or_else(|| value(default))
