@@ -47,6 +47,13 @@ impl Part {
             content,
         }
     }
+    /// The names that its cluster could have: the steps of its path, and its destination.
+    pub(super) fn possible_cluster_names(&self) -> Vec<String> {
+        let mut names = self.steps();
+        names.push(cluster_name("", &self.destination, true));
+        names
+    }
+
     /// The steps of its path that can name a cluster. A file's name is one only if Flux or Argo CD deploys from it, since
     /// two plain files of one cluster may repeat an object.
     fn steps(&self) -> Vec<String> {

@@ -24,12 +24,15 @@ pub(crate) mod revision;
 pub(crate) mod translation;
 mod variables;
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use self::budget::RenderBudget;
 use self::cluster::TreeCluster;
+use self::clusters::Part;
 use self::loader::Loader;
 pub(crate) use self::loader::TreeRequest;
+use crate::args::source::FileFlags;
 use crate::exit::Failure;
 use crate::input::{Reader, SourceFile};
 
@@ -41,6 +44,19 @@ pub(crate) struct Tree {
     pub(crate) skipped: Vec<String>,
     /// The input from stdin.
     pub(crate) piped: Option<Arc<SourceFile>>,
+    /// The directories and destinations that `--cluster` may name if there is only one cluster.
+    possible_names: BTreeSet<String>,
+}
+
+/// The names that a cluster of `parts` could have, and the directories above those that the user named in `files`.
+fn possible_names(files: &FileFlags, parts: &[Part]) -> BTreeSet<String> {
+    let mut names: BTreeSet<String> = parts.iter().flat_map(Part::possible_cluster_names).collect();
+    for path in files.filename.iter().chain(&files.kustomize) {
+        // If the current directory is unknown, only the steps that the user wrote count.
+        let absolute = std::path::absolute(path).unwrap_or_else(|_| path.clone());
+        names.extend(absolute.iter().map(|step| step.to_string_lossy().into_owned()));
+    }
+    names
 }
 
 impl Tree {
@@ -87,16 +103,27 @@ impl Tree {
             clusters,
             skipped: loader.skipped,
             piped: loader.piped,
+            possible_names: possible_names(files, &loader.parts),
         })
     }
 
     /// Keeps only the cluster `name`, if one is given.
     pub(crate) fn select(self, name: Option<&str>) -> Result<Self, Failure> {
         let Some(name) = name else { return Ok(self) };
-        let names: Vec<&str> = self.clusters.iter().map(|cluster| cluster.name.as_str()).collect();
         let no_such_cluster = Failure::usage(format!("the files have no cluster {name}"));
-        let no_such_cluster = no_such_cluster.hint(format!("they have {}", names.join(", ")));
-        self.select_for_comparison(Some(name)).ok_or(no_such_cluster)
+
+        if let [only] = self.clusters.as_slice() {
+            let is_possible = |name: &str| self.possible_names.contains(name);
+            if only.name == name || is_possible(name) || name.split('/').all(is_possible) {
+                return Ok(self);
+            }
+            return Err(no_such_cluster.hint("they have only one cluster, which needs no --cluster"));
+        }
+
+        let names: Vec<&str> = self.clusters.iter().map(|cluster| cluster.name.as_str()).collect();
+        let hint = format!("they have {}", names.join(", "));
+        self.select_for_comparison(Some(name))
+            .ok_or_else(|| no_such_cluster.hint(hint))
     }
 
     /// Keeps what the cluster `name` of another revision is compared with; `None` if this revision lacks that cluster.

@@ -36,6 +36,28 @@ fn flag_or_path_selects_one_cluster() {
 }
 
 #[test]
+fn only_cluster_is_selected_by_its_directory_and_not_by_another_name() {
+    let repository = Repository::with(&[("clusters/staging/all.yaml", &joined(&[ROUTE, SERVICE, CLASS, GATEWAY]))]);
+    for path in ["TREE", "TREE/clusters/staging"] {
+        repository
+            .run(&format!("analyze {path} --cluster staging"))
+            .is_clean(&[]);
+        repository
+            .run(&format!("analyze {path} --cluster stagign"))
+            .is(Exit::Usage, &["the files have no cluster stagign"]);
+    }
+}
+
+#[test]
+fn cluster_is_compared_with_the_only_cluster_of_the_other_revision() {
+    let earlier = Repository::with(&[("all.yaml", &joined(&[ROUTE, SERVICE, CLASS, GATEWAY]))]);
+    let command = format!("diff TREE --cluster staging --against {}", earlier.0.path().display());
+    two_clusters()
+        .run(&command)
+        .is(Exit::Success, &["nothing would change"]);
+}
+
+#[test]
 fn text_output_covers_each_cluster_and_json_needs_one() {
     let repository = two_clusters();
     repository
