@@ -298,6 +298,10 @@ impl Progress {
                 note_unfollowed(declaration, why, self.deployed.entry(source.destination).or_default());
             }
         }
+        for (destination, release) in std::mem::take(&mut self.releases) {
+            let why = format!("it is rendered after objects that are nested {MAX_DEPTH} or more levels deep");
+            note_unknown_paths(&release, why, self.deployed.entry(destination).or_default());
+        }
     }
 }
 

@@ -133,6 +133,22 @@ fn missing_path_is_a_finding_unless_it_has_an_unknown_variable() {
 }
 
 #[test]
+fn chain_that_is_too_deep_is_listed_as_not_checked_with_the_releases_that_wait_for_it() {
+    let repository = Repository::with_gateway(&[("k1/release.yaml", &super::charts::release("cart", "shop", "{}"))]);
+    for level in 0..20 {
+        let next = kustomization(&format!("k{level}"), &format!("./k{}", level + 1), "");
+        repository.write(&format!("k{level}/next.yaml"), &next);
+    }
+    repository.analyze().is(
+        Exit::Success,
+        &[
+            "it is nested more than 16 levels deep",
+            "not checked: HelmRelease shop/cart",
+        ],
+    );
+}
+
+#[test]
 fn route_that_nothing_deploys_is_listed_as_not_checked() {
     let repository = shop("", ROUTE);
     repository.write("archive/old.yaml", &wrong_port());
