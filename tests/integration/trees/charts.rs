@@ -66,6 +66,17 @@ fn template_that_helmignore_matches_is_not_rendered() {
 }
 
 #[test]
+fn template_that_links_outside_the_tree_is_listed_as_not_checked() {
+    let outside = Repository::with(&[("route.yaml", &super::wrong_port())]);
+    let repository = with_local_chart("{}");
+    let link = repository.path("charts/app/templates/route.yaml");
+    std::os::unix::fs::symlink(outside.path("route.yaml"), link).unwrap();
+    repository
+        .analyze()
+        .is_clean(&["not checked: charts/app/templates/route.yaml: it is outside the tree"]);
+}
+
+#[test]
 fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);

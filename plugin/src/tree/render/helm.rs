@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use super::sandbox::NetworkAccess;
 use super::tool::{self, ToolError};
 use crate::input::SourceFile;
-use crate::tree::budget::{FILE_BYTES, RenderBudget, RenderLimit};
+use crate::tree::budget::{FILE_BYTES, RenderBudget, RenderLimit, VALUE_BYTES};
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values};
 use crate::tree::document::{Document, first_non_empty, items_at, parse_within, string_at};
 use crate::tree::files::{Files, Unreadable, normalized};
@@ -46,14 +46,16 @@ struct StagedChart {
     path: PathBuf,
     /// The entries of `dependencies` that can't be found. They are removed from the copy.
     missing_dependencies: Vec<Value>,
+    /// The names of the files that the copy lacks, each with the reason.
+    unread_files: Vec<(String, Unreadable)>,
 }
 
 /// A release that is ready for Helm.
 pub(crate) struct HelmJob {
     release: Release,
     paths: Result<HelmPaths, Unrendered>,
-    /// The releases of the dependencies that couldn't be found.
-    missing: Vec<Release>,
+    /// What the chart's copy lacks: files, and the releases of dependencies that couldn't be found.
+    left_out: Content,
 }
 
 /// What Helm reads for one release.
@@ -144,17 +146,17 @@ impl<'t> Charts<'t> {
 
     /// Finds the chart of `release`, and writes its values.
     pub(crate) fn prepare(&self, mut release: Release) -> HelmJob {
-        let mut missing = Vec::new();
-        let paths = self.prepare_paths(&mut release, &mut missing);
+        let mut left_out = Content::default();
+        let paths = self.prepare_paths(&mut release, &mut left_out);
         HelmJob {
             release,
             paths,
-            missing,
+            left_out,
         }
     }
 
-    /// Writes what Helm reads for `release`. The releases of dependencies that can't be found are added to `missing`.
-    fn prepare_paths(&self, release: &mut Release, missing: &mut Vec<Release>) -> Result<HelmPaths, Unrendered> {
+    /// Writes what Helm reads for `release`. What the chart's copy lacks is noted in `left_out`.
+    fn prepare_paths(&self, release: &mut Release, left_out: &mut Content) -> Result<HelmPaths, Unrendered> {
         let chart = match self.find(&release.chart)? {
             LocalChart::Ready(path) => path,
             LocalChart::InTree(directory) => {
@@ -164,7 +166,11 @@ impl<'t> Charts<'t> {
                     release.inputs.push(Arc::clone(&defaults.source));
                 }
                 release.chart.directory = Some(directory.clone());
-                *missing = self.releases_of_missing(release, &directory, &staged);
+                left_out.releases = self.releases_of_missing(release, &directory, &staged);
+                for (name, why) in staged.unread_files {
+                    self.files.budget.spend_bytes(VALUE_BYTES + name.len());
+                    left_out.leave_unchecked(name, why);
+                }
                 staged.path
             }
         };
@@ -341,6 +347,7 @@ impl<'t> Charts<'t> {
         let mut staged = StagedChart {
             path: target,
             missing_dependencies: Vec::new(),
+            unread_files: Vec::new(),
         };
         let vendored = self.vendored_dependencies(directory);
         let mut paths = self.files.below(directory);
@@ -348,7 +355,7 @@ impl<'t> Charts<'t> {
         // Git usually ignores the archives of dependencies, so the listing lacks them.
         paths.extend_from_slice(&vendored);
 
-        self.copy_files(directory, &paths, &staged)?;
+        self.copy_files(directory, &paths, &mut staged)?;
         self.copy_dependencies(directory, &vendored, &chain, &mut staged)?;
         Ok(staged)
     }
@@ -365,11 +372,20 @@ impl<'t> Charts<'t> {
     }
 
     /// Copies the files at `paths`, which are below the chart's `directory`.
-    fn copy_files(&self, directory: &Path, paths: &[PathBuf], staged: &StagedChart) -> std::io::Result<()> {
+    fn copy_files(&self, directory: &Path, paths: &[PathBuf], staged: &mut StagedChart) -> std::io::Result<()> {
         let budget = &self.files.budget;
         budget.spend_bytes(FILE_BYTES);
         for path in paths {
-            let Ok(bytes) = self.files.bytes(path) else { continue };
+            let bytes = match self.files.bytes(path) {
+                Ok(bytes) => bytes,
+                Err(Unreadable::Excluded) => continue,
+                // The files of a vendored directory are among `paths` themselves.
+                Err(_) if path.is_dir() && !path.is_symlink() => continue,
+                Err(why) => {
+                    staged.unread_files.push((self.files.name(path), why));
+                    continue;
+                }
+            };
             budget.spend_bytes(FILE_BYTES);
 
             let relative = path.strip_prefix(directory).map_err(std::io::Error::other)?;
@@ -409,7 +425,7 @@ impl<'t> Charts<'t> {
             }
             let target = charts_directory.join(self.new_name());
             match self.find_dependency(chart, directory, chain.len()) {
-                Ok(found) => self.copy_dependency(found, target, chain)?,
+                Ok(found) => self.copy_dependency(found, target, chain, staged)?,
                 Err(_) => staged.missing_dependencies.push(dependency.clone()),
             }
         }
@@ -436,11 +452,18 @@ impl<'t> Charts<'t> {
         self.find(&chart)
     }
 
-    fn copy_dependency(&self, chart: LocalChart, target: PathBuf, chain: &[PathBuf]) -> std::io::Result<()> {
+    fn copy_dependency(
+        &self,
+        chart: LocalChart,
+        target: PathBuf,
+        chain: &[PathBuf],
+        parent: &mut StagedChart,
+    ) -> std::io::Result<()> {
         let budget = &self.files.budget;
         match chart {
             LocalChart::InTree(directory) => {
-                self.copy_chart(&directory, target, chain)?;
+                let staged = self.copy_chart(&directory, target, chain)?;
+                parent.unread_files.extend(staged.unread_files);
             }
             LocalChart::Ready(archive) if archive.is_file() => {
                 spend_file(&archive, budget)?;
@@ -456,12 +479,8 @@ impl<'t> Charts<'t> {
         let HelmJob {
             mut release,
             paths: _,
-            missing,
+            left_out: mut content,
         } = job;
-        let mut content = Content {
-            releases: missing,
-            ..Content::default()
-        };
         content.used.extend(release.chart.directory.clone());
         content
             .used
