@@ -283,6 +283,20 @@ fn chart_directory_in_the_tree_may_not_link_outside() {
         .lacks("shop/outsider");
 }
 
+#[test]
+fn dependency_whose_copy_links_outside_is_listed_as_not_checked() {
+    let outside = Repository::with(&[("route.yaml", &outsider())]);
+    let wrapper = "apiVersion: v2\nname: wrapper\nversion: 1.0.0\ndependencies: [{name: app, version: 1.0.0}]\n";
+    let repository = Repository::with_gateway(&[("wrapper/Chart.yaml", wrapper)]);
+    write_chart(&repository, ".copies/app");
+    let link = repository.path(".copies/app/templates/route.yaml");
+    symlink(outside.path("route.yaml"), link).unwrap();
+    repository
+        .run("analyze TREE --chart-dir TREE/.copies")
+        .is(Exit::Success, &["not checked:", "has a link that isn't followed"])
+        .lacks("shop/outsider");
+}
+
 /// The commands that take the output of kustomize as it is, and need no agent.
 const PLAIN_COMMANDS: [&str; 5] = ["translate", "snapshot", "ir", "convert", "explain xds infra/edge/http"];
 

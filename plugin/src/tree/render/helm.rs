@@ -44,8 +44,8 @@ pub(crate) struct Charts<'t> {
 #[derive(Clone)]
 struct StagedChart {
     path: PathBuf,
-    /// The entries of `dependencies` that can't be found. They are removed from the copy.
-    missing_dependencies: Vec<Value>,
+    /// The entries of `dependencies` that the copy lacks, each with the reason.
+    missing_dependencies: Vec<(Value, Unrendered)>,
     /// The names of the files that the copy lacks, each with the reason.
     unread_files: Vec<(String, Unreadable)>,
 }
@@ -187,11 +187,11 @@ impl<'t> Charts<'t> {
         merge_values(&mut values, &parent.values);
 
         let mut releases = Vec::new();
-        for dependency in &staged.missing_dependencies {
+        for (dependency, why) in &staged.missing_dependencies {
             if budget.is_spent() {
                 break;
             }
-            if let Some(release) = dependency_release(parent, dependency, &values) {
+            if let Some(release) = dependency_release(parent, dependency, &values, why) {
                 release.spend_copy(budget);
                 releases.push(release);
             }
@@ -426,7 +426,7 @@ impl<'t> Charts<'t> {
             let target = charts_directory.join(self.new_name());
             match self.find_dependency(chart, directory, chain.len()) {
                 Ok(found) => self.copy_dependency(found, target, chain, staged)?,
-                Err(_) => staged.missing_dependencies.push(dependency.clone()),
+                Err(why) => staged.missing_dependencies.push((dependency.clone(), why)),
             }
         }
 
@@ -434,7 +434,8 @@ impl<'t> Charts<'t> {
         if !staged.missing_dependencies.is_empty()
             && let Some(Value::Array(dependencies)) = metadata.get_mut("dependencies")
         {
-            dependencies.retain(|dependency| !staged.missing_dependencies.contains(dependency));
+            let missing: Vec<&Value> = staged.missing_dependencies.iter().map(|(entry, _)| entry).collect();
+            dependencies.retain(|dependency| !missing.contains(&dependency));
             std::fs::write(staged.path.join("Chart.yaml"), metadata.to_string())?;
         }
         Ok(())
@@ -579,7 +580,7 @@ fn dependency_chart(dependency: &Value) -> Chart {
 }
 
 /// The part of `parent` that its `dependency` would render; `None` if the `values` disable it.
-fn dependency_release(parent: &Release, dependency: &Value, values: &Value) -> Option<Release> {
+fn dependency_release(parent: &Release, dependency: &Value, values: &Value, why: &Unrendered) -> Option<Release> {
     let condition = format!("/{}", string_at(dependency, "/condition").replace('.', "/"));
     if values.pointer(&condition) == Some(&Value::Bool(false)) {
         return None;
@@ -588,7 +589,7 @@ fn dependency_release(parent: &Release, dependency: &Value, values: &Value) -> O
     Some(Release {
         chart: dependency_chart(dependency),
         values: values.get(section).cloned().unwrap_or_else(|| json!({})),
-        unrendered: Some(Unrendered::Remote),
+        unrendered: Some(why.clone()),
         ..parent.clone()
     })
 }
