@@ -9,6 +9,7 @@ use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};
 use super::document::Document;
+use super::files::Unreadable;
 use crate::input::SourceFile;
 
 /// What reading a part of a tree yields.
@@ -140,6 +141,8 @@ pub(crate) struct Release {
     pub(crate) values: Value,
     /// The files that the values are from.
     pub(crate) inputs: Vec<Arc<SourceFile>>,
+    /// The values files that can't be read, each with the reason.
+    pub(crate) unread_values: Vec<(String, String)>,
     /// The HelmRelease, Application, kustomization or chart that declares it.
     pub(crate) declaration: Document,
     /// Why its objects are unknown; `None` if it was rendered.
@@ -158,6 +161,16 @@ impl Release {
         let texts = [&self.name, &self.namespace, name, version, repository].map(String::len);
         budget.spend_bytes(size_of::<Self>() + size_of_val(self.inputs.as_slice()) + texts.iter().sum::<usize>());
         budget.spend_value(&self.values);
+        for (reference, why) in &self.unread_values {
+            budget.spend_bytes(VALUE_BYTES + reference.len() + why.len());
+        }
+    }
+
+    /// Notes that its values lack the file `reference`, unless the user has excluded that.
+    pub(super) fn note_unread_values(&mut self, reference: &str, why: &Unreadable) {
+        if *why != Unreadable::Excluded {
+            self.unread_values.push((reference.to_owned(), why.to_string()));
+        }
     }
 }
 

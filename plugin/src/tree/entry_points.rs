@@ -236,6 +236,7 @@ fn default_release(files: &Files, directory: &Path) -> Option<Release> {
         },
         values: json!({}),
         inputs: Vec::new(),
+        unread_values: Vec::new(),
         declaration,
         unrendered: None,
     })

@@ -77,6 +77,17 @@ fn template_that_links_outside_the_tree_is_listed_as_not_checked() {
 }
 
 #[test]
+fn missing_values_file_is_listed_as_not_checked_unless_it_is_optional() {
+    with_local_chart("{valueFiles: [production.yaml]}")
+        .analyze()
+        .is_clean(&["not checked: the values file production.yaml of release shop: it doesn't exist"]);
+    with_local_chart("{valueFiles: [production.yaml], ignoreMissingValueFiles: true}")
+        .analyze()
+        .is_clean(&[])
+        .lacks("not checked");
+}
+
+#[test]
 fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);

@@ -170,6 +170,7 @@ impl Application<'_> {
             chart,
             values: json!({}),
             inputs: vec![Arc::clone(&self.declaration.file)],
+            unread_values: Vec::new(),
             declaration: self.declaration.clone(),
             unrendered: None,
         };
@@ -183,12 +184,18 @@ impl Application<'_> {
 
     fn add_values_files(&self, helm: &Value, release: &mut Release) {
         let files = self.repository.files;
+        let may_be_missing = helm.get("ignoreMissingValueFiles") == Some(&Value::Bool(true));
         for reference in strings_at(helm, "/valueFiles") {
             let Some(path) = self.values_path(reference, &release.chart) else {
                 continue;
             };
-            let Ok(file) = path.and_then(|path| files.read(&path)) else {
-                continue;
+            let file = match path.and_then(|path| files.read(&path)) {
+                Ok(file) => file,
+                Err(Unreadable::Missing) if may_be_missing => continue,
+                Err(why) => {
+                    release.note_unread_values(reference, &why);
+                    continue;
+                }
             };
             for document in &file.documents {
                 if !files.budget.is_spent() && document.value().is_object() {

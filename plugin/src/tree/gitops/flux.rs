@@ -11,7 +11,7 @@ use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values, se
 use crate::tree::document::{
     Document, field_or_null, first_non_empty, items_at, parse_within, string_at, strings_at, unquoted,
 };
-use crate::tree::files::Files;
+use crate::tree::files::{Files, Unreadable};
 use crate::tree::variables::Variables;
 
 /// The fields of a Kustomization's `spec` that Flux adds to the kustomization, each with its name there.
@@ -246,6 +246,7 @@ fn without_values(document: &Document, chart: Chart) -> Release {
         chart,
         values: json!({}),
         inputs: vec![Arc::clone(&document.file)],
+        unread_values: Vec::new(),
         declaration: document.clone(),
         unrendered: None,
     }
@@ -254,10 +255,17 @@ fn without_values(document: &Document, chart: Chart) -> Release {
 /// Merges the `valuesFiles` of the HelmRelease `document` into `release`.
 fn add_values_files(document: &Document, repository: &Repository<'_>, release: &mut Release) {
     let files = repository.files;
-    for reference in strings_at(document.value(), "/spec/chart/spec/valuesFiles") {
+    let spec = document.value().pointer("/spec/chart/spec").unwrap_or(&Value::Null);
+    let may_be_missing = spec.get("ignoreMissingValuesFiles") == Some(&Value::Bool(true));
+    for reference in strings_at(spec, "/valuesFiles") {
         let path = files.resolve(&repository.base, reference);
-        let Ok(file) = path.and_then(|path| files.read(&path)) else {
-            continue;
+        let file = match path.and_then(|path| files.read(&path)) {
+            Ok(file) => file,
+            Err(Unreadable::Missing) if may_be_missing => continue,
+            Err(why) => {
+                release.note_unread_values(reference, &why);
+                continue;
+            }
         };
         files.budget.spend_objects(file.documents.len());
         for values in &file.documents {

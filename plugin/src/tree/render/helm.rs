@@ -488,7 +488,12 @@ impl<'t> Charts<'t> {
             .extend(release.inputs.iter().filter_map(|file| file.path.clone()));
 
         match output {
-            Ok(objects) => content.documents = self.documents(objects, &release),
+            Ok(objects) => {
+                content.documents = self.documents(objects, &release);
+                for (reference, why) in &release.unread_values {
+                    content.leave_unchecked(format!("the values file {reference} of release {}", release.name), why);
+                }
+            }
             Err(why) => release.unrendered = Some(why),
         }
         content.releases.push(release);

@@ -137,15 +137,16 @@ fn release(original: &Original<'_>, entry: &Value, declaration: &Document) -> Re
         chart,
         values: json!({}),
         inputs: Vec::new(),
+        unread_values: Vec::new(),
         declaration: declaration.clone(),
         unrendered: None,
     };
 
-    let values_file = entry.get("valuesFile").and_then(Value::as_str);
-    for reference in values_file
-        .into_iter()
-        .chain(strings_at(entry, "/additionalValuesFiles"))
-    {
+    let values_file = string_at(entry, "/valuesFile");
+    if !values_file.is_empty() {
+        add_values_file(original, values_file, &mut release);
+    }
+    for reference in strings_at(entry, "/additionalValuesFiles") {
         add_values_file(original, reference, &mut release);
     }
     if let Some(inline @ Value::Object(_)) = entry.get("valuesInline") {
@@ -175,8 +176,12 @@ fn chart(original: &Original<'_>, entry: &Value) -> Chart {
 
 fn add_values_file(original: &Original<'_>, reference: &str, release: &mut Release) {
     let files = original.files;
-    let Ok(file) = original.resolve(reference).and_then(|path| files.read(&path)) else {
-        return;
+    let file = match original.resolve(reference).and_then(|path| files.read(&path)) {
+        Ok(file) => file,
+        Err(why) => {
+            release.note_unread_values(reference, &why);
+            return;
+        }
     };
     for document in &file.documents {
         if !files.budget.is_spent() && document.value().is_object() {
