@@ -131,7 +131,7 @@ fn exclude_patterns(directory: &Path, written: &Path, patterns: &[String]) -> Re
 }
 
 /// Whether a line of `text` names a kind that translation reads. The text isn't parsed.
-fn has_known_kind(text: &str) -> bool {
+pub(super) fn has_known_kind(text: &str) -> bool {
     let mut kinds = text.lines().filter_map(|line| line.strip_prefix("kind:"));
     kinds.any(|kind| ObjectKind::named(kind.trim()).is_some())
 }

@@ -88,6 +88,16 @@ fn missing_values_file_is_listed_as_not_checked_unless_it_is_optional() {
 }
 
 #[test]
+fn route_with_a_repeated_key_from_a_chart_is_listed_as_not_checked() {
+    let repository = with_local_chart("{}");
+    let route = ROUTE.replace("name: shop,", "name: second, labels: {team: a, team: b},");
+    repository.write("charts/app/templates/second.yaml", &route);
+    repository
+        .analyze()
+        .is_clean(&["not checked: an object from app/templates/second.yaml of release shop"]);
+}
+
+#[test]
 fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);

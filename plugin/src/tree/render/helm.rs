@@ -15,7 +15,7 @@ use crate::input::SourceFile;
 use crate::tree::budget::{FILE_BYTES, RenderBudget, RenderLimit, VALUE_BYTES};
 use crate::tree::content::{Chart, Content, Release, Unrendered, merge_values};
 use crate::tree::document::{Document, first_non_empty, items_at, parse_within, string_at};
-use crate::tree::files::{Files, Unreadable, normalized};
+use crate::tree::files::{Files, Unreadable, has_known_kind, normalized};
 
 /// The API versions that charts look for before they render a Route.
 const API_VERSIONS: &str = "gateway.networking.k8s.io/v1,gateway.networking.k8s.io/v1/HTTPRoute,\
@@ -68,7 +68,8 @@ struct HelmPaths {
 pub(crate) struct TemplatedObject {
     /// The path of its template, which starts with the chart's name.
     template: String,
-    value: Value,
+    /// `None` if it isn't valid YAML. Helm is less strict, and accepts a repeated key.
+    value: Option<Value>,
 }
 
 /// Where a chart is on this machine.
@@ -489,7 +490,7 @@ impl<'t> Charts<'t> {
 
         match output {
             Ok(objects) => {
-                content.documents = self.documents(objects, &release);
+                self.add_objects(objects, &release, &mut content);
                 for (reference, why) in &release.unread_values {
                     content.leave_unchecked(format!("the values file {reference} of release {}", release.name), why);
                 }
@@ -500,15 +501,20 @@ impl<'t> Charts<'t> {
         content
     }
 
-    /// The `objects` of `release`, each located at its template if that is in the tree, and else at the release.
-    fn documents(&self, objects: Vec<TemplatedObject>, release: &Release) -> Vec<Document> {
+    /// Adds the `objects` of `release`, each located at its template if that is in the tree, and else at the release.
+    fn add_objects(&self, objects: Vec<TemplatedObject>, release: &Release, content: &mut Content) {
         let budget = &self.files.budget;
         let inputs: Arc<[Arc<SourceFile>]> = release.inputs.clone().into();
-        let mut documents = Vec::new();
+
         for TemplatedObject { template, value } in objects {
             if budget.is_spent() {
                 break;
             }
+            let Some(value) = value else {
+                let what = format!("an object from {template} of release {}", release.name);
+                content.leave_unchecked(what, "it has a repeated key, or is no valid YAML");
+                continue;
+            };
             let mut document = match self.template_file(release, &template) {
                 Some(file) => Document::generated(&file, line_of_kind(&file.text, &value), value),
                 None => {
@@ -517,9 +523,9 @@ impl<'t> Charts<'t> {
                 }
             };
             document.inputs = Arc::clone(&inputs);
-            documents.push(document.with_default_namespace(&release.namespace, budget));
+            let document = document.with_default_namespace(&release.namespace, budget);
+            content.documents.push(document);
         }
-        documents
     }
 
     /// The file of the tree that Helm calls `template`; `None` for one of a remote chart or of a copied dependency.
@@ -567,7 +573,12 @@ fn parse_output(output: &str, budget: &RenderBudget) -> Vec<TemplatedObject> {
         }
         let template = text.lines().find_map(|line| line.strip_prefix("# Source: "));
         let template = template.unwrap_or_default().to_owned();
-        if let Some(value @ Value::Object(_)) = parse_within(text, budget) {
+        let value = parse_within(text, budget);
+        let is_object = match &value {
+            Some(value) => value.is_object(),
+            None => has_known_kind(text),
+        };
+        if is_object {
             budget.spend_objects(1);
             objects.push(TemplatedObject { template, value });
         }
