@@ -65,6 +65,16 @@ fn missing_resource_is_reported_and_the_rest_is_checked() {
 }
 
 #[test]
+fn encrypted_kustomization_is_listed_as_not_checked() {
+    let repository = shop("", ROUTE);
+    repository.write("kustomization.yaml", "resources: [infra, shop, locked]\n");
+    repository.write("locked/kustomization.yaml", "\0GITCRYPT\0text");
+    repository
+        .analyze()
+        .is_clean(&["not checked: locked/kustomization.yaml"]);
+}
+
+#[test]
 fn kustomization_that_does_not_build_is_an_error() {
     let patch = "patches:\n  - target: {kind: HTTPRoute}\n    patch: '- {op: remove, path: /spec/nothing}'\n";
     let repository = shop(patch, ROUTE);

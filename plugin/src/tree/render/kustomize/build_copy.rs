@@ -21,8 +21,11 @@ pub(crate) struct BuildCopy<'t> {
 
 impl Purpose for BuildCopy<'_> {
     fn note_unreadable(&self, name: &str, why: &Unreadable, job: &mut KustomizeJob) {
-        if *why == Unreadable::Outside {
-            job.leave_out(name, why);
+        match why {
+            Unreadable::Outside => job.leave_out(name, why),
+            // It isn't marked as left out, so that `-k` still reports the error of kustomize itself.
+            Unreadable::Invalid(_) | Unreadable::Missing => job.content.leave_unchecked(name, why),
+            Unreadable::Excluded => {}
         }
     }
 
