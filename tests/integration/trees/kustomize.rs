@@ -75,6 +75,15 @@ fn encrypted_kustomization_is_listed_as_not_checked() {
 }
 
 #[test]
+fn replacements_file_that_is_not_yaml_is_listed_as_not_checked() {
+    let repository = shop("replacements: [{path: hosts.yaml}]\n", ROUTE);
+    repository.write("shop/hosts.yaml", "source: [\n");
+    repository
+        .analyze()
+        .is_clean(&["not checked: hosts.yaml of shop/kustomization.yaml: it isn't YAML"]);
+}
+
+#[test]
 fn kustomization_that_does_not_build_is_an_error() {
     let patch = "patches:\n  - target: {kind: HTTPRoute}\n    patch: '- {op: remove, path: /spec/nothing}'\n";
     let repository = shop(patch, ROUTE);

@@ -96,6 +96,9 @@ fn replacements_in_file(original: &Original<'_>, reference: &str, job: &mut Kust
     match parse_within(&file.text, &original.files.budget) {
         Some(Value::Array(replacements)) => replacements,
         Some(replacement) => vec![replacement],
-        None => Vec::new(),
+        None => {
+            job.reject(reference, "it isn't YAML");
+            Vec::new()
+        }
     }
 }
