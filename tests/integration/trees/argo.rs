@@ -88,6 +88,24 @@ fn application_set_applies_lower_and_normalize_to_a_parameter() {
 }
 
 #[test]
+fn application_or_set_with_an_invalid_pattern_is_listed_as_not_checked() {
+    let generator = format!("{{git: {{repoURL: '{URL}', directories: [{{path: 'sh[op'}}]}}}}");
+    for declaration in [
+        application("shop", "path: shop, directory: {include: 'sh[op'}", "namespace: shop"),
+        application_set(&generator, "{{path}}", "shop"),
+    ] {
+        let repository = Repository::with_gateway(&[
+            ("argo/apps.yaml", &joined(&[&infra(), &declaration])),
+            ("shop/app.yaml", &joined(&[ROUTE, SERVICE])),
+        ]);
+        repository.analyze().is(
+            Exit::Success,
+            &["not checked: Application", "the pattern sh[op is invalid"],
+        );
+    }
+}
+
+#[test]
 fn destinations_are_separate_clusters() {
     let to = |cluster: &str| {
         let destination = format!("name: {cluster}, namespace: shop");

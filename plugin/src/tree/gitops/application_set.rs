@@ -57,6 +57,7 @@ fn template_for(set: &Value, generator: &Value) -> Value {
 fn generate(generator: &Value, repository: &Repository<'_>) -> Result<Vec<Parameters>, Unfollowed> {
     let budget = &*repository.files.budget;
     if let Some(git) = generator.get("git") {
+        check_patterns(git)?;
         return Ok(generate_from_git(git, repository));
     }
     if let [first, second] = items_at(generator, "/matrix/generators") {
@@ -165,6 +166,16 @@ impl PathList {
             .build()?;
         Ok(glob.compile_matcher())
     }
+}
+
+/// Requires that all patterns of the generator `git` are valid.
+fn check_patterns(git: &Value) -> Result<(), globset::Error> {
+    for list in [PathList::Directories, PathList::Files] {
+        for entry in list.entries(git) {
+            list.pattern(entry)?;
+        }
+    }
+    Ok(())
 }
 
 /// Whether a pattern in `list` of the generator `git` matches `path`, and none that excludes.

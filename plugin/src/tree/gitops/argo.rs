@@ -138,7 +138,7 @@ impl Application<'_> {
                 };
                 Ok(self.chart_target(source, chart))
             }
-            Ok(directory) => Ok(plain_directory_target(source, directory, files)),
+            Ok(directory) => plain_directory_target(source, directory, files),
             // The chart is in another Git repository.
             Err(Unfollowed::Remote(_)) if source.get("helm").is_some() => {
                 let chart = Chart {
@@ -267,9 +267,9 @@ fn kustomization_target(source: &Value, path: PathBuf) -> Target {
 }
 
 /// The manifests in `path` that the `directory` settings of `source` select.
-fn plain_directory_target(source: &Value, path: PathBuf, files: &Files) -> Target {
-    let include = file_pattern(source, "/directory/include");
-    let exclude = file_pattern(source, "/directory/exclude");
+fn plain_directory_target(source: &Value, path: PathBuf, files: &Files) -> Result<Target, Unfollowed> {
+    let include = file_pattern(source, "/directory/include")?;
+    let exclude = file_pattern(source, "/directory/exclude")?;
     let is_recursive = source.pointer("/directory/recurse") == Some(&Value::Bool(true));
     let is_selected = |relative: &Path| {
         (is_recursive || relative.components().count() == 1)
@@ -279,20 +279,20 @@ fn plain_directory_target(source: &Value, path: PathBuf, files: &Files) -> Targe
 
     let mut resources = files.manifests_below(&path);
     resources.retain(|file| file.strip_prefix(&path).is_ok_and(is_selected) && !Files::is_kustomization(file));
-    Target::Directory {
+    Ok(Target::Directory {
         path,
         resources,
         added: Value::Null,
-    }
+    })
 }
 
 /// The pattern at `pointer` in `source`, if it has one.
-fn file_pattern(source: &Value, pointer: &str) -> Option<GlobMatcher> {
+fn file_pattern(source: &Value, pointer: &str) -> Result<Option<GlobMatcher>, Unfollowed> {
     let pattern = string_at(source, pointer);
     if pattern.is_empty() {
-        return None;
+        return Ok(None);
     }
-    Some(Glob::new(pattern).ok()?.compile_matcher())
+    Ok(Some(Glob::new(pattern)?.compile_matcher()))
 }
 
 /// Merges `valuesObject` into `values`, or else the text `values`.

@@ -73,6 +73,13 @@ pub(crate) enum Unfollowed {
     Unknown(String),
 }
 
+impl From<globset::Error> for Unfollowed {
+    fn from(error: globset::Error) -> Self {
+        let pattern = error.glob().unwrap_or_default();
+        Self::Unknown(format!("the pattern {pattern} is invalid: {}", error.kind()))
+    }
+}
+
 /// A path that a Flux or Argo CD object names.
 pub(crate) struct DeclaredPath {
     /// The name or URL of the repository that it is in.
