@@ -343,7 +343,7 @@ impl Rendered {
     }
 }
 
-/// What is in the files that aren't `used`.
+/// What is in the files that aren't `used`, and the directories that couldn't be listed.
 fn undeployed(files: &Files, used: &BTreeSet<PathBuf>) -> Content {
     let is_used_chart = |directory: &Path| used.contains(directory) && Files::is_chart(directory);
     let is_about_routing =
@@ -364,6 +364,10 @@ fn undeployed(files: &Files, used: &BTreeSet<PathBuf>) -> Content {
                 content.unchecked.push(document);
             }
         }
+    }
+
+    for (directory, why) in files.unlisted_directories() {
+        content.leave_unchecked(files.name(&directory), why);
     }
     content
 }

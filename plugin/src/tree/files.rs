@@ -209,6 +209,13 @@ impl Files {
         found
     }
 
+    /// The directories that couldn't be listed so far, each with the reason. Excluded ones don't count.
+    pub(super) fn unlisted_directories(&self) -> BTreeMap<PathBuf, String> {
+        let mut directories = self.ignores.unlisted_directories();
+        directories.retain(|directory, _| !self.is_excluded(directory));
+        directories
+    }
+
     /// The YAML and JSON files among those [below](Self::below) `directory`.
     pub(super) fn manifests_below(&self, directory: &Path) -> Vec<PathBuf> {
         let mut found = self.below(directory);

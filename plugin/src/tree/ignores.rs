@@ -21,6 +21,8 @@ type Rules = Vec<Arc<Gitignore>>;
 pub(super) struct Ignores {
     /// The patterns in each file that was read.
     read: RefCell<BTreeMap<PathBuf, Arc<Gitignore>>>,
+    /// The directories that couldn't be listed, each with the reason.
+    unlisted: RefCell<BTreeMap<PathBuf, String>>,
 }
 
 /// Whether `name` in `directory` is a regular file, and no step to it is a link.
@@ -56,7 +58,7 @@ impl Ignores {
         let mut unvisited = vec![(directory.to_path_buf(), self.rules_above(directory, root, budget))];
         while let Some((directory, mut rules)) = unvisited.pop() {
             self.enter(&directory, &mut rules, budget);
-            for DirectoryEntry { path, is_directory } in input::visible_entries(&directory).unwrap_or_default() {
+            for DirectoryEntry { path, is_directory } in self.entries(directory) {
                 if budget.is_spent() {
                     return Vec::new();
                 }
@@ -72,6 +74,22 @@ impl Ignores {
         }
         found.sort();
         found
+    }
+
+    /// The entries of `directory`. If it can't be listed, that is recorded.
+    fn entries(&self, directory: PathBuf) -> Vec<DirectoryEntry> {
+        match input::visible_entries(&directory) {
+            Ok(entries) => entries,
+            Err(error) => {
+                self.unlisted.borrow_mut().insert(directory, error.to_string());
+                Vec::new()
+            }
+        }
+    }
+
+    /// The directories that couldn't be listed so far, each with the reason.
+    pub(super) fn unlisted_directories(&self) -> BTreeMap<PathBuf, String> {
+        self.unlisted.borrow().clone()
     }
 
     /// The ignore files in the parents of `directory`, up to `root`.
@@ -122,5 +140,22 @@ impl Ignores {
         let patterns = Arc::new(builder.build().ok()?);
         self.read.borrow_mut().insert(path, Arc::clone(&patterns));
         Some(patterns)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tree::budget::TIME;
+
+    #[test]
+    fn directory_that_cannot_be_listed_is_recorded_with_the_reason() {
+        let root = tempfile::tempdir().unwrap();
+        let gone = root.path().join("gone");
+        let ignores = Ignores::default();
+        let found = ignores.files_below(&gone, root.path(), &RenderBudget::new(TIME));
+        assert!(found.is_empty(), "{found:?}");
+        let expected = BTreeMap::from([(gone, "no such file or directory".to_owned())]);
+        assert_eq!(ignores.unlisted_directories(), expected);
     }
 }
