@@ -351,6 +351,10 @@ fn drop_guesses(cluster: &mut TreeCluster) {
 /// The result of the check that `install --take-over` runs, as a part of a preview.
 fn migration(checked: Result<Differences, Failure>) -> Migration {
     let (found, unknown) = match checked {
+        Ok(found) if !found.unparsed.is_empty() => {
+            let why = list(&found.unparsed, "and");
+            (found, Some(why))
+        }
         Ok(found) if found.unlisted.is_empty() => (found, None),
         Ok(found) => {
             let why = format!("you may not read {} in all namespaces", list(&found.unlisted, "and"));
