@@ -124,6 +124,12 @@ fn find_envoy_gateway(facts: &ClusterState) -> Option<&ControlPlane> {
 
 /// No control plane was found, but an accepted GatewayClass may point to one.
 fn check_accepted_classes(facts: &ClusterState, name: &str) -> InstallCheck {
+    if facts.are_classes_unlisted {
+        return InstallCheck::warning(
+            "you may not list GatewayClasses",
+            format!("make sure that no other controller uses the name {name}"),
+        );
+    }
     let accepted = facts
         .classes
         .iter()
