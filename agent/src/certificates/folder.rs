@@ -22,18 +22,19 @@ pub struct CertificateFolder {
 }
 
 impl CertificateFolder {
-    /// The existing certificates. One that lacks a file counts as missing.
+    /// The existing certificates. One that lacks a file counts as missing, and with `overwrite` so does an unreadable one.
     ///
     /// # Errors
     /// When a file exists and can't be read.
-    pub fn read(&self) -> anyhow::Result<ExistingCertificates> {
+    pub fn read(&self, overwrite: bool) -> anyhow::Result<ExistingCertificates> {
         let mut existing = ExistingCertificates::default();
         for holder in CertificateOwner::ALL {
             match TlsFiles::read(&self.path.join(holder.secret())) {
                 Ok(files) => {
                     existing.certificates.insert(holder, files);
                 }
-                Err(TlsFilesError::Unreadable { file: _, cause }) if cause.kind() == ErrorKind::NotFound => {}
+                Err(TlsFilesError::Unreadable { file: _, cause })
+                    if overwrite || cause.kind() == ErrorKind::NotFound => {}
                 Err(error) => return Err(error.into()),
             }
         }
@@ -117,13 +118,16 @@ mod tests {
             std::os::unix::fs::symlink(&file, &file).unwrap();
         }
 
-        let error = folder.read().unwrap_err().to_string();
+        let error = folder.read(false).unwrap_err().to_string();
         assert!(
             error.contains("can't read") && error.contains("envoy/tls.crt"),
             "{error}"
         );
         assert!(folder.read_or_generate_oidc().is_err());
         assert!(folder.oidc_file().is_symlink(), "the secret was replaced");
+
+        std::fs::remove_file(folder.oidc_file()).unwrap();
+        assert_eq!(folder.read(true).unwrap(), ExistingCertificates::default());
     }
 
     #[test]
@@ -132,20 +136,20 @@ mod tests {
         let folder = CertificateFolder {
             path: directory.path().join("certs"),
         };
-        assert_eq!(folder.read().unwrap(), ExistingCertificates::default());
+        assert_eq!(folder.read(false).unwrap(), ExistingCertificates::default());
         let place = ControlPlaneLocation {
             namespace: "eg".into(),
             dns_domain: "cluster.local".into(),
             local: true,
         };
         let fresh = GeneratedCertificates::generate(&place, SystemTime::now()).unwrap();
-        let plan = plan(&folder.read().unwrap(), &fresh, false, SystemTime::now());
+        let plan = plan(&folder.read(false).unwrap(), &fresh, false, SystemTime::now());
         for (holder, material) in &plan.steps[0].writes {
             folder.write(*holder, material).unwrap();
         }
         folder.write_oidc().unwrap();
-        assert_eq!(folder.read().unwrap().certificates, plan.steps[0].writes);
-        assert!(folder.read().unwrap().oidc);
+        assert_eq!(folder.read(false).unwrap().certificates, plan.steps[0].writes);
+        assert!(folder.read(false).unwrap().oidc);
         let key = std::fs::metadata(folder.path.join("envoy-gateway/tls.key")).unwrap();
         assert_eq!(key.permissions().mode() & 0o777, 0o600);
     }

@@ -56,7 +56,7 @@ pub async fn run(args: &Certgen, environment: &ProcessEnvironment) -> anyhow::Re
     };
 
     let now = SystemTime::now();
-    let existing = store.read().await?;
+    let existing = store.read(*overwrite).await?;
     let fresh = GeneratedCertificates::generate(&place, now)?;
     let CertgenPlan {
         steps,
@@ -124,8 +124,10 @@ fn print_line(line: &str) {
 /// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in
 /// the state directory.
 pub fn standalone_oidc_key(state: Option<&std::path::Path>) -> Option<Vec<u8>> {
-    // Without a home directory, there is no key from `certgen`.
-    if let Ok(home) = config_home_of(None, &ProcessEnvironment::of_process()) {
+    // Without an accessible configuration directory, there is no key from `certgen`.
+    if let Ok(home) = config_home_of(None, &ProcessEnvironment::of_process())
+        && home.is_dir()
+    {
         let certgen_folder = CertificateFolder {
             path: home.join("certs"),
         };
@@ -157,10 +159,10 @@ fn config_home_of(flag: Option<&PathBuf>, environment: &ProcessEnvironment) -> a
 }
 
 impl CertificateStore {
-    async fn read(&self) -> anyhow::Result<ExistingCertificates> {
+    async fn read(&self, overwrite: bool) -> anyhow::Result<ExistingCertificates> {
         match self {
             Self::Cluster(cluster) => cluster.read().await,
-            Self::Folder(folder) => folder.read(),
+            Self::Folder(folder) => folder.read(overwrite),
         }
     }
 
