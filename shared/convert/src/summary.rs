@@ -12,7 +12,7 @@ use serde::Serialize;
 pub enum Treatment {
     /// It has no effect in ingress-nginx, or Envoy doesn't need it.
     NotNeeded,
-    /// The manifests have the same effect.
+    /// The manifests have the same effect, according to our model of ingress-nginx.
     Converted,
     /// The manifests have a similar effect.
     Approximated,

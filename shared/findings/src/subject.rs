@@ -41,6 +41,7 @@ impl ReportedObject {
     }
 
     /// `kind/name -n namespace`, as commands take it.
+    #[deprecated]
     pub fn as_arguments(&self) -> String {
         ShellCommand::new("")
             .object(&self.kind, &self.name)
