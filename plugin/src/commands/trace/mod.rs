@@ -108,7 +108,19 @@ fn trace_in_files(
     let is_text = matches!(args.output, Format::Table | Format::Wide) && args.junit.is_none();
     let is_relevant = |cluster: &TranslatedCluster| query.concerns(cluster);
     input.run_per_cluster(&tree, is_text, is_relevant, printer, |cluster, printer| {
-        query.run(args, &TraceSource::Files(cluster), printer)
+        match query.run(args, &TraceSource::Files(cluster), printer) {
+            // Several Gateways match in this cluster. The other clusters are still traced.
+            Err(Failure::Message {
+                exit: Exit::Usage,
+                message,
+                hints,
+                forbidden: _,
+            }) => {
+                printer.error(&message, &hints);
+                Ok(Exit::Usage)
+            }
+            other => other,
+        }
     })
 }
 
@@ -483,5 +495,6 @@ mod tests {
             printed.contains("production") && printed.contains("matches several Gateways"),
             "{printed}"
         );
+        assert!(printed.contains("Cluster staging"), "{printed}");
     }
 }
