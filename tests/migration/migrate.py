@@ -1,6 +1,10 @@
 """Runs the migration test. See README.md."""
 
 import sys
+from pathlib import Path
+
+# This folder has the package `traffic`.
+sys.path.append(str(Path(__file__).resolve().parents[1] / "cluster-tools"))
 
 from migration.cli import main
 

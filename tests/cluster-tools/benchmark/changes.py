@@ -5,8 +5,8 @@ import sys
 import time
 from dataclasses import dataclass
 
+from .clients import get, start_steady_client
 from .objects import change_route, writes
-from .traffic import SteadyClient, get
 from .usage import cpu, main_thread_cpu, pids, rss, working_set
 from .waiting import settled, until
 
@@ -39,8 +39,7 @@ def measure_changes(address: str, processes: list[int], routes: int, changes: in
     # Envoy applies configuration on its main thread and serves requests on other threads. The main thread also
     # flushes stats every 5 s, so the result is the median and not the mean.
     envoys = pids("envoy")
-    client = SteadyClient(address)
-    client.start()
+    traffic = start_steady_client(address)
     latencies, envoy_costs = [], []
     writes_before, cpu_before = writes(), cpu(processes)
     targets = [1 + (n * 7919) % (routes - 1) for n in range(changes)]
@@ -53,7 +52,7 @@ def measure_changes(address: str, processes: list[int], routes: int, changes: in
             envoy_costs.append(max(main_thread_cpu(pid) - before for pid, before in envoys_before.items()))
     is_settled = settled(processes, targets[-1])
     cpu_after, writes_after = cpu(processes), writes()
-    client.finish()
+    tally = traffic.finish()
     return Changes(
         latencies_s=sorted(latencies),
         cpu_s=cpu_after - cpu_before,
@@ -61,7 +60,7 @@ def measure_changes(address: str, processes: list[int], routes: int, changes: in
         writes=writes_after - writes_before,
         rss_mib=rss(processes),
         working_set_mib=working_set(processes),
-        requests=client.requests,
-        failures=client.failures,
+        requests=tally.request_count(),
+        failures=tally.failure_count(),
         settled=is_settled,
     )

@@ -6,8 +6,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 
+from .clients import get
 from .objects import gateway_and_backend, kubectl, route, submit, writes
-from .traffic import get
 from .usage import cpu, rss
 from .waiting import settled, until
 

@@ -6,17 +6,19 @@ import tempfile
 import time
 from pathlib import Path
 
+from traffic.generator import Tally
+
+from .clients import RESPONSE_SECONDS, Failure, FailureKind, count_failures, start_clients
 from .commands import CONTROL_PLANE, CheckError, attempt
 from .images import LocalImages
 from .steps import Migration
-from .traffic import FailureKind, Tally, Traffic
 
 # The rate limit pod closes its port as soon as it is deleted, and the limit fails open until Kubernetes has removed the
 # pod from its Service. This is one second of the limited client's requests.
 MAX_OVER_THE_LIMIT = 10
 
 
-def _problems(tally: Tally, migration: Migration) -> list[str]:
+def _problems(tally: Tally[Failure], migration: Migration) -> list[str]:
     def clock(seconds: float) -> str:
         return time.strftime("%H:%M:%S", time.gmtime(seconds))
 
@@ -33,7 +35,7 @@ def _run_steps(migration: Migration) -> list[str]:
     print(f"Envoy Gateway {migration.version}, image {migration.image}\n")
     print(f"| Step | Seconds | Requests | {' | '.join(kind.value for kind in FailureKind)} |")
     print("|---|--:|--:|" + "--:|" * len(FailureKind))
-    traffic = Traffic(migration.clients, migration.address)
+    traffic = start_clients(migration.clients, migration.address)
     problems: list[str] = []
     for name, step in migration.steps().items():
         started, error = time.monotonic(), None
@@ -41,8 +43,9 @@ def _run_steps(migration: Migration) -> list[str]:
             step()
         except CheckError as problem:
             error = f"{name}: {problem}"
-        tally = traffic.take()
-        counts = " | ".join(f"{count:,}" for count in (tally.sent.total(), *map(tally.failed, FailureKind)))
+        tally = traffic.take_tally(wait_seconds=3 * RESPONSE_SECONDS)
+        failure_counts = [count_failures(tally, kind) for kind in FailureKind]
+        counts = " | ".join(f"{count:,}" for count in (tally.request_count(), *failure_counts))
         print(f"| {name} | {time.monotonic() - started:.0f} | {counts} |")
         problems += [f"{name}: {problem}" for problem in _problems(tally, migration)]
         if error:

@@ -10,8 +10,8 @@ from string import Template
 
 import wasmtime
 
+from .clients import Client, connect, send
 from .commands import FOLDER, ensure, eventually, get, kubectl, run
-from .traffic import Client, Connection
 
 NAMESPACE = "shop"
 JWT_KEY = b"the key that signs the tokens of this test"
@@ -69,7 +69,7 @@ def expect(client: Client, address: str, path: str = "/") -> None:
 
     def check() -> None:
         for _ in range(20):
-            failure = Connection(client, address).send(path)
+            failure = send(client, connect(client, address), path)
             ensure(not failure, failure.description if failure else "")
 
     eventually(f"the response to client '{client.name}'", check)

@@ -3,8 +3,8 @@
 import time
 
 from ..api_server import collection
+from ..clients import get, start_steady_client
 from ..objects import Manifest, kubectl, route
-from ..traffic import SteadyClient, get
 from ..usage import main_thread_cpu, pids
 from ..waiting import settled
 from .setup import HTTP_ROUTES, Figures, Setup, milliseconds_until
@@ -60,8 +60,7 @@ def endpoint_churn(setup: Setup) -> Figures:
 
     def churn() -> Figures:
         envoys = {pid: main_thread_cpu(pid) for pid in pids("envoy")}
-        client = SteadyClient(setup.address)
-        client.start()
+        traffic = start_steady_client(setup.address)
         started, count = time.monotonic(), CHANGES_PER_SECOND * SECONDS
         for n in range(count):
             time.sleep(max(0, started + n / CHANGES_PER_SECOND - time.monotonic()))
@@ -71,13 +70,13 @@ def endpoint_churn(setup: Setup) -> Figures:
         rate = count / (time.monotonic() - started)
         setup.api.request("PATCH", f"{SLICES}/s{probe}", {"endpoints": endpoints(echo)})
         served_ms = milliseconds_until(lambda: get(setup.address, host)[0] == 200, f"{host} has an endpoint")
-        client.finish()
+        tally = traffic.finish()
         return {
             "changes": count,
             "changes_per_s": round(rate),
             "last_served_ms": served_ms,
             "envoy_cpu_s": round(sum(main_thread_cpu(pid) - before for pid, before in envoys.items()), 2),
-            "client_not_200": client.failures,
+            "client_not_200": tally.failure_count(),
         }
 
     figures = setup.cost(churn)

@@ -5,8 +5,8 @@ import signal
 import time
 
 from ..changes import time_change
+from ..clients import get, start_steady_client
 from ..objects import Manifest, kubectl, route, submit
-from ..traffic import SteadyClient, get
 from ..usage import cpu, pids
 from ..waiting import settled
 from .setup import GATEWAY_API, HTTP_ROUTES, Figures, Setup, milliseconds_until
@@ -44,8 +44,7 @@ def one_policy(setup: Setup) -> Figures:
 def restart(setup: Setup) -> Figures:
     """The control plane is killed. The time runs from its new process until Envoy serves a change."""
     old = pids(setup.process)
-    client = SteadyClient(setup.address)
-    client.start()
+    traffic = start_steady_client(setup.address)
     for pid in old:
         os.kill(pid, signal.SIGKILL)
     milliseconds_until(lambda: bool(new := pids(setup.process)) and not {*old} & {*new}, "a restart", 0.02)
@@ -53,9 +52,9 @@ def restart(setup: Setup) -> Figures:
     time_change(setup.address, 1, "restarted")
     served_ms = round((time.monotonic() - started) * 1e3)
     figures = setup.cost(lambda: {"served_ms": served_ms})
-    client.finish()
+    tally = traffic.finish()
     # All of the new process's time counts.
-    return {**figures, "cpu_s": round(cpu(pids(setup.process)), 3), "client_not_200": client.failures}
+    return {**figures, "cpu_s": round(cpu(pids(setup.process)), 3), "client_not_200": tally.failure_count()}
 
 
 def deletion(setup: Setup) -> Figures:
