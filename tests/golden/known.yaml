@@ -1,6 +1,6 @@
 # Intended differences from Envoy Gateway v1.9.0 in the golden cases. Any other difference is a bug. See README.md.
 #
-#   why           `compat: TEXT`, where TEXT begins a row in docs/compat.md, or
+#   why           `compat: TEXT`, where TEXT begins a row of a page in docs/compat/, or
 #                 `no cluster stores this input: TEXT`, where TEXT says what is wrong with the input
 #   cases         a Python regular expression that is searched in LAYER/NAME
 #   differences   Python regular expressions that are searched in each line that describes a difference
