@@ -2,7 +2,7 @@
 """Draw benchmark results as an SVG bar chart.
 
 RESULTS.json is a JSON list of results of tests/cluster-tools/bench. They must have the same size. A bar is the
-median of the results with its label.
+median of the results with its label. A panel that needs a scenario is left out if no result has that scenario.
 """
 
 import argparse
@@ -20,6 +20,7 @@ class Panel:
     title: str
     field: str  # Dots separate the keys of nested objects.
     unit: str
+    scenario: str | None = None  # The scenario that measures the field, unless every run does.
 
 
 PANELS = [
@@ -27,8 +28,12 @@ PANELS = [
     Panel("CPU while the routes are created", "load_cpu_s", "s"),
     Panel("Resident memory", "rss_mib", "MiB"),
     Panel("Median time until a change is served", "change_to_served_ms.p50", "ms"),
+    Panel("Envoy's CPU for one request", "requests.envoy_cpu_us_per_request", "µs", scenario="requests"),
+    Panel("Time to create the routes", "create_s", "s"),
 ]
 COLORS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00"]
+
+COLUMNS = 2
 
 # Sizes in pixels.
 MARGIN = 20
@@ -37,7 +42,7 @@ TITLE = 24
 ROW = 22
 BAR = 16
 GAP = 14
-LONGEST_BAR = 380
+LONGEST_BAR = 180
 VALUE_WIDTH = 80
 CHARACTER_WIDTH = 7.5
 
@@ -69,10 +74,17 @@ def text(x: float, y: float, content: str, attributes: str = "") -> str:
     return f'<text x="{x:.0f}" y="{y:.0f}"{attributes and " " + attributes}>{escape(content)}</text>'
 
 
-def draw_panel(panel: Panel, results: dict[str, list[object]], left: int, top: int) -> list[str]:
+def is_measured(panel: Panel, results: dict[str, list[object]]) -> bool:
+    if panel.scenario is None:
+        return True
+    return any(isinstance(run, dict) and panel.scenario in run for runs in results.values() for run in runs)
+
+
+def draw_panel(panel: Panel, results: dict[str, list[object]], start: int, top: int, label_width: int) -> list[str]:
+    left = start + label_width
     values = {label: statistics.median(number(run, panel.field) for run in runs) for label, runs in results.items()}
     largest = max(values.values()) or 1
-    elements = [text(MARGIN, top + 14, panel.title, 'font-weight="600"')]
+    elements = [text(start, top + 14, panel.title, 'font-weight="600"')]
     for row, (label, value) in enumerate(values.items()):
         y = top + TITLE + row * ROW
         length = max(1, value / largest * LONGEST_BAR)
@@ -86,10 +98,12 @@ def draw_panel(panel: Panel, results: dict[str, list[object]], left: int, top: i
 
 
 def draw(routes: int, results: dict[str, list[object]]) -> str:
-    left = MARGIN + round(max(map(len, results)) * CHARACTER_WIDTH) + 8
+    panels = [panel for panel in PANELS if is_measured(panel, results)]
+    label_width = round(max(map(len, results)) * CHARACTER_WIDTH) + 8
+    panel_width = label_width + LONGEST_BAR + VALUE_WIDTH
     panel_height = TITLE + len(results) * ROW + GAP
-    width = left + LONGEST_BAR + VALUE_WIDTH + MARGIN
-    height = 2 * MARGIN + HEADING + len(PANELS) * panel_height - GAP
+    width = 2 * MARGIN + COLUMNS * panel_width
+    height = 2 * MARGIN + HEADING + math.ceil(len(panels) / COLUMNS) * panel_height - GAP
     heading = f"{routes:,} HTTPRoutes (lower is better)"
     elements = [
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" viewBox="0 0 {width} {height}"'
@@ -98,8 +112,11 @@ def draw(routes: int, results: dict[str, list[object]]) -> str:
         f'<rect width="{width}" height="{height}" rx="6" fill="#ffffff"/>',
         text(MARGIN, MARGIN + 14, heading, 'font-size="16" font-weight="600"'),
     ]
-    for at, panel in enumerate(PANELS):
-        elements += draw_panel(panel, results, left, MARGIN + HEADING + at * panel_height)
+    for position, panel in enumerate(panels):
+        row, column = divmod(position, COLUMNS)
+        start = MARGIN + column * panel_width
+        top = MARGIN + HEADING + row * panel_height
+        elements += draw_panel(panel, results, start, top, label_width)
     return "\n".join([*elements, "</svg>\n"])
 
 
