@@ -197,8 +197,8 @@ impl PreviousInstall {
         previous.instance = instance.map(str::to_owned);
         previous.behavior = detect_behavior(deployment);
 
-        let saved =
-            annotation(deployment, VALUES_ANNOTATION).and_then(|text| serde_json::from_str::<Values>(text).ok());
+        // A preflight check warns of saved values that can't be parsed.
+        let saved = saved_values(deployment).unwrap_or(None);
         let image = first_image(deployment);
         if is_ours(deployment) {
             previous.values = saved.unwrap_or_default();
