@@ -28,7 +28,13 @@ const AGENTLESS_CONTROL_PLANE: &str = "agentless-system";
 const NAMESPACES: [&str; 3] = [AGENTLESS_CONTROL_PLANE, "shop", "infra"];
 
 /// The cases whose objects the API server refuses.
-const NOT_ADMITTED: &[&str] = &[];
+const NOT_ADMITTED: &[&str] = &[
+    "backend-tls/authority-forgotten",
+    "certificate/without-key",
+    "policy/address-for-a-range",
+    "service/endpoints-by-hand-with-a-name",
+    "valid-but-wrong/sessions-across-filters",
+];
 
 /// The configuration of cases that have none of their own.
 const CONFIGURATION: &str = "\
