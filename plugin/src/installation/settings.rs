@@ -198,7 +198,7 @@ impl PreviousInstall {
         previous.behavior = detect_behavior(deployment);
 
         // A preflight check warns of saved values that can't be parsed.
-        let saved = saved_values(deployment).unwrap_or(None);
+        let saved = saved_values(deployment).unwrap_or_default();
         let image = first_image(deployment);
         if is_ours(deployment) {
             previous.values = saved.unwrap_or_default();

@@ -1,6 +1,6 @@
 //! Deserializes a JSON value into a type, reporting the path of the field that doesn't fit.
 //!
-//! Every type uses only this deserializer: serde's code for a type is instantiated once per deserializer, and there are
+//! Decode manifests with this deserializer: serde's code for a type is instantiated once per deserializer, and there are
 //! hundreds of types.
 
 use std::cell::RefCell;
