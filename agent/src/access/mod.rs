@@ -9,6 +9,7 @@ pub mod authorization;
 pub mod caller;
 pub mod client_ca;
 pub mod fleets;
+pub mod history;
 pub mod inspection;
 pub mod listing;
 pub mod previewing;

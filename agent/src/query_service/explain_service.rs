@@ -19,7 +19,7 @@ use gateway_shared::reports::extension_kind::{EXTENSION, parse_type_and_name};
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::concern::{self, ClusterSelection, EvidenceScope};
 use gateway_shared::reports::facts::evidence::LiveEvidence;
-use gateway_shared::reports::facts::requests::RequestScope;
+
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::filter::{Filter, LabelTerm};
@@ -52,7 +52,7 @@ use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::cache::SnapshotCache;
 
 /// The maximum request size in bytes. Some requests contain manifests.
-const REQUEST_LIMIT: usize = 32 << 20;
+pub(super) const REQUEST_LIMIT: usize = 32 << 20;
 
 /// How long a request waits for the agent's first translation before it fails. In a cluster the agent has to list every
 /// kind first.
@@ -501,11 +501,22 @@ impl Agent for ExplainService {
     }
 
     async fn connected(&self, request: Request<ConnectedRequest>) -> Result<Response<ConnectedResponse>, Status> {
-        let (requester, ConnectedRequest { requests_of }) = self.receive(request).await?;
+        let (
+            requester,
+            ConnectedRequest {
+                requests_of,
+                wanted_sampling,
+            },
+        ) = self.receive(request).await?;
         if !self.access.is_agent(&requester).await? {
             return Err(Status::permission_denied(
                 "only agents of this control plane are allowed to query connected proxies",
             ));
+        }
+        if let Some(log) = &self.evidence.request_log {
+            log.rates
+                .receive_wishes(&wanted_sampling, std::time::Instant::now())
+                .map_err(|error| Status::invalid_argument(format!("wanted_sampling is invalid: {error}")))?;
         }
         let mut proxies = Vec::new();
         for (ir_key, proxy) in self.evidence.connected() {
@@ -515,14 +526,16 @@ impl Agent for ExplainService {
             });
         }
         let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
-        let requests = match (&self.evidence.request_log, request_scope(&requests_of)?) {
-            (Some(log), Some(scope)) => json(&log.read_after_flush(&scope).await.into_iter().collect::<Vec<_>>())?,
-            _ => Vec::new(),
-        };
+        let (requests, history) = self
+            .evidence
+            .traffic_for_peer(&requests_of)
+            .await
+            .map_err(|error| Status::invalid_argument(format!("can't parse the scope of the requests: {error}")))?;
         Ok(Response::new(ConnectedResponse {
             proxies,
             rate_limit_services,
             requests,
+            history,
         }))
     }
 
@@ -629,19 +642,6 @@ async fn nameable_in_rows(
     suggestions::nameable(requester, &referenced).await
 }
 
-/// The scope for which another replica asks for recent requests; `None` if it asks for none.
-fn request_scope(json: &[u8]) -> Result<Option<RequestScope>, Status> {
-    if json.is_empty() {
-        return Ok(None);
-    }
-    match serde_json::from_slice(json) {
-        Ok(scope) => Ok(Some(scope)),
-        Err(error) => Err(Status::invalid_argument(format!(
-            "can't parse the scope of the requests: {error}"
-        ))),
-    }
-}
-
 /// The resource types with these URLs; all types if there are none.
 fn resource_types(type_urls: &[String]) -> Result<Vec<ResourceType>, Status> {
     if type_urls.is_empty() {
@@ -730,6 +730,7 @@ fn sources(loaded: &LoadedObjects) -> Sources {
         origins,
         errors,
         warnings,
+        managers: _,
         earlier: _,
         complete: _,
     } = loaded;
@@ -752,23 +753,4 @@ fn sources(loaded: &LoadedObjects) -> Sources {
 
 pub(super) fn json(value: &impl serde::Serialize) -> Result<Vec<u8>, Status> {
     serde_json::to_vec(value).map_err(|error| Status::internal(format!("can't serialize the response: {error}")))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn unparsable_request_scope_is_an_error_and_an_empty_one_asks_for_nothing() {
-        let scope = RequestScope {
-            fleets: ["infra/edge".into()].into(),
-            routes: None,
-        };
-        assert_eq!(
-            request_scope(&json(&scope).unwrap()).unwrap().unwrap().fleets,
-            scope.fleets
-        );
-        assert!(request_scope(b"").unwrap().is_none());
-        assert!(request_scope(br#"{"fleets": 1}"#).is_err_and(|status| status.code() == tonic::Code::InvalidArgument));
-    }
 }

@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
 use gateway_shared::api::kinds::ObjectKind;
+use gateway_shared::inspect::access_log::AccessLogSetup;
 use gateway_shared::inspect::levels::{LogLevelList, ProxyLevels, requests};
 use gateway_shared::inspect::representation;
 use gateway_shared::inspect::resources::{self, ResourceItem, ResourceList};
@@ -17,8 +18,9 @@ use gateway_shared::proto::v1::inspect_server::{Inspect, InspectServer};
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{
     BootstrapRequest, BootstrapResponse, ConfigurationRequest, ConfigurationResponse, LogLevelsRequest,
-    LogLevelsResponse, LogsRequest, LogsResponse, RepresentationRequest, RepresentationResponse, ResourcesRequest,
-    ResourcesResponse, Target, TrafficRequest, TrafficResponse,
+    LogLevelsResponse, LogsRequest, LogsResponse, ObserveRequest, ObserveResponse, Pods, RepresentationRequest,
+    RepresentationResponse, ResourcesRequest, ResourcesResponse, Target, TimelineRequest, TimelineResponse,
+    TrafficRequest, TrafficResponse,
 };
 use gateway_shared::redaction::fields;
 use gateway_shared::redaction::placeholders::Placeholders;
@@ -31,7 +33,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
 
-use super::explain_service::{ExplainService, evidence_scope, json, object_query, with_explain_context};
+use super::explain_service::{ExplainService, REQUEST_LIMIT, evidence_scope, json, object_query, with_explain_context};
 use crate::access::authorization::RbacPermission;
 use crate::access::{Requester, fleets, inspection, listing};
 use crate::evidence::levels::{LogLevelOverrides, configured_levels, selected_proxy};
@@ -85,12 +87,11 @@ impl TrafficSubscription {
         let service = &self.service.explain_service;
         let translated = service.translated().await?;
         let concern = concern_of(&translated, &self.requester, self.target.as_ref()).await?;
+        let named = self.target.as_ref().map(|(_, object)| object);
         let sample = service
             .evidence
-            .count(&translated.outcome, &concern, &mut self.sampler)
+            .count(&translated.outcome, &concern, named, &mut self.sampler)
             .await;
-
-        let named = self.target.as_ref().map(|(_, object)| object);
         let sample = inspection::redact_traffic(sample, named, &self.requester).await?;
         Ok(TrafficResponse { sample: json(&sample)? })
     }
@@ -99,7 +100,7 @@ impl TrafficSubscription {
 impl InspectService {
     /// The service as a tonic server.
     pub(super) fn into_server(self) -> InspectServer<Self> {
-        InspectServer::new(self)
+        InspectServer::new(self).max_decoding_message_size(REQUEST_LIMIT)
     }
 
     /// The resources of `kind` in a fleet's `snapshot`, compared with those that its proxies hold, or only `proxy`.
@@ -228,6 +229,19 @@ async fn concern_of(
     Ok(evidence_scope(translated, objects))
 }
 
+/// Whether `requester` may see the access log formats of a fleet with these `pods`. Reading its logs begins with listing them.
+async fn may_see_log_formats(requester: &Requester, pods: Option<&Pods>) -> Result<bool, Status> {
+    match pods {
+        Some(pods) => {
+            requester
+                .may(&RbacPermission::list_of(("", "pods"), &pods.namespace))
+                .await
+        }
+        // The agent sends the lines themselves.
+        None => Ok(true),
+    }
+}
+
 /// Requires that `requester` may update every Gateway of a fleet. Merged Gateways share their proxies.
 async fn require_update_of_fleet(
     translated: &PublishedTranslation,
@@ -277,6 +291,17 @@ impl Inspect for InspectService {
         Ok(Response::new(ConfigurationResponse {
             configuration: configuration.to_string().into(),
         }))
+    }
+
+    async fn timeline(&self, request: Request<TimelineRequest>) -> Result<Response<TimelineResponse>, Status> {
+        let timeline = self.explain_service.timeline(request).await?;
+        Ok(Response::new(TimelineResponse {
+            timeline: json(&timeline)?,
+        }))
+    }
+
+    async fn observe(&self, request: Request<ObserveRequest>) -> Result<Response<ObserveResponse>, Status> {
+        Ok(Response::new(self.explain_service.observe(request).await?))
     }
 
     type TrafficStream = ResponseStream<TrafficResponse>;
@@ -419,11 +444,20 @@ impl Inspect for InspectService {
         // The plugin fetches the logs of pods itself. The agent streams the files of proxies on this host.
         let evidence = &self.explain_service.evidence;
         let tail = usize::try_from(tail).unwrap_or(usize::MAX);
-        let mut pod_responses = Vec::new();
+        let mut first_responses = Vec::new();
         let mut file_streams = Vec::new();
         for ir_key in &fleets {
-            if let Some(pods) = evidence.pods_of(&translated.outcome, ir_key) {
-                pod_responses.push(Ok(LogsResponse {
+            let pods = evidence.pods_of(&translated.outcome, ir_key);
+            if may_see_log_formats(&requester, pods.as_ref()).await?
+                && let Some(ir) = translated.outcome.translation.xds.get(&**ir_key)
+            {
+                let setup = AccessLogSetup::of(ir_key, ir.access_log.as_ref());
+                first_responses.push(Ok(LogsResponse {
+                    what: Some(What::AccessLogs(json(&setup)?)),
+                }));
+            }
+            if let Some(pods) = pods {
+                first_responses.push(Ok(LogsResponse {
                     what: Some(What::Pods(pods)),
                 }));
                 continue;
@@ -441,7 +475,7 @@ impl Inspect for InspectService {
             }),
             Err(why) => Err(Status::unavailable(why)),
         });
-        let responses = stream::iter(pod_responses).chain(line_responses);
+        let responses = stream::iter(first_responses).chain(line_responses);
         Ok(Response::new(Box::pin(responses.take_until(self.overrides.stopped()))))
     }
 

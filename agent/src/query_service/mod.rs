@@ -3,6 +3,7 @@
 
 pub mod explain_service;
 pub mod freshness;
+mod history;
 mod inspect_service;
 pub mod preview;
 mod trace_request;

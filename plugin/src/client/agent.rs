@@ -10,6 +10,7 @@ use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
+use gateway_shared::inspect::timeline::{Observation, RowKind, Timeline};
 use gateway_shared::inspect::traffic::{Sample, UnresponsiveProxy};
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::agent_client::AgentClient;
@@ -17,8 +18,9 @@ use gateway_shared::proto::v1::inspect_client::InspectClient;
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{
     BootstrapRequest, BootstrapResponse, ClientTls, ConfigurationRequest, ExplainRequest, GraphRequest, JourneyRequest,
-    LogLevelsRequest, LogsRequest, PreviewRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
-    SendRequest, StatusRequest, Target, TraceRequest, TrafficRequest, VersionRequest, VersionResponse,
+    LogLevelsRequest, LogsRequest, ObserveRequest, PreviewRequest, ProxiesRequest, RepresentationRequest,
+    ResourcesRequest, SendRequest, StatusRequest, Target, TimelineRequest, TraceRequest, TrafficRequest,
+    VersionRequest, VersionResponse,
 };
 use gateway_shared::reports::extension_kind::as_typed;
 use gateway_shared::reports::graph::Graph;
@@ -381,6 +383,67 @@ impl RunningAgent<'_> {
         };
         let rpc = |mut client: InspectClient<Service>| async move { client.traffic(request).await };
         self.stream_responses(rpc, Some(every), |response| each(parse_response(&response.sample)?))
+    }
+
+    /// Gets the traffic and the changes of the last `period`, for `target` or for everything. Each row has at most
+    /// `steps` steps.
+    ///
+    /// # Errors
+    /// When the agent is unreachable, times out, refuses, or keeps no history.
+    pub fn timeline(
+        &self,
+        target: Option<&Target>,
+        period: Duration,
+        by: RowKind,
+        steps: u32,
+    ) -> Result<Timeline, Failure> {
+        let request = TimelineRequest {
+            target: target.cloned(),
+            seconds: period.as_secs(),
+            by: by.name().to_owned(),
+            steps,
+        };
+        let response = self.call_history(|mut client| async move { client.timeline(request).await })?;
+        parse_response(&response.into_inner().timeline)
+    }
+
+    /// Compares the traffic of objects after their change with the traffic before it. It updates `request` for the next
+    /// query of the same observation.
+    ///
+    /// # Errors
+    /// When the agent is unreachable, times out, refuses, or keeps no history.
+    pub fn observe(&self, request: &mut ObserveRequest) -> Result<Vec<Observation>, Failure> {
+        let message = request.clone();
+        let response = self.call_history(|mut client| async move { client.observe(message).await })?;
+        let response = response.into_inner();
+        let mut observations: Vec<Observation> = Vec::new();
+        for observation in &response.observations {
+            observations.push(parse_response(observation)?);
+        }
+        if let Some(first) = observations.first() {
+            request.began = first.began.unix_milliseconds().unsigned_abs();
+        }
+        request.states = response.states;
+        Ok(observations)
+    }
+
+    /// Makes a call that agents without a history don't know.
+    fn call_history<T, F, A>(&self, rpc: F) -> Result<T, Failure>
+    where
+        F: FnOnce(InspectClient<Service>) -> A + Clone,
+        A: Future<Output = Result<T, Status>>,
+    {
+        let response = self.call_inspect(|client| async move {
+            match rpc(client).await {
+                Err(status) if status.code() == Code::Unimplemented => Ok(None),
+                result => result.map(Some),
+            }
+        })?;
+        response.ok_or_else(|| {
+            let message = format!("{} is too old to keep a history of traffic", self.location);
+            Failure::new(Exit::Undetermined, message)
+                .hint("upgrade the agent; `kubectl gateway version` shows its version")
+        })
     }
 
     /// Gets the agent's configuration, redacted.

@@ -9,6 +9,7 @@ use gateway_graph::Graph;
 use gateway_inspect::journey::Journey;
 use gateway_inspect::levels::LogLevelList;
 use gateway_inspect::resources::ResourceList;
+use gateway_inspect::timeline::{Observation, Timeline};
 use gateway_inspect::traffic::Traffic;
 use gateway_preview::report::Preview;
 use gateway_reports::proxies::ProxyList;
@@ -42,6 +43,8 @@ fn documented_json_schemas_match_the_output_types() {
     assert_schema::<Journey>("journey.json");
     assert_schema::<Trace>("trace.json");
     assert_schema::<Traffic>("traffic.json");
+    assert_schema::<Timeline>("timeline.json");
+    assert_schema::<Observation>("observation.json");
     assert_schema::<ResourceList>("resource-list.json");
     assert_schema::<LogLevelList>("log-level-list.json");
     assert_schema::<Preview>("preview.json");

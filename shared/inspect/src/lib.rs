@@ -8,6 +8,7 @@ extern crate gateway_findings;
 #[macro_use]
 extern crate macro_rules_attribute;
 
+pub mod access_log;
 mod aliases;
 pub mod journey;
 pub mod levels;
@@ -16,4 +17,6 @@ pub mod representation;
 pub mod resources;
 pub mod serving;
 pub mod stat_names;
+pub mod timeline;
 pub mod traffic;
+pub mod trends;

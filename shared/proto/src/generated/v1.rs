@@ -165,6 +165,9 @@ pub struct ConnectedRequest {
     /// Whose recent requests to include: an explain.RequestScope as JSON. Empty for none.
     #[prost(bytes = "vec", tag = "1")]
     pub requests_of: ::prost::alloc::vec::Vec<u8>,
+    /// The sampling rates that the calling replica needs for the request logs that it receives, as JSON. Empty for none.
+    #[prost(bytes = "vec", tag = "2")]
+    pub wanted_sampling: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConnectedResponse {
@@ -176,6 +179,9 @@ pub struct ConnectedResponse {
     /// The recent requests that were asked for: a list of explain.RuleId and explain.RuleRequests pairs, as JSON.
     #[prost(bytes = "vec", tag = "3")]
     pub requests: ::prost::alloc::vec::Vec<u8>,
+    /// The history of the same rules, as JSON. Agents of earlier releases send none.
+    #[prost(bytes = "vec", tag = "4")]
+    pub history: ::prost::alloc::vec::Vec<u8>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConnectedProxy {
@@ -1237,6 +1243,51 @@ pub mod agent_server {
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TimelineRequest {
+    /// One object; every Gateway and Route that the caller may list if there is none.
+    #[prost(message, optional, tag = "1")]
+    pub target: ::core::option::Option<Target>,
+    /// How far back it reaches, in seconds. At most an hour.
+    #[prost(uint64, tag = "2")]
+    pub seconds: u64,
+    /// What a row stands for: `route`, `backend` or `endpoint`. Empty means `route`.
+    #[prost(string, tag = "3")]
+    pub by: ::prost::alloc::string::String,
+    /// The most steps that a row may have; 0 for totals alone.
+    #[prost(uint32, tag = "4")]
+    pub steps: u32,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TimelineResponse {
+    /// A timeline.Timeline as JSON.
+    #[prost(bytes = "vec", tag = "1")]
+    pub timeline: ::prost::alloc::vec::Vec<u8>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct ObserveRequest {
+    /// The objects, each with a name.
+    #[prost(message, repeated, tag = "1")]
+    pub targets: ::prost::alloc::vec::Vec<Target>,
+    /// When the observation began by the agent's clock, in milliseconds since 1970; 0 if it begins with this request.
+    #[prost(uint64, tag = "2")]
+    pub began: u64,
+    /// How long the caller had waited for the objects by then, in milliseconds.
+    #[prost(uint64, tag = "3")]
+    pub waited: u64,
+    /// The states of the previous response, if there was one.
+    #[prost(bytes = "vec", repeated, tag = "4")]
+    pub states: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ObserveResponse {
+    /// One timeline.Observation as JSON for each target, in their order.
+    #[prost(bytes = "vec", repeated, tag = "1")]
+    pub observations: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+    /// For each target, the counts that the next request passes back. Only agents read them.
+    #[prost(bytes = "vec", repeated, tag = "2")]
+    pub states: ::prost::alloc::vec::Vec<::prost::alloc::vec::Vec<u8>>,
+}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TrafficRequest {
     /// A Gateway or a Route; everything that who asks may see where there is none.
     #[prost(message, optional, tag = "1")]
@@ -1330,7 +1381,7 @@ pub struct LogsRequest {
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct LogsResponse {
-    #[prost(oneof = "logs_response::What", tags = "1, 2")]
+    #[prost(oneof = "logs_response::What", tags = "1, 2, 3")]
     pub what: ::core::option::Option<logs_response::What>,
 }
 /// Nested message and enum types in `LogsResponse`.
@@ -1343,6 +1394,9 @@ pub mod logs_response {
         /// What a proxy on this host has logged.
         #[prost(message, tag = "2")]
         Lines(super::LogLines),
+        /// The access logs of a fleet, before its pods or lines: an access_log.AccessLogSetup as JSON.
+        #[prost(bytes, tag = "3")]
+        AccessLogs(::prost::alloc::vec::Vec<u8>),
     }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1649,6 +1703,56 @@ pub mod inspect_client {
                 .insert(GrpcMethod::new("gateway.agent.v1.Inspect", "Configuration"));
             self.inner.unary(req, path, codec).await
         }
+        /// The traffic and the changes of up to an hour.
+        pub async fn timeline(
+            &mut self,
+            request: impl tonic::IntoRequest<super::TimelineRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TimelineResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/gateway.agent.v1.Inspect/Timeline",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("gateway.agent.v1.Inspect", "Timeline"));
+            self.inner.unary(req, path, codec).await
+        }
+        /// How the traffic after a change compares with the traffic before it.
+        pub async fn observe(
+            &mut self,
+            request: impl tonic::IntoRequest<super::ObserveRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::ObserveResponse>,
+            tonic::Status,
+        > {
+            self.inner
+                .ready()
+                .await
+                .map_err(|e| {
+                    tonic::Status::unknown(
+                        format!("Service was not ready: {}", e.into()),
+                    )
+                })?;
+            let codec = tonic_prost::ProstCodec::default();
+            let path = http::uri::PathAndQuery::from_static(
+                "/gateway.agent.v1.Inspect/Observe",
+            );
+            let mut req = request.into_request();
+            req.extensions_mut()
+                .insert(GrpcMethod::new("gateway.agent.v1.Inspect", "Observe"));
+            self.inner.unary(req, path, codec).await
+        }
     }
 }
 /// Generated server implementations.
@@ -1726,6 +1830,19 @@ pub mod inspect_server {
             tonic::Response<super::ConfigurationResponse>,
             tonic::Status,
         >;
+        /// The traffic and the changes of up to an hour.
+        async fn timeline(
+            &self,
+            request: tonic::Request<super::TimelineRequest>,
+        ) -> std::result::Result<
+            tonic::Response<super::TimelineResponse>,
+            tonic::Status,
+        >;
+        /// How the traffic after a change compares with the traffic before it.
+        async fn observe(
+            &self,
+            request: tonic::Request<super::ObserveRequest>,
+        ) -> std::result::Result<tonic::Response<super::ObserveResponse>, tonic::Status>;
     }
     #[derive(Debug)]
     pub struct InspectServer<T> {
@@ -2099,6 +2216,92 @@ pub mod inspect_server {
                     let inner = self.inner.clone();
                     let fut = async move {
                         let method = ConfigurationSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/gateway.agent.v1.Inspect/Timeline" => {
+                    #[allow(non_camel_case_types)]
+                    struct TimelineSvc<T: Inspect>(pub Arc<T>);
+                    impl<T: Inspect> tonic::server::UnaryService<super::TimelineRequest>
+                    for TimelineSvc<T> {
+                        type Response = super::TimelineResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::TimelineRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Inspect>::timeline(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = TimelineSvc(inner);
+                        let codec = tonic_prost::ProstCodec::default();
+                        let mut grpc = tonic::server::Grpc::new(codec)
+                            .apply_compression_config(
+                                accept_compression_encodings,
+                                send_compression_encodings,
+                            )
+                            .apply_max_message_size_config(
+                                max_decoding_message_size,
+                                max_encoding_message_size,
+                            );
+                        let res = grpc.unary(method, req).await;
+                        Ok(res)
+                    };
+                    Box::pin(fut)
+                }
+                "/gateway.agent.v1.Inspect/Observe" => {
+                    #[allow(non_camel_case_types)]
+                    struct ObserveSvc<T: Inspect>(pub Arc<T>);
+                    impl<T: Inspect> tonic::server::UnaryService<super::ObserveRequest>
+                    for ObserveSvc<T> {
+                        type Response = super::ObserveResponse;
+                        type Future = BoxFuture<
+                            tonic::Response<Self::Response>,
+                            tonic::Status,
+                        >;
+                        fn call(
+                            &mut self,
+                            request: tonic::Request<super::ObserveRequest>,
+                        ) -> Self::Future {
+                            let inner = Arc::clone(&self.0);
+                            let fut = async move {
+                                <T as Inspect>::observe(&inner, request).await
+                            };
+                            Box::pin(fut)
+                        }
+                    }
+                    let accept_compression_encodings = self.accept_compression_encodings;
+                    let send_compression_encodings = self.send_compression_encodings;
+                    let max_decoding_message_size = self.max_decoding_message_size;
+                    let max_encoding_message_size = self.max_encoding_message_size;
+                    let inner = self.inner.clone();
+                    let fut = async move {
+                        let method = ObserveSvc(inner);
                         let codec = tonic_prost::ProstCodec::default();
                         let mut grpc = tonic::server::Grpc::new(codec)
                             .apply_compression_config(

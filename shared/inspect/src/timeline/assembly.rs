@@ -1,0 +1,317 @@
+//! Builds a [`Timeline`] from the history.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use gateway_evidence::cause::CauseEffect;
+use gateway_evidence::history::{
+    Count, EndpointSeries, Interval, Latencies, TimeSpent, TrafficCounts, TrafficHistory, add_intervals,
+};
+use gateway_findings::report::{API_VERSION, ReportedObject};
+use gateway_reports::facts::ExplainContext;
+
+use super::document::{Incident, RowKind, Timeline, TimelineEvent, TimelineRow, TrafficSeries};
+use super::incidents::RowHistory;
+use super::scope::{TimelineScope, TrafficSource, reported_event};
+use super::series::{StepGrid, sum, timestamp, totals};
+use crate::traffic::Unit;
+
+/// The most steps in a row.
+const MAX_STEPS: u64 = 360;
+
+/// The most steps in all rows together. A step takes about 80 bytes.
+const MAX_CELLS: u64 = 20_000;
+
+/// The totals of a row take as much room as this many steps.
+const CELLS_OF_TOTALS: u64 = 10;
+
+/// The most events, and the most incidents.
+const MAX_ENTRIES: usize = 200;
+
+/// What a timeline shows of its scope.
+#[derive(Clone, Copy, Debug)]
+pub struct TimelineQuery {
+    /// How far back it reaches, in seconds.
+    pub seconds: u64,
+    /// What a row stands for.
+    pub by: RowKind,
+    /// The most steps in a row. Without any, it has no incidents either.
+    pub steps: u32,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct RowKey {
+    object: ReportedObject,
+    port: Option<u16>,
+    endpoint: Option<String>,
+    unit: Unit,
+}
+
+impl RowKey {
+    /// The row of `series`; `None` if there is none of this kind for it.
+    fn of(by: RowKind, source: &TrafficSource<'_>, series: &EndpointSeries) -> Option<Self> {
+        let object = match by {
+            RowKind::Route => &source.owner,
+            RowKind::Backend | RowKind::Endpoint if source.is_listener => return None,
+            RowKind::Backend | RowKind::Endpoint => series.backend.as_ref().unwrap_or(&source.owner),
+        };
+        let has_endpoint = by == RowKind::Endpoint && !series.endpoint.is_empty();
+        Some(Self {
+            object: object.clone(),
+            port: source.port,
+            endpoint: has_endpoint.then(|| series.endpoint.clone()),
+            unit: source.unit,
+        })
+    }
+}
+
+/// The series of `source` that rows of this kind are made of. A whole rule has shorter intervals than its endpoints.
+fn series_for_rows(scope: &TimelineScope, source: &TrafficSource<'_>, by: RowKind) -> Vec<EndpointSeries> {
+    if by != RowKind::Route || scope.is_of_backends() {
+        return scope.series_of(source);
+    }
+    vec![EndpointSeries {
+        intervals: source.history.intervals(),
+        ..EndpointSeries::default()
+    }]
+}
+
+/// The last hour of a row.
+#[derive(Default)]
+struct RowSeries {
+    intervals: Vec<Interval>,
+    endpoints: Vec<EndpointSeries>,
+}
+
+/// The traffic of all rows since some time.
+#[derive(Default)]
+struct Overview {
+    rows: BTreeMap<RowKey, TrafficCounts>,
+    /// Their sum, in which a request that passed a listener counts only at its Route.
+    total: Vec<Interval>,
+}
+
+impl Overview {
+    /// Sums the intervals of `sources` that end after `from`. It unpacks one source at a time.
+    fn new(scope: &TimelineScope, sources: &[TrafficSource<'_>], by: RowKind, from: u64) -> Self {
+        let mut total = IntervalsByTime::new();
+        let mut rows: BTreeMap<RowKey, TrafficCounts> = BTreeMap::new();
+        for source in sources {
+            for series in series_for_rows(scope, source, by) {
+                let Some(key) = RowKey::of(by, source, &series) else {
+                    continue;
+                };
+                let row = rows.entry(key).or_default();
+                for mut interval in series.intervals.into_iter().filter(|interval| interval.end() > from) {
+                    row.add(&interval.counts);
+                    if source.is_listener {
+                        keep_stopped(&mut interval.counts);
+                    }
+                    add_by_time(&mut total, interval);
+                }
+            }
+        }
+        rows.retain(|key, counts| is_worth_a_row(key, counts));
+        Self {
+            rows,
+            total: total.into_values().collect(),
+        }
+    }
+
+    /// The `limit` rows with the most failures, and then with the most requests.
+    fn worst_rows(&self, limit: usize) -> Vec<(&RowKey, &TrafficCounts)> {
+        let mut rows: Vec<_> = self.rows.iter().collect();
+        rows.sort_by_cached_key(|(_, counts)| {
+            Reverse((
+                counts.with_effect(CauseEffect::Failure).estimated,
+                counts.total().estimated,
+            ))
+        });
+        rows.truncate(limit);
+        rows
+    }
+}
+
+/// Intervals by their start and length. Unlike [`add_intervals`], this keeps a short one apart from a long one around it.
+type IntervalsByTime = BTreeMap<(u64, u64), Interval>;
+
+fn add_by_time(sums: &mut IntervalsByTime, interval: Interval) {
+    let time = (interval.start, interval.seconds);
+    if let Some(known) = sums.get_mut(&time) {
+        known.counts.add(&interval.counts);
+    } else {
+        sums.insert(time, interval);
+    }
+}
+
+fn sum_by_time(intervals: impl Iterator<Item = Interval>) -> Vec<Interval> {
+    let mut sums = IntervalsByTime::new();
+    for interval in intervals {
+        add_by_time(&mut sums, interval);
+    }
+    sums.into_values().collect()
+}
+
+/// Reduces the `counts` of a listener to what it stopped.
+fn keep_stopped(counts: &mut TrafficCounts) {
+    counts.succeeded = Count::default();
+    counts.latencies = Latencies::default();
+    counts.time = TimeSpent::default();
+    counts
+        .others
+        .retain(|outcome, _| outcome.cause.effect() != CauseEffect::Neutral);
+}
+
+/// Whether a row had traffic. The connections of a listener only matter if some were stopped, since its requests and
+/// its TCP routes have rows of their own.
+fn is_worth_a_row(key: &RowKey, counts: &TrafficCounts) -> bool {
+    if key.port.is_some() && key.unit == Unit::Connections {
+        return counts
+            .others
+            .keys()
+            .any(|outcome| outcome.cause.effect() != CauseEffect::Neutral);
+    }
+    counts.total().logged > 0
+}
+
+/// The timeline of `scope`. `gaps` say which agent replicas are missing from `history`. Returns `None` if a time is
+/// out of range.
+pub fn timeline(
+    context: &ExplainContext<'_>,
+    scope: &TimelineScope,
+    history: &TrafficHistory,
+    gaps: Vec<String>,
+    query: TimelineQuery,
+) -> Option<Timeline> {
+    let TimelineQuery { seconds, by, steps } = query;
+    let max_steps = u64::from(steps).min(MAX_STEPS);
+    // The present second has begun.
+    let now = history.now / 1000 + 1;
+    let complete_since = history.since / 1000;
+    let wanted_from = now.saturating_sub(seconds);
+    let counted_from = wanted_from.max(complete_since);
+
+    let sources = scope.sources(context, history);
+    let overview = Overview::new(scope, &sources, by, counted_from);
+    // An interval can't be split, so the period begins with the first one that reaches into it.
+    let first_interval = overview.total.first().map_or(wanted_from, |interval| interval.start);
+    let from = wanted_from.min(first_interval);
+    let known_from = from.max(complete_since);
+    let grid = StepGrid::new(from, known_from, now, max_steps);
+
+    let row_limit = MAX_CELLS / max_steps.max(CELLS_OF_TOTALS);
+    let shown = overview.worst_rows(usize::try_from(row_limit).unwrap_or(usize::MAX));
+    let mut series_by_row = BTreeMap::new();
+    if max_steps > 0 {
+        series_by_row = series_of_rows(scope, &sources, by, &shown);
+    }
+
+    let mut rows = Vec::new();
+    let mut incidents = Vec::new();
+    for (key, counts) in &shown {
+        let RowSeries { intervals, endpoints } = series_by_row.remove(*key).unwrap_or_default();
+        let row_history = RowHistory {
+            object: &key.object,
+            unit: key.unit,
+            intervals: &add_intervals(&intervals),
+            series: &endpoints,
+            now,
+        };
+        incidents.extend(row_history.incidents(wanted_from));
+
+        let intervals = sum_by_time(intervals.into_iter().filter(|interval| interval.end() > counted_from));
+        rows.push(TimelineRow {
+            object: key.object.clone(),
+            port: key.port,
+            endpoint: key.endpoint.clone(),
+            unit: key.unit,
+            series: TrafficSeries {
+                totals: totals(counts),
+                steps: grid.steps(&intervals),
+            },
+        });
+    }
+
+    let (events, omitted_events) = latest_events(context, scope, history, from);
+    let (incidents, omitted_incidents) = largest_incidents(incidents);
+    Some(Timeline {
+        api_version: API_VERSION.to_owned(),
+        kind: "Timeline".to_owned(),
+        object: scope.object().cloned(),
+        from: timestamp(grid.start * 1000)?,
+        to: timestamp(history.now)?,
+        complete_since: timestamp(history.since)?,
+        seconds: now.saturating_sub(known_from),
+        step_seconds: grid.step_seconds,
+        by,
+        total: TrafficSeries {
+            totals: totals(&sum(&overview.total)),
+            steps: grid.steps(&overview.total),
+        },
+        omitted_rows: overview.rows.len() - rows.len(),
+        rows,
+        events,
+        omitted_events,
+        incidents,
+        omitted_incidents,
+        gaps,
+        hidden: Vec::new(),
+    })
+}
+
+/// The whole hour of each of `rows`.
+fn series_of_rows(
+    scope: &TimelineScope,
+    sources: &[TrafficSource<'_>],
+    by: RowKind,
+    rows: &[(&RowKey, &TrafficCounts)],
+) -> BTreeMap<RowKey, RowSeries> {
+    let mut by_row = BTreeMap::new();
+    for (key, _) in rows {
+        by_row.insert((*key).clone(), RowSeries::default());
+    }
+    for source in sources {
+        let mut is_shown = false;
+        for series in series_for_rows(scope, source, by) {
+            if let Some(row) = RowKey::of(by, source, &series).and_then(|key| by_row.get_mut(&key)) {
+                row.intervals.extend(series.intervals);
+                is_shown = true;
+            }
+        }
+        if !is_shown {
+            continue;
+        }
+        for series in scope.series_of(source) {
+            if let Some(row) = RowKey::of(by, source, &series).and_then(|key| by_row.get_mut(&key)) {
+                row.endpoints.push(series);
+            }
+        }
+    }
+    by_row
+}
+
+/// The latest events since `from`, in seconds since 1970, and how many earlier ones there are.
+fn latest_events(
+    context: &ExplainContext<'_>,
+    scope: &TimelineScope,
+    history: &TrafficHistory,
+    from: u64,
+) -> (Vec<TimelineEvent>, usize) {
+    let mut events = scope.events(context, history);
+    events.retain(|event| event.at >= from * 1000);
+    let omitted = events.len().saturating_sub(MAX_ENTRIES);
+    let latest = events
+        .into_iter()
+        .skip(omitted)
+        .filter_map(|event| reported_event(context, event));
+    (latest.collect(), omitted)
+}
+
+/// The largest of `incidents`, the oldest first, and how many others there are.
+fn largest_incidents(mut incidents: Vec<Incident>) -> (Vec<Incident>, usize) {
+    let omitted = incidents.len().saturating_sub(MAX_ENTRIES);
+    incidents.sort_by_key(|incident| Reverse(incident.count));
+    incidents.truncate(MAX_ENTRIES);
+    incidents.sort_by_key(|incident| incident.from);
+    (incidents, omitted)
+}

@@ -1,0 +1,22 @@
+//! Reads the history for people and scripts: a timeline of traffic and changes, and the comparison of the traffic after
+//! a change with the traffic before it.
+
+mod assembly;
+mod change;
+mod document;
+mod incidents;
+mod observation;
+mod scope;
+mod series;
+mod tally;
+#[cfg(test)]
+mod tests;
+
+pub use self::assembly::{TimelineQuery, timeline};
+pub use self::document::{
+    Incident, IncidentKind, MeanTime, OutcomeCount, RowKind, Timeline, TimelineEvent, TimelineRow, TrafficSeries,
+    TrafficStep, TrafficTotals,
+};
+pub use self::observation::{Observation, ObservationQuery, ObservedPeriod, ObservedResult, observe};
+pub use self::scope::TimelineScope;
+pub use self::tally::ObservationState;

@@ -1,0 +1,383 @@
+//! Compares the traffic after a change with the traffic before it, for each Route, rule, backend and listener.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_evidence::cause::CauseEffect;
+use gateway_evidence::history::{Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
+use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, compare};
+use gateway_findings::catalogue::{FEWER_SUCCEED, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER};
+use gateway_findings::report::{API_VERSION, ReportedObject, Severity};
+use gateway_findings::words::{age, list};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::suppression::is_suppressed_on;
+use gateway_reports::traffic::findings::rule_findings;
+use serde::{Deserialize, Serialize};
+
+use super::change::{Change, INTERVAL_SECONDS};
+use super::document::{TimelineEvent, TrafficTotals};
+use super::scope::{TimelineScope, TrafficSource, identity, reported_event};
+use super::series::{count_of, outcomes, timestamp, totals};
+use super::tally::{ObservationState, Tallies, Tally, has_enough};
+use crate::traffic::Unit;
+
+/// Without earlier traffic, failures count from this many logged ones.
+const MIN_FAILURES: u64 = 3;
+
+/// And from this share, in percent.
+const MIN_FAILURE_PERCENT: u64 = 1;
+
+/// Traffic that got worse is an outage from this share of failures, in percent.
+const OUTAGE_PERCENT: u64 = 50;
+
+/// The most reasons that an observation lists.
+const MAX_REASONS: usize = 20;
+
+/// How the traffic of an object after a change compares with its traffic before.
+#[apply(output_struct!)]
+pub struct Observation {
+    /// `explain.kubectl-gateway.io/v1alpha1`.
+    pub api_version: String,
+    /// `Observation`.
+    pub kind: String,
+    /// The object that was queried.
+    pub object: Option<ReportedObject>,
+    /// When the observation began, by the agent's clock.
+    #[cfg_attr(feature = "schemas", schemars(with = "String", extend("format" = "date-time")))]
+    pub began: Timestamp,
+    /// The first event of the change; absent if the agent saw none.
+    pub change: Option<TimelineEvent>,
+    /// The traffic before the change; absent if there was too little to compare with.
+    pub before: Option<ObservedPeriod>,
+    /// The observed traffic.
+    pub after: ObservedPeriod,
+    /// The result.
+    pub result: ObservedResult,
+    /// Whether a longer observation can't change the result.
+    pub is_final: bool,
+    /// What is worse, or why that is undetermined, one sentence each.
+    pub reasons: Vec<String>,
+    /// What wasn't compared, one sentence each.
+    pub notes: Vec<String>,
+}
+
+/// The traffic of one period.
+#[apply(output_struct!)]
+pub struct ObservedPeriod {
+    /// When it begins. The observed one begins with an interval of the history, which may be in the future.
+    #[cfg_attr(feature = "schemas", schemars(with = "String", extend("format" = "date-time")))]
+    pub from: Timestamp,
+    /// Its length.
+    pub seconds: u64,
+    /// Its requests.
+    pub totals: TrafficTotals,
+}
+
+/// The result of an observation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum ObservedResult {
+    /// The traffic is no worse than before.
+    NoWorse,
+    /// It is worse.
+    Worse,
+    /// There was too little traffic to tell.
+    TooLittleTraffic,
+    /// The history has a gap.
+    #[serde(other)]
+    Incomplete,
+}
+
+/// When an observation began.
+#[derive(Clone, Copy, Debug)]
+pub struct ObservationQuery {
+    /// When it began, in milliseconds since 1970.
+    pub began: u64,
+    /// How long the caller had waited for the change by then, in milliseconds.
+    pub waited: u64,
+}
+
+/// `of 60 requests, 26 got 500 (from the backend)`.
+fn describe_failures(counts: &TrafficCounts) -> String {
+    let failures = outcomes(counts, |outcome| outcome.cause.is_failure());
+    let parts = failures
+        .iter()
+        .map(|failure| format!("{} {}", failure.count, failure.outcome));
+    format!("of {} requests, {}", counts.total().estimated, list(parts, "and"))
+}
+
+/// Whether at least `percent` of `counts` failed, and more than a stray one.
+fn fails(counts: &TrafficCounts, percent: u64) -> bool {
+    let failures = counts.with_effect(CauseEffect::Failure);
+    let is_frequent = failures.estimated.saturating_mul(100) >= counts.total().estimated.saturating_mul(percent);
+    failures.logged >= MIN_FAILURES && is_frequent
+}
+
+/// `Service shop/canary had 3 requests, and the comparison needs 20`.
+fn too_few(name: &str, counts: &TrafficCounts) -> String {
+    let requests = count_of(Unit::Requests, counts.total().logged);
+    format!("{name} had {requests}, and the comparison needs {MIN_REQUESTS}")
+}
+
+/// What the comparisons of one scope have found.
+#[derive(Default)]
+struct Judgement {
+    worse: Vec<String>,
+    /// The new backends that had too few requests.
+    unproven: Vec<String>,
+    /// The rules that had enough requests before the change, and too few after it.
+    quiet: Vec<String>,
+    is_outage: bool,
+}
+
+/// Makes the comparisons of one scope.
+struct Observer<'o, 'c> {
+    context: &'o ExplainContext<'c>,
+    scope: &'o TimelineScope,
+    tallies: Tallies,
+    /// The length of the observed period.
+    seconds: u64,
+    judgement: Judgement,
+    /// The Routes and Gateways that are worse.
+    worse_owners: BTreeSet<ReportedObject>,
+}
+
+impl Observer<'_, '_> {
+    /// `counts` without what the annotation of `owner` accepts: a higher latency, or more refusals.
+    fn without_accepted(&self, owner: &ReportedObject, counts: &TrafficCounts) -> TrafficCounts {
+        let mut counts = counts.clone();
+        if is_suppressed_on(self.context, owner, &SLOWER.code()) {
+            counts.latencies = Latencies::default();
+        }
+        if is_suppressed_on(self.context, owner, &FEWER_SUCCEED.code()) {
+            for (outcome, count) in std::mem::take(&mut counts.others) {
+                if outcome.cause.is_failure() {
+                    counts.others.insert(outcome, count);
+                } else {
+                    counts.succeeded.add(count);
+                }
+            }
+        }
+        counts
+    }
+
+    /// Compares the traffic of `name`, which is a part of `owner`. Without a `baseline`, failures decide.
+    fn compare(&mut self, owner: &ReportedObject, name: &str, baseline: Option<Period>, after: &TrafficCounts) {
+        let observed = Period {
+            seconds: self.seconds,
+            counts: self.without_accepted(owner, after),
+        };
+        let how = match baseline.map(|before| compare(&before, &observed)) {
+            Some(Comparison::Worse(regressions)) => list(regressions.iter().map(ToString::to_string), "and"),
+            None if fails(after, MIN_FAILURE_PERCENT) => describe_failures(after),
+            Some(Comparison::NoWorse | Comparison::TooLittleTraffic) | None => return,
+        };
+        self.judgement.worse.push(format!("{name}: {how}"));
+        self.judgement.is_outage |= has_enough(after) && fails(after, OUTAGE_PERCENT);
+        self.worse_owners.insert(owner.clone());
+    }
+
+    /// Compares each backend of a rule or listener, and then all its traffic. Returns its intervals in the scope.
+    fn compare_source(&mut self, source: &TrafficSource<'_>) -> Vec<Interval> {
+        let key = format!("{} {}", source.id.ir_key, source.id.rule);
+        let intervals = self.tallies.needed(source.history.intervals());
+        let whole = self.tallies.tally(key.clone(), &intervals);
+        let mut backends: BTreeMap<ReportedObject, Vec<Interval>> = BTreeMap::new();
+        for series in self.scope.series_of(source) {
+            if let Some(backend) = series.backend {
+                backends
+                    .entry(backend)
+                    .or_default()
+                    .extend(self.tallies.needed(series.intervals));
+            }
+        }
+
+        let name = source.name();
+        let reasons_before = self.judgement.worse.len();
+        for (backend, intervals) in &backends {
+            let name = format!("{backend} of {name}");
+            let tally = self.tallies.tally(format!("{key} {backend}"), intervals);
+            // A new backend is compared with those that served the rule before.
+            self.compare(
+                &source.owner,
+                &name,
+                tally.baseline().or_else(|| whole.baseline()),
+                &tally.after,
+            );
+
+            let is_new = tally.before.total().logged == 0 && tally.after.total().logged > 0;
+            if is_new && !has_enough(&tally.after) && has_enough(&whole.after) {
+                self.judgement.unproven.push(too_few(&name, &tally.after));
+            }
+        }
+        if self.scope.is_of_backends() {
+            return backends.into_values().flatten().collect();
+        }
+
+        if self.judgement.worse.len() == reasons_before {
+            self.compare(&source.owner, &name, whole.baseline(), &whole.after);
+        }
+        if source.rule.is_some() && has_enough(&whole.before) && !has_enough(&whole.after) {
+            self.judgement.quiet.push(name);
+        }
+        intervals
+    }
+
+    /// Makes all comparisons, and returns the traffic of all Routes.
+    fn compare_all(&mut self, history: &TrafficHistory, change: &Change<'_>) -> Tally {
+        let mut routes: BTreeMap<ReportedObject, Vec<Interval>> = BTreeMap::new();
+        for source in self.scope.sources(self.context, history) {
+            let intervals = self.compare_source(&source);
+            if !source.is_listener {
+                routes.entry(source.owner).or_default().extend(intervals);
+            }
+        }
+
+        // Rules that are too quiet to be judged alone may add up.
+        let mut compared = BTreeSet::new();
+        for (route, intervals) in &routes {
+            let tally = self.tallies.tally(route.to_string(), intervals);
+            if has_enough(&tally.before) {
+                compared.insert(route.clone());
+            }
+            if !self.worse_owners.contains(route) {
+                self.compare(route, &route.to_string(), tally.baseline(), &tally.after);
+            }
+        }
+        self.add_findings(change, &compared);
+
+        let total = self
+            .tallies
+            .tally(String::new(), &add_intervals(routes.values().flatten()));
+        // A gate must not pass what serves nothing, even if that was so before.
+        if self.judgement.worse.is_empty() && fails(&total.after, 100) {
+            let reason = format!("no request succeeds: {}", describe_failures(&total.after));
+            self.judgement.worse.push(reason);
+        }
+        total
+    }
+
+    /// Adds what only the verdict shows: requests that hang, and the warnings of the Routes that weren't `compared`.
+    fn add_findings(&mut self, change: &Change<'_>, compared: &BTreeSet<ReportedObject>) {
+        for (id, findings) in rule_findings(self.context) {
+            let route = identity(id.kind.kind(), &id.key);
+            let is_judged = compared.contains(&route) || self.worse_owners.contains(&route);
+            for found in findings {
+                let finding = &found.finding;
+                if finding.severity == Severity::Info || !self.scope.has_finding(self.context, id, found) {
+                    continue;
+                }
+                let is_stuck = finding.code == REQUESTS_HANG.code() || finding.code == REQUESTS_QUEUE.code();
+                let onset = finding.since.map(|since| since.unix_seconds().unsigned_abs());
+                let is_older = onset.is_some_and(|onset| onset + INTERVAL_SECONDS <= change.before_until);
+                if !is_older && (is_stuck || !is_judged) {
+                    self.judgement
+                        .worse
+                        .push(format!("{route}: {} ({})", finding.cause, finding.code));
+                }
+            }
+        }
+    }
+}
+
+/// Compares the traffic of `scope`. `gaps` say which agent replicas are missing from `history`. It updates the `state`
+/// of the previous query. Returns `None` if a time is out of range.
+pub fn observe(
+    context: &ExplainContext<'_>,
+    scope: &TimelineScope,
+    history: &TrafficHistory,
+    gaps: &[String],
+    query: ObservationQuery,
+    state: &mut ObservationState,
+) -> Option<Observation> {
+    let now = history.now / 1000;
+    let change = Change::find(&scope.events(context, history), query.began, query.waited);
+    let seconds = now.saturating_sub(change.after_from);
+    let mut observer = Observer {
+        context,
+        scope,
+        tallies: Tallies::new(std::mem::take(state), &change, now, gaps.is_empty()),
+        seconds,
+        judgement: Judgement::default(),
+        worse_owners: BTreeSet::new(),
+    };
+    let total = observer.compare_all(history, &change);
+    let judgement = observer.judgement;
+    *state = observer.tallies.into_state();
+
+    let mut notes = Vec::new();
+    let mut before = None;
+    if has_enough(&total.before) {
+        before = Some(ObservedPeriod {
+            from: timestamp(total.before_from.saturating_mul(1000))?,
+            seconds: total.before_seconds,
+            totals: totals(&total.before),
+        });
+    } else {
+        notes.push("there was too little earlier traffic to compare with, so failures and warnings decide".to_owned());
+    }
+    if has_enough(&total.after) && !judgement.quiet.is_empty() {
+        notes.push(format!("too few requests to judge {}", list(&judgement.quiet, "and")));
+    }
+
+    let has_restarted = history.since > query.began;
+    let is_final = has_restarted || judgement.is_outage;
+    let (result, mut reasons) = if has_restarted && !gaps.is_empty() {
+        // A replica without a history has the same effect.
+        (ObservedResult::Incomplete, gaps.to_vec())
+    } else if has_restarted {
+        let ago = age(history.now.saturating_sub(history.since) / 1000);
+        let reason = format!("an agent started {ago} ago, during the observation, so the history has a gap");
+        (ObservedResult::Incomplete, vec![reason])
+    } else {
+        conclude(judgement, &total.after, gaps)
+    };
+    if reasons.len() > MAX_REASONS {
+        let more = reasons.split_off(MAX_REASONS).len();
+        reasons.push(format!("and {more} more"));
+    }
+
+    Some(Observation {
+        api_version: API_VERSION.to_owned(),
+        kind: "Observation".to_owned(),
+        object: scope.object().cloned(),
+        began: timestamp(query.began)?,
+        change: change.first_event.and_then(|event| reported_event(context, event)),
+        before,
+        after: ObservedPeriod {
+            from: timestamp(change.after_from * 1000)?,
+            seconds,
+            totals: totals(&total.after),
+        },
+        result,
+        is_final,
+        reasons,
+        notes,
+    })
+}
+
+/// The result and its reasons. What is worse is certain, whatever is missing.
+fn conclude(judgement: Judgement, after: &TrafficCounts, gaps: &[String]) -> (ObservedResult, Vec<String>) {
+    let Judgement {
+        mut worse,
+        unproven,
+        quiet: _,
+        is_outage: _,
+    } = judgement;
+    if !worse.is_empty() {
+        worse.dedup();
+        (ObservedResult::Worse, worse)
+    } else if !gaps.is_empty() {
+        (ObservedResult::Incomplete, gaps.to_vec())
+    } else if !has_enough(after) {
+        (
+            ObservedResult::TooLittleTraffic,
+            vec![too_few("the observed period", after)],
+        )
+    } else if !unproven.is_empty() {
+        (ObservedResult::TooLittleTraffic, unproven)
+    } else {
+        (ObservedResult::NoWorse, Vec::new())
+    }
+}
