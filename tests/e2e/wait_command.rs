@@ -1,4 +1,4 @@
-//! In standalone mode, the request after a successful `wait` sees the change.
+//! In standalone mode, the request after a successful `wait` sees the change, and `--observe` judges its traffic.
 
 use std::ffi::OsString;
 use std::io::Write as _;
@@ -7,8 +7,10 @@ use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
+use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
+use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
@@ -170,4 +172,61 @@ async fn wait_continues_while_the_new_listener_warms_and_the_old_one_serves() {
         .expect_exit(Exit::Success, "wait securitypolicy/checkout --for=acked")
         .await;
     assert_eq!(fixture.status_with("none").await, 401);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn observation_fails_a_broken_backend_and_the_timeline_shows_its_change() {
+    let fixture = Standalone::start().await;
+    let failing = Server::start(Behavior::always(Reply::Status(500))).await;
+    let canary = service("shop", "canary", &[("127.0.0.1", failing.port)]);
+    let rules = "  hostnames: [canary.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80, weight: 3}, \
+                 {name: canary, port: 80, weight: WEIGHT}]}]";
+    let with_weight = |weight: &str| canary.clone() + "\n---" + &http_route("split", &rules.replace("WEIGHT", weight));
+    fixture
+        .write_and_wait("split.yaml", &with_weight("0"), Exit::Success)
+        .await;
+    let load = Load::start(1, fixture.port, &get("canary.example.com/"));
+
+    // Both commands run at once. The second observed period is the earlier traffic of the next change.
+    let (idle, healthy) = tokio::join!(
+        fixture.expect_exit(Exit::Undetermined, "wait httproute/checkout --observe 5s"),
+        fixture.expect_exit(Exit::Success, "wait httproute/split --observe 10s")
+    );
+    assert!(idle.contains("too little traffic to tell"), "{idle}");
+    assert!(healthy.contains("nothing to compare with"), "{healthy}");
+
+    fixture.host.write("split.yaml", &[&with_weight("1")]);
+    let text = fixture
+        .expect_exit(Exit::Problem, "wait httproute/split --observe 1m")
+        .await;
+    let reason = "Service shop/canary of HTTPRoute shop/split, rule 0: failed requests rose from none to all";
+    assert!(text.contains(reason), "{text}");
+    load.stop().await;
+
+    // The verdict on the present doesn't matter here.
+    let api = fixture.host.api();
+    let args = [
+        "explain",
+        "httproute/split",
+        "-n",
+        "shop",
+        "--since",
+        "10m",
+        "-o",
+        "json",
+        "--agent",
+        &api,
+    ];
+    let (_exit, out, err) = gateway_tests::plugin::plugin(&args, "");
+    let report: serde_json::Value = serde_json::from_str(&out).expect(&err);
+    let timeline = &report["timeline"];
+    assert!(
+        timeline["events"].to_string().contains("backendRefs[1].weight"),
+        "{timeline}"
+    );
+    let incident = timeline["incidents"].to_string();
+    assert!(
+        incident.contains("got 500 (from the backend), all at Service shop/canary"),
+        "{timeline}"
+    );
 }

@@ -1,6 +1,10 @@
 //! The arguments of `explain`.
 
+use std::time::Duration;
+
 use clap::{Args, ValueEnum};
+use gateway_shared::api::duration;
+use gateway_shared::reports::facts::history::HISTORY_SECONDS;
 
 use super::output::{FailOn, Format};
 use super::selection::ScopeFlags;
@@ -12,6 +16,9 @@ use super::source::{AgentFlags, FileFlags, TreeFlags};
 Examples:
   # Show which layer of a Route is broken and how to fix it, using the running agent:
   {name} explain httproute/checkout -n shop
+
+  # Also show its traffic and its changes of the last 30 minutes:
+  {name} explain httproute/checkout -n shop --since 30m
 
   # Run the same query on manifests, without a cluster or an agent:
   {name} explain httproute checkout -n shop -f manifests/
@@ -52,6 +59,10 @@ pub struct Explain {
     #[arg(long)]
     pub all: bool,
 
+    /// Also print a timeline of the traffic and the changes of this period, such as 30m. The agent keeps one hour
+    #[arg(long, value_name = "DURATION", value_parser = history_period, conflicts_with = "fix")]
+    pub since: Option<Duration>,
+
     /// Print the first fix as a command, or `apply` it: to the files given with -f, otherwise to the cluster after a prompt
     #[arg(long, value_enum, num_args = 0..=1, require_equals = true, default_missing_value = "print", value_name = "HOW")]
     pub fix: Option<FixMode>,
@@ -79,6 +90,18 @@ pub struct Explain {
     /// How directories are rendered.
     #[command(flatten)]
     pub tree: TreeFlags,
+}
+
+/// Parses a period of the agent's history.
+///
+/// # Errors
+/// When it is no duration, or the history doesn't cover it.
+pub fn history_period(text: &str) -> Result<Duration, String> {
+    let period = duration::from_flag(text)?;
+    if !(1..=HISTORY_SECONDS).contains(&period.as_secs()) {
+        return Err("the agent keeps one hour of history: use a duration from 1s to 1h".to_owned());
+    }
+    Ok(period)
 }
 
 /// What is done with a fix.

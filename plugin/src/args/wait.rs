@@ -23,8 +23,12 @@ Examples:
   # Wait until a Gateway has an address and no other warning:
   {name} wait gateway/edge -n infra --fail-on warning --timeout=10m
 
+  # After a rollout, watch the traffic for two minutes, and fail if it is worse than before:
+  kubectl rollout status deployment/checkout -n shop && {name} wait httproute/checkout -n shop --observe 2m
+
 Exits with 0 when all objects reach the state at every ready proxy, and with 4 on timeout. Warnings are printed. If an
-object has an error that waiting cannot resolve, the command explains the error and exits with 1.
+object has an error that waiting cannot resolve, the command explains the error and exits with 1. With --observe, it
+also exits with 1 if the traffic is worse than before the change, and with 3 if there is too little traffic to tell.
 ")]
 pub struct Wait {
     /// TYPE/NAME or TYPE NAME of one or more objects to wait for
@@ -47,6 +51,11 @@ pub struct Wait {
     #[arg(long, value_name = "DURATION", default_value = "2m", value_parser = duration::from_flag)]
     pub timeout: Duration,
 
+    /// After the wait, watch the traffic for this long (5s to 30m), and compare it with the traffic before the change.
+    /// --timeout doesn't include this time
+    #[arg(long, value_name = "DURATION", value_parser = observed_period)]
+    pub observe: Option<Duration>,
+
     /// Minimum severity that causes exit code 1. With `warning`, the command also waits for the Gateway's address
     #[arg(long, value_enum, default_value_t = FailOn::Error, value_name = "SEVERITY")]
     pub fail_on: FailOn,
@@ -58,6 +67,15 @@ pub struct Wait {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+}
+
+/// Parses the value of `--observe`.
+fn observed_period(text: &str) -> Result<Duration, String> {
+    let period = duration::from_flag(text)?;
+    if !(5..=30 * 60).contains(&period.as_secs()) {
+        return Err("use a duration from 5s to 30m".to_owned());
+    }
+    Ok(period)
 }
 
 /// How far an object has to be. Each includes those before it.

@@ -2,6 +2,10 @@
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
+use std::time::Duration;
+
+use gateway_shared::inspect::timeline::{Observation, RowKind, Timeline};
+use serde::Serialize;
 
 use gateway_shared::reports;
 use gateway_shared::reports::extension_kind::{as_typed, parse_type_and_name};
@@ -14,12 +18,13 @@ use gateway_shared::reports::status::{ObjectState, StatusRow, state_of};
 use crate::args::explain::{Explain, FixMode};
 use crate::args::output::{DocumentFormat, FailOn, Format};
 use crate::args::selection::{ObjectArgument, targets_with_extension_kinds};
-use crate::client::{QueryClient, local, report_gaps};
+use crate::client::{QueryClient, local, report_gaps, target};
 use crate::commands::fix::live::LiveCheck;
 use crate::commands::{explain_xds, fix, status};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::fix_check::PlannedFix;
 use crate::input::Reader;
+use crate::render::inspect::timeline;
 use crate::render::printer::Printer;
 use crate::render::report::report as as_text;
 use crate::tree::fixes::TreeFixer;
@@ -37,6 +42,7 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         object,
         scope,
         all,
+        since,
         fix: _,
         yes: _,
         files,
@@ -45,6 +51,9 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         output,
         tree,
     } = args;
+    if since.is_some() {
+        check_history_is_available(args)?;
+    }
     if let [word, name] = object.as_slice()
         && word == XDS
     {
@@ -65,6 +74,23 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         Some(client) => explain_live(args, selection, &client, reader, printer),
         None => explain_files(args, &selection, reader, printer),
     }
+}
+
+/// Fails if the arguments ask for something that has no history.
+fn check_history_is_available(args: &Explain) -> Result<(), Failure> {
+    let needs_agent = "--since needs a running agent, which keeps the history";
+    if !args.files.is_empty() {
+        return Err(Failure::usage(format!("{needs_agent}; files have none")).hint("remove -f or --since"));
+    }
+    if args.agent.from.is_some() {
+        return Err(
+            Failure::usage(format!("{needs_agent}; a support bundle has none")).hint("remove --from or --since")
+        );
+    }
+    if args.object.first().is_some_and(|word| word == XDS) {
+        return Err(Failure::usage("--since needs an object, and not an Envoy resource"));
+    }
+    Ok(())
 }
 
 /// Which objects are explained.
@@ -95,12 +121,102 @@ fn explain_live(
     client.add_pod_causes(&args.agent.connection, &mut reports);
     let exit_for_gaps = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
 
+    if let Some(period) = args.since {
+        let exit = exit_for_reports(&reports, true, args.fail_on).and(exit_for_gaps);
+        return Ok(exit.and(print_with_timelines(
+            &questions,
+            &reports,
+            period,
+            args.output,
+            client,
+            printer,
+        )?));
+    }
     match args.fix {
         Some(FixMode::Apply) => return apply_live_fixes(args, &reports, client, exit_for_gaps, reader, printer),
         Some(FixMode::Print) => print_live_fixes(args, &reports, client, printer)?,
         None => print(&reports, args.output, printer)?,
     }
     Ok(exit_for_reports(&reports, true, args.fail_on).and(exit_for_gaps))
+}
+
+/// A report with what a flag adds to it.
+#[derive(Serialize)]
+pub(super) struct ExtendedReport<'r> {
+    #[serde(flatten)]
+    pub(super) report: &'r Report,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) timeline: Option<&'r Timeline>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(super) observation: Option<&'r Observation>,
+}
+
+/// Prints each of `reports` with its timeline of the last `period`. If one is unavailable, the reports are still
+/// printed, and the result is undetermined.
+fn print_with_timelines(
+    questions: &[ExplainQuery],
+    reports: &[Report],
+    period: Duration,
+    format: Format,
+    client: &QueryClient<'_>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let style = printer.style;
+    let mut timelines = Vec::new();
+    let mut unavailable = None;
+    for ExplainQuery { kind, key, all: _ } in questions {
+        let target = target(*kind, &key.namespace, Some(&key.name));
+        let steps = timeline::steps_for(&style);
+        match client
+            .agent()
+            .and_then(|agent| agent.timeline(Some(&target), period, RowKind::Route, steps))
+        {
+            Ok(timeline) => timelines.push(Some(timeline)),
+            Err(failure) => {
+                timelines.push(None);
+                unavailable = Some(failure);
+            }
+        }
+    }
+
+    let mut extended = Vec::new();
+    for (report, timeline) in reports.iter().zip(&timelines) {
+        extended.push(ExtendedReport {
+            report,
+            timeline: timeline.as_ref(),
+            observation: None,
+        });
+    }
+    print_extended(&extended, format, printer)?;
+
+    if let Some(Failure::Message { message, hints, .. }) = unavailable {
+        printer.error(&format!("no timeline: {message}"), &hints);
+        return Ok(Exit::Undetermined);
+    }
+    let has_gap = timelines.iter().flatten().any(|timeline| !timeline.gaps.is_empty());
+    Ok(if has_gap { Exit::Undetermined } else { Exit::Success })
+}
+
+/// Prints reports with their timelines.
+fn print_extended(reports: &[ExtendedReport<'_>], format: Format, printer: &mut Printer<'_>) -> Result<(), Failure> {
+    if let Some(format) = format.document() {
+        return printer.documents(format, reports);
+    }
+    if format == Format::Name {
+        return printer.names(reports.iter().map(|extended| &extended.report.object));
+    }
+    let style = printer.style;
+    let wide = format == Format::Wide;
+    let mut texts = Vec::new();
+    for extended in reports {
+        texts.push(as_text(extended.report, &style, wide));
+        texts.extend(
+            extended
+                .timeline
+                .map(|timeline| timeline::timeline(timeline, &style, wide)),
+        );
+    }
+    printer.data(&texts.join("\n"))
 }
 
 /// Applies the fixes where the objects are: in the files of a standalone agent, or else in the cluster.

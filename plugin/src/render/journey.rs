@@ -17,9 +17,11 @@ pub fn journey(journey: &Journey, style: &Style, wide: bool) -> String {
     let mut text = style.paint(Tone::Strong, &object.to_string()) + "\n";
     if changes.is_empty() {
         text.push_str(&format_line!(
-            "no change since {}, when the agent started",
+            "not edited since {}, when the agent started",
             timestamp(*since)
         ));
+        text.push_str("for the changes of its policies, backends and endpoints, run:\n");
+        text.push_str(&format_line!("  {} --since 1h", object.explain_command()));
     }
     for change in changes {
         text.push('\n');
@@ -122,7 +124,7 @@ pub(super) fn timestamp(milliseconds: u64) -> String {
 }
 
 /// `76 ms`, `1.2 s`.
-pub(super) fn duration(milliseconds: u64) -> String {
+pub(crate) fn duration(milliseconds: u64) -> String {
     match milliseconds {
         0..=999 => format!("{milliseconds} ms"),
         _ => format!("{}.{} s", milliseconds / 1000, milliseconds % 1000 / 100),

@@ -78,6 +78,10 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
                 scene.expect(0, "explain httproute/three", &endpoint)
             )?;
         }
+        let counted_once = format!("  {REQUESTS}, ");
+        scene
+            .expect(0, "explain httproute/rewritten --since 10m", &counted_once)
+            .await?;
         for (object, finding) in FINDINGS {
             // Requests are recent for 30 seconds.
             send(scene.address.ip(), own, &authority).await?;

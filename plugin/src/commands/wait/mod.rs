@@ -1,5 +1,6 @@
 //! `wait`: waits until the current generation of each object reaches a given stage.
 
+mod observe;
 mod progress;
 
 use std::collections::hash_map::Entry;
@@ -12,14 +13,14 @@ use kube::api::ApiResource;
 use serde::Deserialize as _;
 use serde_yaml::Value;
 
-use self::progress::{WaitProgress, WaitTarget, progress_of};
+use self::progress::{WaitProgress, WaitTarget, fails_only_by_requests, progress_of};
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::{FailOn, Format};
 use crate::args::selection::targets;
 use crate::args::wait::{Goal, Wait};
 use crate::client::{AgentLocation, Freshness, QueryClient, RunningAgent};
 use crate::cluster::{self, Cluster};
-use crate::commands::explain::{print, questions};
+use crate::commands::explain::{ExtendedReport, print, questions};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::{Reader, SourceFile};
 use crate::installation::waiting::progress::StepProgress;
@@ -51,6 +52,7 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         targets: &targets,
         goal: args.goal,
         fail_on: args.fail_on,
+        observes: args.observe.is_some(),
     };
 
     let started = Instant::now();
@@ -61,6 +63,9 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     match ending {
         Ending::Reached => {
             report_success(&query, &latest, started.elapsed(), step, printer);
+            if let Some(period) = args.observe {
+                return observe_traffic(args, &client, &query, period, started.elapsed(), printer);
+            }
             // For the table formats, the lines on stderr are enough.
             if !matches!(args.output, Format::Table | Format::Wide) {
                 print(&latest.reports, args.output, printer)?;
@@ -78,6 +83,51 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
             Ok(Exit::TimedOut)
         }
     }
+}
+
+/// Watches the traffic for `period` after a wait that took `waited`.
+fn observe_traffic(
+    args: &Wait,
+    client: &QueryClient<'_>,
+    query: &WaitQuery<'_>,
+    period: Duration,
+    waited: Duration,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let (observations, mut exit) = observe::run(query.agent, query.targets, period, waited, printer)?;
+
+    // The reports name the cause, and show what has broken meanwhile.
+    let mut latest = match query.poll(false) {
+        Ok(latest) => latest,
+        Err(failure) if exit == Exit::Problem => {
+            printer.warning(&failure.to_string());
+            return Ok(exit);
+        }
+        Err(failure) => return Err(failure),
+    };
+    if latest.has_failure() && exit != Exit::Problem {
+        printer.error("an object has broken during the observation", &[]);
+        exit = Exit::Problem;
+    }
+    client.add_pod_causes(&args.agent.connection, &mut latest.reports);
+
+    if let Some(format) = args.output.document() {
+        let mut documents = Vec::new();
+        for (report, observation) in latest.reports.iter().zip(&observations) {
+            documents.push(ExtendedReport {
+                report,
+                timeline: None,
+                observation: Some(observation),
+            });
+        }
+        printer.documents(format, &documents)?;
+    } else if args.output == Format::Name {
+        print(&latest.reports, args.output, printer)?;
+    } else if exit == Exit::Problem {
+        latest.reports.retain(Report::has_findings);
+        print(&latest.reports, args.output, printer)?;
+    }
+    Ok(exit)
 }
 
 /// The objects that the arguments or the files name. In a cluster, each has its current generation.
@@ -221,6 +271,8 @@ struct WaitQuery<'a> {
     targets: &'a [WaitTarget],
     goal: Goal,
     fail_on: FailOn,
+    /// Whether an observation follows, which judges the requests.
+    observes: bool,
 }
 
 /// The state of each target.
@@ -249,7 +301,7 @@ impl WaitQuery<'_> {
         for (report, target) in reports.iter().zip(self.targets) {
             progress.push(match &freshness {
                 Freshness::Behind(why) => WaitProgress::Pending(LayerName::Attachment, why.clone()),
-                Freshness::Current | Freshness::Unchecked => progress_of(report, target, self.goal, self.fail_on),
+                Freshness::Current | Freshness::Unchecked => self.progress_of(report, target),
             });
         }
         Ok(PollResult {
@@ -257,6 +309,16 @@ impl WaitQuery<'_> {
             progress,
             freshness,
         })
+    }
+
+    /// The progress of `target`. Requests that fail may have done so before the change, so an observation judges them.
+    fn progress_of(&self, report: &Report, target: &WaitTarget) -> WaitProgress {
+        let is_left_to_observation = self.observes && self.fail_on == FailOn::Error && fails_only_by_requests(report);
+        let goal = match self.goal {
+            Goal::Serving if is_left_to_observation => Goal::Acked,
+            goal => goal,
+        };
+        progress_of(report, target, goal, self.fail_on)
     }
 
     /// The first answer. An agent that can't check its freshness is asked again after [`TRANSLATION_DELAY`].

@@ -94,6 +94,15 @@ pub(super) fn progress_of(report: &Report, target: &WaitTarget, goal: Goal, fail
     }
 }
 
+/// Whether `report` is broken only because of what happened to recent requests, and waiting won't help.
+pub(super) fn fails_only_by_requests(report: &Report) -> bool {
+    report.first_broken().is_some_and(|layer| {
+        let has_requests = layer.name == LayerName::Warming && !layer.stages.is_empty();
+        let is_serving = layer.stages.iter().any(|stage| stage.passed > 0);
+        has_requests && (is_serving || !errors_are_transient(layer))
+    })
+}
+
 /// The first of `layers` that has a finding of the type `definition`.
 fn layer_with_finding(layers: &[Layer], definition: FindingType) -> Option<&Layer> {
     layers

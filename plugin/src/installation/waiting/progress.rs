@@ -46,8 +46,13 @@ impl StepProgress {
 
     /// Shows a fast-changing counter, only on a terminal, where it is overwritten in place.
     pub fn count(&self, done: usize, total: usize) {
+        self.show(&format!("{done} of {total}"));
+    }
+
+    /// Shows a fast-changing message, only on a terminal.
+    pub fn show(&self, message: &str) {
         if let Some(spinner) = &self.spinner {
-            spinner.set_message(format!("{done} of {total}"));
+            spinner.set_message(escape::line(message));
         }
     }
 

@@ -1,15 +1,16 @@
-//! Explains a missing object: is it in a broken file, or was another object meant?
+//! Explains a missing object: is it in a broken file, was it deleted, or was another object meant?
 
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_api::raw_object::split_extension_key;
 use gateway_documents::similar::similar;
+use gateway_evidence::history::EventDetail;
 use gateway_findings::catalogue;
 use gateway_findings::extension_kind::EXTENSION;
 use gateway_findings::fix::Fix;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject};
 use gateway_findings::shell::ShellCommand;
-use gateway_findings::words::list;
+use gateway_findings::words::{age, list};
 
 use crate::facts::ExplainContext;
 use crate::facts::sources::broken_file_finding;
@@ -18,7 +19,7 @@ use crate::facts::sources::broken_file_finding;
 pub(crate) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, subject: &ReportedObject) -> Vec<Layer> {
     let file_faults = context.sources.faults_of(&subject.kind, &subject.object_key());
     let attachment = if file_faults.is_empty() {
-        let finding = not_found(context, kind, subject);
+        let finding = deleted(context, subject).unwrap_or_else(|| not_found(context, kind, subject));
         Layer::no(LayerName::Attachment, format!("there is no {subject}"), vec![finding])
     } else {
         let findings = file_faults
@@ -37,6 +38,26 @@ pub(crate) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, subject: &
         layers.push(Layer::unknown(name, "there is no such object"));
     }
     layers
+}
+
+/// The finding for an object that was deleted within the history.
+fn deleted(context: &ExplainContext<'_>, subject: &ReportedObject) -> Option<Finding> {
+    let history = context.live?.history.as_ref()?;
+    let deletion = history.events.iter().rev().find(|event| {
+        let is_subject = event.object.kind == subject.kind && event.object.key() == subject.key();
+        is_subject && event.detail == EventDetail::Deleted
+    })?;
+
+    let ago = age(history.now.saturating_sub(deletion.at) / 1000);
+    let mut finding = catalogue::NO_SUCH_OBJECT
+        .found(subject.clone(), format!("{subject} was deleted {ago} ago"))
+        .fix("if that wasn't intended, apply it again, and check whether a GitOps tool has pruned it")
+        .fix(format!(
+            "see its last traffic: `{} --since 1h`",
+            subject.explain_command()
+        ));
+    finding.since = Timestamp::from_unix_milliseconds(i64::try_from(deletion.at).ok()?);
+    Some(finding)
 }
 
 /// The finding for an object that doesn't exist, with suggestions.
