@@ -6,9 +6,10 @@ use gateway_xds::request_log::{ConnectionLine, RequestLogLine};
 use serde::{Deserialize, Serialize};
 
 use crate::grpc_status;
+use crate::login_failure::LoginFailure;
 
 /// Why a request or a connection didn't succeed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub enum Cause {
     /// The backend responded with 5xx.
     Application,
@@ -76,9 +77,9 @@ pub enum Cause {
     Preflight,
     /// The response to a CORS preflight request doesn't allow its origin.
     PreflightRefused,
-    /// The client cancelled the request at once.
+    /// The client cancelled the request within a second.
     Cancelled,
-    /// The client didn't send its request in time.
+    /// The request ended while the client had yet to send all of it.
     SlowClient,
     /// The request isn't valid HTTP.
     Malformed,
@@ -118,6 +119,14 @@ pub enum Cause {
     UpgradeRefused,
     /// A short idle timeout ended a connection to a TCP or TLS route.
     IdleConnection,
+    /// A timeout or the backend ended a response that was idle, or that the client may have stopped reading.
+    StalledStream,
+    /// The proxy has no source port or file descriptor for a connection to the backend.
+    ProxyExhausted,
+    /// An OIDC callback completed a login. The request that follows it shows whether the Route works.
+    Login,
+    /// The OIDC filter redirected a logout, or the callback of a client that already has a session.
+    SessionRedirect,
     /// A cause that only a newer agent replica knows.
     #[serde(other)]
     Unknown,
@@ -143,8 +152,6 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("ext_proc_error", Cause::ExtProc),
     ("ext_proc_per-message_timeout", Cause::ExtProc),
     ("rate_limiter_error", Cause::RateLimitService),
-    ("access_token", Cause::Oidc),
-    ("Failed_to_parse_oauth_response", Cause::Oidc),
     ("per_try", Cause::PerTryTimeout),
     ("response_timeout", Cause::RouteTimeout),
     ("stream_idle_timeout", Cause::IdleTimeout),
@@ -163,6 +170,9 @@ const BY_DETAILS: &[(&str, Cause)] = &[
     ("missing_api_key", Cause::Anonymous),
     // The redirect to the login page. As a success, it would hide that every login fails.
     ("oauth.missing_credentials", Cause::Anonymous),
+    ("oauth.logged_in", Cause::Login),
+    ("oauth.sign_out", Cause::SessionRedirect),
+    ("oauth.race_redirect", Cause::SessionRedirect),
     ("jwt_authn_access_denied", Cause::Denied),
     ("rbac_access_denied", Cause::Denied),
 ];
@@ -205,8 +215,23 @@ const BY_TLS_ERROR: &[(&str, Cause)] = &[
 /// The response code details of a backend's response to a WebSocket handshake, unless that is 101.
 const NOT_UPGRADED: &str = "websocket_handshake_unsuccessful";
 
-/// How long a client has to wait before its disconnection is blamed on the backend.
+/// The parts of a transport failure reason which show that the proxy's own kernel refused a connection.
+const EXHAUSTED: [&str; 5] = [
+    "Cannot_assign_requested_address",
+    "Address_already_in_use",
+    "Too_many_open_files",
+    "No_buffer_space_available",
+    "socket_creation_failure",
+];
+
+/// How long a client has to wait before its disconnection counts as a wait, and not as a change of mind.
 const CLIENT_WAIT_MILLISECONDS: u64 = 900;
+
+/// A backend that fails an incomplete request sooner than this hasn't waited for the rest.
+const UPLOAD_WAIT_MILLISECONDS: u64 = 250;
+
+/// Envoy buffers at least this much of a response before a client that doesn't read holds up the backend.
+const BUFFERED_BYTES: u64 = 16_000;
 
 /// An idle timeout that ends a connection later than this has most likely ended one that its client abandoned.
 const ABANDONED_MILLISECONDS: u64 = 60_000;
@@ -245,7 +270,49 @@ fn is_cancelled_by_client(line: &RequestLogLine<'_>) -> bool {
     !is_reset_by_envoy && (line.has_flag("DC") || line.has_flag("DR") || line.details.starts_with("downstream_"))
 }
 
+/// Whether the client had yet to send a part of its request.
+const fn is_upload_incomplete(line: &RequestLogLine<'_>) -> bool {
+    match line.is_request_complete {
+        Some(is_complete) => !is_complete,
+        // The short format has only the status.
+        None => line.status == 408,
+    }
+}
+
+/// Whether the backend may have failed the request because it waited in vain for the rest.
+const fn has_waited_for_upload(line: &RequestLogLine<'_>) -> bool {
+    line.milliseconds >= UPLOAD_WAIT_MILLISECONDS && is_upload_incomplete(line)
+}
+
+/// Whether the response is so long that the client may have held it up. The log doesn't show which side stopped.
+fn may_be_unread(line: &RequestLogLine<'_>) -> bool {
+    line.sent >= Some(BUFFERED_BYTES)
+}
+
+/// Whether the backend's response had begun, and was no error.
+const fn has_response_begun(line: &RequestLogLine<'_>) -> bool {
+    matches!(line.status, 101 | 200..300) && line.grpc_status.is_none()
+}
+
+fn is_proxy_exhausted(reason: &str) -> bool {
+    let reason = reason.replace(' ', "_");
+    EXHAUSTED.iter().any(|part| reason.contains(part))
+}
+
 impl Cause {
+    /// The timeout that response code `details` name, whichever side was too slow.
+    pub fn timeout_in(details: &str) -> Option<Self> {
+        cause_by_substring(BY_DETAILS, details).filter(|cause| cause.is_timeout())
+    }
+
+    /// Whether it is a timeout for the backend's response.
+    pub const fn is_timeout(self) -> bool {
+        matches!(
+            self,
+            Self::RouteTimeout | Self::PerTryTimeout | Self::IdleTimeout | Self::StreamDuration
+        )
+    }
+
     /// The cause of a request's outcome; `None` if it succeeded.
     pub fn of(line: &RequestLogLine<'_>) -> Option<Self> {
         let cause = if matches!(line.details, "via_upstream" | NOT_UPGRADED) {
@@ -269,6 +336,7 @@ impl Cause {
     /// The cause for a response that the backend sent.
     fn from_backend_response(line: &RequestLogLine<'_>) -> Option<Self> {
         match (line.status, line.grpc_status) {
+            (500.., _) if has_waited_for_upload(line) => Some(Self::SlowClient),
             (500.., _) => Some(Self::Application),
             (400, _) => Some(Self::BadRequest),
             (401.., _) => Some(Self::ClientError),
@@ -288,19 +356,33 @@ impl Cause {
             ("direct_response", _) if line.route == MISDIRECTED_ROUTE => return Some(Self::NoRoute),
             // An earlier layer reports a rule without endpoints.
             ("direct_response", _) | ("cluster_not_found", 503) => return Some(Self::DirectResponse),
+            // A script chooses its status freely.
+            ("lua_response", 402 | 404..500) => return Some(Self::Rejected),
             // A client repeats a misdirected request by itself.
             (_, 421) => return Some(Self::Silent),
             (_, 431) => return Some(Self::RequestHeaders),
             _ => {}
         }
-        if line.reason.contains("TLS_error") || line.details.contains("TLS_error") {
+        // These details quote the client, so no table must see them.
+        if status == 401
+            && let Some(failure) = LoginFailure::of(line.details)
+        {
+            return Some(match failure {
+                LoginFailure::ClientRejected | LoginFailure::NoToken => Self::Oidc,
+                LoginFailure::NoSession => Self::Anonymous,
+                LoginFailure::ScopeRejected | LoginFailure::CodeRejected | LoginFailure::Other => Self::Denied,
+            });
+        }
+        let is_tls_error = line.reason.contains("TLS_error") || line.details.contains("TLS_error");
+        if is_tls_error && !line.details.starts_with("downstream_") {
             return Some(Self::Tls);
         }
 
         let listed = cause_by_substring(BY_DETAILS, line.details).or_else(|| cause_by_flag(|flag| line.has_flag(flag)));
         match listed {
             Some(cause) => cause.refined(line, status),
-            None if status == 0 => Some(Self::without_response(line)),
+            // An interim response, such as 100 Continue, is followed by the real one.
+            None if matches!(status, 0..=100 | 102..200) => Some(Self::without_response(line)),
             None => Self::from_status(line, status),
         }
     }
@@ -313,9 +395,29 @@ impl Cause {
             Self::Reset if status == 101 && line.has_flag("UC") => (line.sent == Some(0)).then_some(Self::NoReply),
             Self::Reset if line.details.contains("too_large") => Some(Self::Response),
             Self::RequestHeaders if is_forwarded => Some(Self::Response),
-            // Envoy responds with 408 while the request is incomplete.
-            Self::IdleTimeout | Self::StreamDuration if status == 408 && !is_forwarded => Some(Self::SlowClient),
+            Self::Reset if status != 101 && has_waited_for_upload(line) && !has_response_begun(line) => {
+                Some(Self::SlowClient)
+            }
+            Self::Reset if status != 101 && may_be_unread(line) && line.milliseconds >= CLIENT_WAIT_MILLISECONDS => {
+                Some(Self::StalledStream)
+            }
+            Self::Connect if is_proxy_exhausted(line.reason) => Some(Self::ProxyExhausted),
+            timeout if timeout.is_timeout() => Some(timeout.or_client_fault(line)),
             cause => Some(cause),
+        }
+    }
+
+    /// This timeout, unless the client can have caused it.
+    fn or_client_fault(self, line: &RequestLogLine<'_>) -> Self {
+        let is_incomplete = is_upload_incomplete(line);
+        // A client decides how long a WebSocket or its own upload lasts, and can open a stream that stays idle.
+        let is_up_to_client = self == Self::IdleTimeout || line.status == 101 || is_incomplete;
+        if may_be_unread(line) || (has_response_begun(line) && is_up_to_client) {
+            Self::StalledStream
+        } else if is_incomplete {
+            Self::SlowClient
+        } else {
+            self
         }
     }
 
@@ -324,6 +426,8 @@ impl Cause {
         let is_forwarded = !line.endpoint.is_empty();
         if line.details.contains("too_many_headers") {
             Self::RequestHeaders
+        } else if has_waited_for_upload(line) && !line.route.is_empty() {
+            Self::SlowClient
         } else if is_forwarded && line.milliseconds >= CLIENT_WAIT_MILLISECONDS {
             Self::ClientGaveUp
         } else if is_cancelled_by_client(line) {
@@ -346,6 +450,10 @@ impl Cause {
             413 => Some(Self::RequestBody),
             500.. => Some(Self::Envoy),
             400.. => Some(Self::Rejected),
+            // The client got the headers, and waited in vain for the body.
+            200 if is_cancelled && line.sent == Some(0) && line.milliseconds >= CLIENT_WAIT_MILLISECONDS => {
+                Some(Self::ClientGaveUp)
+            }
             // `DI` means that fault injection has only delayed the request.
             _ if is_cancelled || matches!(line.flags, "" | "DI") => None,
             _ => Some(Self::Envoy),
@@ -400,6 +508,7 @@ impl Cause {
         if line.sent == 0 {
             return Some(match cause_by_flag(|flag| line.has_flag(flag)) {
                 Some(_) if line.upstream_reason.contains("TLS_error") => Self::Tls,
+                Some(_) if is_proxy_exhausted(line.upstream_reason) => Self::ProxyExhausted,
                 Some(cause) => cause,
                 None if line.received > 0 || line.milliseconds >= CLIENT_WAIT_MILLISECONDS => Self::NoReply,
                 None => Self::Silent,
@@ -437,6 +546,7 @@ impl Cause {
             | Self::Oidc
             | Self::RateLimitService
             | Self::Fault
+            | Self::ProxyExhausted
             | Self::Envoy => CauseEffect::Failure,
             Self::BadRequest
             | Self::ClientError
@@ -445,7 +555,7 @@ impl Cause {
             | Self::ShortReply
             | Self::NotUpgraded
             | Self::IdleConnection => CauseEffect::Answer,
-            Self::Preflight | Self::Silent => CauseEffect::Neutral,
+            Self::Preflight | Self::Silent | Self::Login | Self::SessionRedirect => CauseEffect::Neutral,
             Self::ClientGaveUp
             | Self::RequestBody
             | Self::RequestHeaders
@@ -472,6 +582,7 @@ impl Cause {
             | Self::ConnectionLimit
             | Self::NoReply
             | Self::UpgradeRefused
+            | Self::StalledStream
             | Self::Unknown => CauseEffect::Refusal,
         }
     }
@@ -521,6 +632,123 @@ mod tests {
         ] {
             assert_eq!(Cause::of(&RequestLogLine::parse(text).unwrap()), cause, "{text}");
         }
+    }
+
+    /// The cause of a forwarded request that took 2 s, and has this `outcome`: its status, flags and details.
+    fn cause_of(outcome: &str, is_request_complete: bool, sent: u64) -> Option<Cause> {
+        let (status_and_flags, details) = outcome.rsplit_once(' ').unwrap();
+        let text = format!("{status_and_flags} 2000 r c e {details} -");
+        Cause::of(&RequestLogLine {
+            is_request_complete: Some(is_request_complete),
+            sent: Some(sent),
+            ..RequestLogLine::parse(&text).unwrap()
+        })
+    }
+
+    #[test]
+    fn stalled_upload_is_the_clients_fault_however_it_ends() {
+        for outcome in [
+            "408 SI stream_idle_timeout",
+            "408 - max_duration_timeout",
+            "503 UC upstream_reset_before_response_started{connection_termination}",
+            "500 - via_upstream",
+            "0 DC downstream_remote_disconnect",
+        ] {
+            assert_eq!(cause_of(outcome, false, 14), Some(Cause::SlowClient), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn unread_response_or_idle_stream_is_no_failure() {
+        for (outcome, sent) in [
+            ("200 SI stream_idle_timeout", 4_061_055),
+            ("200 UT response_timeout", 98_175),
+            ("404 UT response_timeout", 98_175),
+            ("200 - max_duration_timeout", 98_175),
+            (
+                "200 UC upstream_reset_after_response_started{connection_termination}",
+                98_175,
+            ),
+            ("200 SI stream_idle_timeout", 1),
+            ("101 SI stream_idle_timeout", 2),
+            ("101 - max_duration_timeout", 2),
+        ] {
+            assert_eq!(cause_of(outcome, true, sent), Some(Cause::StalledStream), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn backend_that_hangs_after_a_complete_request_fails_it() {
+        for (outcome, cause) in [
+            ("504 SI stream_idle_timeout", Cause::IdleTimeout),
+            ("504 - max_duration_timeout", Cause::StreamDuration),
+            ("504 UT upstream_per_try_timeout", Cause::PerTryTimeout),
+            ("504 UT response_timeout", Cause::RouteTimeout),
+            ("200 UT response_timeout", Cause::RouteTimeout),
+            ("500 - via_upstream", Cause::Application),
+        ] {
+            assert_eq!(cause_of(outcome, true, 24), Some(cause), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn backend_that_ignores_a_websocket_handshake_fails_it_although_envoy_sends_408() {
+        let line = RequestLogLine {
+            is_upgrade: true,
+            is_request_complete: Some(true),
+            ..RequestLogLine::parse("408 SI 1974 r c e stream_idle_timeout -").unwrap()
+        };
+        assert_eq!(Cause::of(&line), Some(Cause::IdleTimeout));
+    }
+
+    #[test]
+    fn client_that_leaves_before_any_body_is_not_served() {
+        for status in [100, 102, 103, 200] {
+            let outcome = format!("{status} DC downstream_remote_disconnect");
+            assert_eq!(cause_of(&outcome, true, 0), Some(Cause::ClientGaveUp), "{status}");
+        }
+        assert_eq!(cause_of("200 DC downstream_remote_disconnect", true, 9), None);
+    }
+
+    #[test]
+    fn oidc_redirect_is_no_success_and_only_the_provider_can_cause_a_failure() {
+        for (status, details, cause) in [
+            (302, "oauth.logged_in", Cause::Login),
+            (302, "oauth.sign_out", Cause::SessionRedirect),
+            (302, "oauth.race_redirect", Cause::SessionRedirect),
+            (
+                401,
+                "Failed_to_get_access_token_due_to_HTTP_request_failure",
+                Cause::Oidc,
+            ),
+            (
+                401,
+                "Failed_to_get_access_token:_response_code:_401,_response_body:_",
+                Cause::Oidc,
+            ),
+            (
+                401,
+                "Failed_to_get_access_token:_response_code:_400:_invalid_grant",
+                Cause::Denied,
+            ),
+            (
+                401,
+                "OAuth_server_returned_an_error:_?error=access_token_TLS_error_per_try",
+                Cause::Denied,
+            ),
+        ] {
+            let text = format!("{status} - 1 r c - {details} -");
+            assert_eq!(Cause::of(&RequestLogLine::parse(&text).unwrap()), Some(cause), "{text}");
+        }
+    }
+
+    #[test]
+    fn connection_without_a_source_port_is_not_the_backends_fault() {
+        let reason = "immediate_connect_error:_Cannot_assign_requested_address|remote_address:127.0.0.1:3003";
+        let text = format!("503 UF 3 r c e upstream_reset_before_response_started{{{reason}}} {reason}");
+        let cause = Cause::of(&RequestLogLine::parse(&text).unwrap()).unwrap();
+        assert_eq!(cause, Cause::ProxyExhausted);
+        assert!(cause.is_failure() && !cause.is_of_backend());
     }
 
     #[test]

@@ -1,0 +1,158 @@
+//! Why the OIDC filter failed a login. Its response code details quote the client's query and the provider's response,
+//! so they can have tokens, and any text that a client chooses.
+
+/// How the details begin if the token endpoint's response is missing or unusable.
+const TOKEN_FAILURES: [&str; 5] = [
+    "Failed_to_get_access_token",
+    "Failed_to_parse_oauth_response",
+    "No_access_token_found",
+    "No_default_or_explicit_access_token_expiration",
+    "Token_endpoint_cluster_not_found",
+];
+
+/// How the details begin if `denyRedirect` has replaced the redirect to the provider.
+pub const NOT_REDIRECTED: &str = "Unauthorized,_and_redirecting";
+
+/// What precedes the status of the token endpoint in the details.
+const STATUS_LABEL: &str = ":_response_code:_";
+
+/// The error codes of OAuth 2.0 and of GitHub, with their meaning. The first match applies.
+const ERROR_CODES: [(&str, LoginFailure); 9] = [
+    ("invalid_client", LoginFailure::ClientRejected),
+    ("incorrect_client_credentials", LoginFailure::ClientRejected),
+    ("unauthorized_client", LoginFailure::ClientRejected),
+    ("invalid_scope", LoginFailure::ScopeRejected),
+    ("redirect_uri_mismatch", LoginFailure::CodeRejected),
+    ("invalid_grant", LoginFailure::CodeRejected),
+    ("bad_verification_code", LoginFailure::CodeRejected),
+    ("invalid_request", LoginFailure::CodeRejected),
+    ("access_denied", LoginFailure::Other),
+];
+
+/// Why a login failed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LoginFailure {
+    /// The token endpoint doesn't accept the client ID and secret.
+    ClientRejected,
+    /// The provider doesn't accept the scopes.
+    ScopeRejected,
+    /// The token endpoint doesn't accept the authorization code. Any client can send a wrong one.
+    CodeRejected,
+    /// The token endpoint doesn't respond, or sends no usable token.
+    NoToken,
+    /// The client has no session, and may not be redirected to the provider.
+    NoSession,
+    /// The callback is invalid, or reports an error.
+    Other,
+}
+
+/// Whether `details` may be those of the OIDC filter. It is the only filter of Envoy whose details are sentences.
+fn is_sentence(details: &str) -> bool {
+    details.starts_with(|first: char| first.is_ascii_uppercase())
+}
+
+fn error_code(details: &str) -> Option<(&'static str, LoginFailure)> {
+    ERROR_CODES.into_iter().find(|(code, _)| details.contains(code))
+}
+
+/// The status of the token endpoint's response.
+fn provider_status(details: &str) -> Option<u16> {
+    let (sentence, rest) = details.split_once(STATUS_LABEL)?;
+    if !TOKEN_FAILURES.contains(&sentence) {
+        return None;
+    }
+    rest.get(..3)?.parse().ok()
+}
+
+impl LoginFailure {
+    /// The failure that response code `details` show; `None` if they aren't those of a failed login.
+    pub fn of(details: &str) -> Option<Self> {
+        if !is_sentence(details) {
+            return None;
+        }
+        if details.starts_with(NOT_REDIRECTED) {
+            return Some(Self::NoSession);
+        }
+        let by_code = error_code(details).map(|(_, failure)| failure);
+        if !TOKEN_FAILURES.iter().any(|start| details.starts_with(start)) {
+            // The client chooses the rest of these details, so they never show a failure of the provider.
+            return Some(match by_code {
+                Some(Self::ScopeRejected) => Self::ScopeRejected,
+                _ => Self::Other,
+            });
+        }
+        Some(match (by_code, provider_status(details)) {
+            (Some(failure @ (Self::ClientRejected | Self::CodeRejected)), _) => failure,
+            (_, Some(401)) => Self::ClientRejected,
+            (Some(failure), _) => failure,
+            (None, _) => Self::NoToken,
+        })
+    }
+}
+
+/// `details` without quoted text, apart from the provider's status and a known error code.
+pub fn without_quotes(details: &str) -> String {
+    if !is_sentence(details) {
+        return details.to_owned();
+    }
+    let mut kept = details.split(':').next().unwrap_or_default().to_owned();
+    if let Some(status) = provider_status(details) {
+        kept = format!("{kept}{STATUS_LABEL}{status}");
+    }
+    if let Some((code, _)) = error_code(details) {
+        kept = format!("{kept}:_{code}");
+    }
+    kept
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn details_without_quotes_show_the_same_failure_and_no_token() {
+        for (details, kept, failure) in [
+            (
+                r#"Failed_to_get_access_token:_response_code:_401,_response_body:_{"error":"invalid_client"}"#,
+                "Failed_to_get_access_token:_response_code:_401:_invalid_client",
+                LoginFailure::ClientRejected,
+            ),
+            (
+                r#"Failed_to_get_access_token:_response_code:_400,_response_body:_{"error":"invalid_grant"}"#,
+                "Failed_to_get_access_token:_response_code:_400:_invalid_grant",
+                LoginFailure::CodeRejected,
+            ),
+            (
+                "Failed_to_get_access_token:_response_code:_503,_response_body:_down",
+                "Failed_to_get_access_token:_response_code:_503",
+                LoginFailure::NoToken,
+            ),
+            (
+                r#"No_default_or_explicit_access_token_expiration_found:_response_body:_{"access_token":"secret"}"#,
+                "No_default_or_explicit_access_token_expiration_found",
+                LoginFailure::NoToken,
+            ),
+            (
+                "Unauthorized,_and_redirecting_to_OAuth_server_is_not_allowed:_/private",
+                "Unauthorized,_and_redirecting_to_OAuth_server_is_not_allowed",
+                LoginFailure::NoSession,
+            ),
+            (
+                "OAuth_server_returned_an_error:_?error=invalid_client&state=eyJ1",
+                "OAuth_server_returned_an_error:_invalid_client",
+                LoginFailure::Other,
+            ),
+        ] {
+            assert_eq!(without_quotes(details), kept);
+            assert_eq!(LoginFailure::of(details), Some(failure), "{details}");
+            assert_eq!(LoginFailure::of(kept), Some(failure), "{kept}");
+        }
+    }
+
+    #[test]
+    fn details_of_other_filters_are_kept_whole() {
+        let details = "upstream_reset_before_response_started{remote_connection_failure|delayed_connect_error:_111}";
+        assert_eq!(without_quotes(details), details);
+        assert_eq!(LoginFailure::of(details), None);
+    }
+}
