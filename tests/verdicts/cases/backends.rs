@@ -127,6 +127,11 @@ pub(super) fn application_500_on_one_path() -> Result<()> {
         6..7,
     )?;
     fixture.expect_diagnosis(ROUTE, &APPLICATION_500)?;
+    // Successes of another path don't end failures that recur, so the Route stops serving the broken one.
+    fixture.edit(
+        "- backendRefs:",
+        "- matches: [{path: {value: /cart}}]\n    backendRefs:",
+    )?;
     fixture.expect_recovery(&client)
 }
 

@@ -116,6 +116,25 @@ pub(super) fn tls_missing_intermediate() -> Result<()> {
     fixture.expect_recovery(&client)
 }
 
+pub(super) fn tls_expires_tomorrow() -> Result<()> {
+    let authority = TestCa::new();
+    let expiring = authority.expiring_at(HOST, SystemTime::UNIX_EPOCH.elapsed()? + Duration::from_hours(23));
+    let fixture = CaseFixture::start(https(&expiring))?;
+    let expected = ExpectedFinding {
+        state: Warning,
+        code: 5140,
+        object: "Secret/tls",
+        field: "",
+        cause: &["expires in"],
+        fix: &["renew"],
+    };
+    fixture.expect_finding("Secret/tls", &expected)?;
+    fixture.expect_finding(ROUTE, &expected)?;
+    fixture.expect_diagnosis(GATEWAY, &expected)?;
+    replace_certificate(&fixture, &expiring, &authority.certificate(HOST))?;
+    fixture.expect_recovery(&trusting(&fixture, &authority))
+}
+
 pub(super) fn tls_expires_while_serving() -> Result<()> {
     let authority = TestCa::new();
     let lasting = authority.certificate(HOST);

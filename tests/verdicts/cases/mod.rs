@@ -1,17 +1,21 @@
 //! Known failures of live traffic. Each gets the right finding from every command, and its fix ends it.
 
 mod backends;
+mod clients;
 mod fixture;
 mod listeners;
 mod policies;
 mod protocols;
 mod streams;
+mod stuck;
 
 type Case = (&'static str, fn() -> anyhow::Result<()>);
 
 /// The cases, by name.
 pub(crate) const CASES: &[Case] = &[
     ("allow-list-behind-balancer", policies::allow_list_behind_balancer),
+    ("backend-deadlock", stuck::backend_deadlock),
+    ("continue-then-silence", clients::continue_then_silence),
     ("cors-origin-other-scheme", policies::cors_origin_other_scheme),
     ("cors-preflight-meets-jwt", policies::cors_preflight_meets_jwt),
     ("dns-old-address", backends::dns_old_address),
@@ -25,7 +29,9 @@ pub(crate) const CASES: &[Case] = &[
     ("jwt-read-from-wrong-place", policies::jwt_read_from_wrong_place),
     ("jwt-scope-misspelled", policies::jwt_scope_misspelled),
     ("keepalive-race", backends::keepalive_race),
+    ("login-loop", clients::login_loop),
     ("lua-error-skips-check", policies::lua_error_skips_check),
+    ("lua-refuses-all", policies::lua_refuses_all),
     ("mtls-no-client-certificate", listeners::mtls_no_client_certificate),
     ("no-route-for-host", listeners::no_route_for_host),
     ("ok-application-500-on-one-path", backends::application_500_on_one_path),
@@ -34,15 +40,20 @@ pub(crate) const CASES: &[Case] = &[
     ("one-endpoint-of-three-500", backends::one_endpoint_of_three),
     ("outage-then-change", backends::outage_then_change),
     ("passthrough-to-plain-port", streams::passthrough_to_plain_port),
+    ("proxy-hangs-and-restarts", stuck::proxy_hangs_and_restarts),
     ("proxy-header-missing", listeners::proxy_header_missing),
+    ("queue-at-circuit-breaker", stuck::queue_at_circuit_breaker),
     ("redirect-loop-by-application", backends::redirect_loop_by_application),
     ("redirect-loop-on-https", listeners::redirect_loop_on_https),
     ("retries-hide-dead-endpoint", backends::retries_hide_dead_endpoint),
     ("rewrite-makes-404", backends::rewrite_makes_404),
+    ("standby-serves", stuck::standby_serves),
+    ("stalled-uploads", clients::stalled_uploads),
     ("stream-fix-applied", streams::stream_fix_applied),
     ("tcp-backend-dies", streams::tcp_backend_dies),
     ("tcp-idle-timeout", protocols::tcp_idle_timeout),
     ("three-quarters-fail", backends::three_quarters_fail),
+    ("tls-expires-tomorrow", listeners::tls_expires_tomorrow),
     ("tls-expires-while-serving", listeners::tls_expires_while_serving),
     ("tls-missing-intermediate", listeners::tls_missing_intermediate),
     ("tls-no-sni", listeners::tls_no_sni),

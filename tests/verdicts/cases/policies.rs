@@ -207,6 +207,23 @@ pub(super) fn extproc_slow() -> Result<()> {
     fixture.expect_recovery(&client)
 }
 
+pub(super) fn lua_refuses_all() -> Result<()> {
+    let fixture = start(
+        "EnvoyExtensionPolicy",
+        &[&lua(r#"h:respond({[":status"] = "403"}, "no")"#)],
+    )?;
+    fixture.all_fail(&fixture.client(Http1), "403")?;
+    let expected = ExpectedFinding {
+        object: EXTENSION,
+        field: "spec.lua",
+        cause: &["Lua script", "403"],
+        ..DENIED
+    };
+    fixture.expect_finding(EXTENSION, &expected)?;
+    fixture.expect_finding(ROUTE, &expected)?;
+    Ok(())
+}
+
 pub(super) fn lua_error_skips_check() -> Result<()> {
     let check = r#"if h:headers():get("x-role"):lower() ~= "admin" then h:respond({[":status"] = "403"}, "no") end"#;
     let fixture = start("EnvoyExtensionPolicy", &[&lua(check)])?;

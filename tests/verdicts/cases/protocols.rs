@@ -12,6 +12,7 @@ use gateway_tests::traffic::server::{Behavior, Reply};
 use gateway_tests::wait::WAIT_TIMEOUT;
 
 use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, GATEWAY, ROUTE, Setup};
+use crate::commands::findings;
 use crate::manifests::policy;
 
 fn http() -> Setup {
@@ -53,11 +54,11 @@ pub(super) fn websocket_meets_request_buffer() -> Result<()> {
     fixture.commands.wait_for("serving", &[buffers.to_owned()])?;
     fixture.all_fail(&client, "403")?;
     let report = fixture.expect_diagnosis(ROUTE, &no_success(buffers, "spec.requestBuffer", &["WebSocket"]))?;
-    let text = fixture.commands.explanation(&[ROUTE.to_owned()]);
-    let names_policy = |line: &str| line.contains("BackendTrafficPolicy") && line.contains("before this began");
+    let facts = findings(&report).flat_map(|finding| &finding.evidence);
+    let last_change = facts.filter(|fact| fact.label == "changed").last();
     ensure!(
-        text.lines().any(names_policy),
-        "the policy isn't the last change:\n{text}"
+        last_change.is_some_and(|fact| fact.text.contains("BackendTrafficPolicy")),
+        "the policy isn't the last change: {report:#?}"
     );
     fixture.apply_fix(&report)?;
     fixture.expect_recovery(&client)

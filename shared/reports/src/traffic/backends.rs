@@ -17,9 +17,15 @@ use super::rule::{RuleBackend, ServedRule, Setting, addresses};
 use super::{backend_tls, stages};
 use crate::facts::{ExplainContext, value_at};
 
+/// The advice for a reason of Envoy's that no table has.
+pub(super) const READ_PROXY_LOG: &str = "read the proxy's log: kubectl gateway logs";
+
+/// Parts of the response code details of the resets that a backend causes.
+const BACKEND_RESET_REASONS: [&str; 4] = ["connection_termination", "remote_re", "protocol_error", "http2."];
+
 /// A finding that says what the backend `does`. It is on the backend, or on the Route if the requests failed at
 /// several.
-fn backend_finding(
+pub(super) fn backend_finding(
     definition: FindingType,
     rule: &ServedRule<'_>,
     backend: Option<&RuleBackend<'_>>,
@@ -145,15 +151,52 @@ fn is_connect_timeout(outcome: &RequestOutcome) -> bool {
     outcome.details.contains("connection_timeout")
 }
 
-/// What a backend does with the connections that have this `outcome`.
-fn describe_connect_failure(outcome: &RequestOutcome) -> &'static str {
-    let reason = outcome.reason.to_lowercase().replace(' ', "_");
-    if is_connect_timeout(outcome) {
-        "doesn't respond to connections"
-    } else if reason.contains("connection_refused") {
-        "refuses connections"
-    } else {
-        "can't be reached"
+/// Why a connection to a backend failed.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum ConnectFailure {
+    Refused,
+    TimedOut,
+    NoRoute,
+    Unknown,
+}
+
+impl ConnectFailure {
+    fn of(outcome: &RequestOutcome) -> Self {
+        let reason = outcome.reason.to_lowercase().replace(' ', "_");
+        let mentions = |parts: &[&str]| parts.iter().any(|part| reason.contains(part));
+        if is_connect_timeout(outcome) || mentions(&["timed_out", "timeout"]) {
+            Self::TimedOut
+        } else if mentions(&["connection_refused"]) {
+            Self::Refused
+        } else if mentions(&["no_route_to_host", "unreachable", "host_is_down"]) {
+            Self::NoRoute
+        } else {
+            Self::Unknown
+        }
+    }
+
+    /// What happens at the `endpoints`, to follow the name of their backend.
+    fn describe(self, endpoints: &str, outcome: &RequestOutcome) -> String {
+        match self {
+            Self::Refused => format!("refuses connections at {endpoints}"),
+            Self::TimedOut => format!("doesn't respond to connections at {endpoints}"),
+            Self::NoRoute => format!("can't be reached: the proxy has no network route to {endpoints}"),
+            Self::Unknown if outcome.reason.is_empty() => format!("accepts no connections at {endpoints}"),
+            Self::Unknown => format!("gets no connections ({}) at {endpoints}", outcome.reason),
+        }
+    }
+
+    fn advice(self, endpoints: &str) -> String {
+        match self {
+            Self::Refused => format!("start the application at {endpoints}"),
+            Self::TimedOut => {
+                format!("allow traffic from the Envoy proxies to {endpoints} in NetworkPolicies and firewalls")
+            }
+            Self::NoRoute => format!(
+                "check that a pod or host still has {endpoints}, and that routes and firewalls let the proxies reach it"
+            ),
+            Self::Unknown => READ_PROXY_LOG.to_owned(),
+        }
     }
 }
 
@@ -167,15 +210,11 @@ pub(super) fn unreachable(
     responses: &OutcomeGroup,
 ) -> Finding {
     let endpoints = list(&responses.endpoints, "and");
-    let does = describe_connect_failure(&responses.outcome);
-    let is_timeout = is_connect_timeout(&responses.outcome);
-    let advice = if is_timeout {
-        format!("allow traffic from the Envoy proxies to {endpoints} in NetworkPolicies and firewalls")
-    } else {
-        format!("start the application at {endpoints}")
-    };
+    let failure = ConnectFailure::of(&responses.outcome);
+    let does = failure.describe(&endpoints, &responses.outcome);
+    let advice = failure.advice(&endpoints);
     let Some(backend) = backend else {
-        let cause = format!("a backend {does} at {endpoints}");
+        let cause = format!("a backend {does}");
         return catalogue::NO_CONNECTION
             .found(route, cause)
             .at(references_path)
@@ -183,15 +222,19 @@ pub(super) fn unreachable(
     };
 
     let object = &backend.object;
-    let mut finding = catalogue::NO_CONNECTION.found(object.clone(), format!("{object} {does} at {endpoints}"));
-    if let Some((path, name)) = dns_name(backend) {
+    let mut finding = catalogue::NO_CONNECTION.found(object.clone(), format!("{object} {does}"));
+    if failure != ConnectFailure::Unknown
+        && let Some((path, name)) = dns_name(backend)
+    {
         finding.cause = format!("{}, which {name} resolves to in DNS", finding.cause);
         return finding
             .at(path)
             .fix(format!("check the DNS record of {name}"))
             .fix(advice);
     }
-    if !is_timeout && let Some(path) = backend.address_path() {
+    if failure == ConnectFailure::Refused
+        && let Some(path) = backend.address_path()
+    {
         let finding = finding
             .fix(format!("{advice}, or correct `{path}` of {object}"))
             .at(path);
@@ -305,6 +348,14 @@ fn retry_on_reset(rule: &ServedRule<'_>) -> Option<Fix> {
     )
 }
 
+/// The finding for a backend that closes the connection during a long response, which the client may have held up.
+pub(super) fn cut_long_response(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Finding {
+    let does = "closes the connection before a long response is complete, as servers also do if a client stops reading";
+    let backend = rule.backend(responses);
+    let finding = backend_finding(catalogue::BACKEND_RESETS, rule, backend.as_ref(), does);
+    with_log(finding, rule.context, responses)
+}
+
 /// The finding for a backend that resets requests. `is_partial` means that others succeed.
 pub(super) fn reset(
     rule: &ServedRule<'_>,
@@ -313,6 +364,12 @@ pub(super) fn reset(
     is_partial: bool,
 ) -> Finding {
     let outcome = &responses.outcome;
+    let is_known = BACKEND_RESET_REASONS.iter().any(|part| outcome.details.contains(part));
+    if !is_known && !is_protocol_error(outcome) && !outcome.details.is_empty() {
+        let does = format!("gets requests that end with a reset: {}", outcome.details);
+        return backend_finding(catalogue::BACKEND_RESETS, rule, backend, &does).fix(READ_PROXY_LOG);
+    }
+
     let probe = probe(rule.context, &responses.endpoints);
     let speaks_http1 = probe.is_some_and(|probe| probe.http1);
     let does = describe_reset(outcome, speaks_http1, backend.is_some_and(gets_http2));

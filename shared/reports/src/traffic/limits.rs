@@ -1,4 +1,4 @@
-//! Findings for requests that run into a limit: timeouts, circuit breakers, sizes, and the denials of policies.
+//! Findings for requests that run into a limit: timeouts, circuit breakers and sizes.
 
 use gateway_api::duration::Duration;
 use gateway_api::kubernetes::quantity::Quantity;
@@ -6,7 +6,8 @@ use gateway_api::raw_object::RawKind::{
     self, BackendTrafficPolicy, ClientTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy,
 };
 use gateway_evidence::cause::Cause;
-use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
+use gateway_evidence::history::TrafficCounts;
+use gateway_evidence::requests::{MIN_STREAK, OutcomeGroup, RequestOutcome, RuleId};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{self, Fix};
 use gateway_findings::report::{Finding, ReportedObject};
@@ -15,7 +16,8 @@ use gateway_ir::route::grpc_json_transcoder::GrpcJsonTranscoder;
 use gateway_translate::decision::RouteKind;
 use serde_json::{Map, Value, json};
 
-use super::refusals::filter_setting;
+use super::backends::READ_PROXY_LOG;
+use super::refusals::{filter_setting, logged_reason};
 use super::rule::{ServedRule, Setting};
 
 /// Envoy's default request timeout, in seconds.
@@ -31,6 +33,8 @@ const EXT_AUTH_BODY: u64 = 32_768;
 const POLICY_REQUEST_TIMEOUT: &str = "spec.timeout.http.requestTimeout";
 /// The field of a BackendTrafficPolicy or ClientTrafficPolicy that has the stream idle timeout.
 const STREAM_IDLE_TIMEOUT: &str = "spec.timeout.http.streamIdleTimeout";
+/// The field of a ClientTrafficPolicy that limits how long a client may take to send its request.
+const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
 /// The field of a ClientTrafficPolicy that limits what Envoy buffers of a body.
 const BUFFER: &str = "spec.connection.bufferLimit";
 /// The field of a BackendTrafficPolicy that replaces that limit, also for responses.
@@ -53,20 +57,92 @@ pub(super) fn timeout(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutc
         cause,
         cuts_response: outcome.is_cut(),
     };
-    let finding = if let Some(setting) = timeout_setting(rule, cause) {
-        let seconds = setting.duration().map_or(0, Duration::as_secs);
-        timeout
-            .finding(setting.object.clone(), &setting.value_text())
-            .fix(Fix::set(&setting.object, &setting.path, timeout.raised(seconds)))
-            .at(setting.path)
-    } else if cause == Cause::IdleTimeout {
-        timeout
-            .finding(rule.subject(), "5m (the default)")
-            .fix(rule.set_in_policy(STREAM_IDLE_TIMEOUT, "1h".into()))
-    } else {
-        default_request_timeout(rule, &timeout)
+    let (mut finding, raise, seconds) = timeout.locate(rule);
+    // The history has the time until a response begins, which says nothing about a stream that is under way.
+    let is_waiting = !timeout.cuts_response || outcome.lacks_body;
+    if is_waiting && let Some(usual) = usual_milliseconds(rule, seconds) {
+        finding.cause = format!("{}, although other requests take about {usual} ms", finding.cause);
+        return finding
+            .fix(
+                "find out why these requests hang: `kubectl gateway logs --failed` shows what they have in common. If \
+                 they are the large ones, check the network's MTU",
+            )
+            .fix(raise.by_hand().with("only if they are meant to take that long"));
+    }
+    finding.fix(raise).fix(timeout.backend_advice())
+}
+
+/// How long the other requests of `rule` take, if nearly all of them are far from its timeout of `seconds`.
+fn usual_milliseconds(rule: &ServedRule<'_>, seconds: i64) -> Option<u64> {
+    let history = rule.context.live?.history.as_ref()?;
+    let name = RuleId::prefix(&rule.ir.name);
+    let mut counts = TrafficCounts::default();
+    for (_, recorded) in history.rules.iter().filter(|(id, _)| *id.rule == *name) {
+        for interval in recorded.intervals() {
+            counts.add(&interval.counts);
+        }
+    }
+
+    let limit = u64::try_from(seconds).ok()?.saturating_mul(1000);
+    let total = counts.latencies.count().estimated;
+    let fast = total.saturating_sub(counts.latencies.at_least((limit / 10).min(1000)));
+    let mut slow = counts.latencies.at_least(limit / 4);
+    for (outcome, count) in &counts.others {
+        if outcome.cause.is_timeout() || outcome.cause == Cause::ClientGaveUp {
+            slow = slow.saturating_sub(count.estimated);
+        }
+    }
+    // Slow requests that do complete show that a longer timeout would help.
+    if counts.succeeded.logged < MIN_STREAK as u64 || fast < MIN_STREAK as u64 || slow.saturating_mul(20) >= fast {
+        return None;
+    }
+    let median = counts
+        .latencies
+        .percentile(fast.saturating_mul(50).checked_div(total)?)?;
+    Some(median.max(1))
+}
+
+/// The finding for responses that the timeout with this `cause` ends, where the client may be the reason.
+pub(super) fn stalled_stream(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Finding {
+    let timeout = ExpiredTimeout {
+        cause,
+        cuts_response: true,
     };
-    finding.fix(timeout.backend_advice())
+    let (mut finding, raise, _) = timeout.locate(rule);
+    if outcome.status != 101 {
+        finding
+            .cause
+            .push_str(", which a client that stops reading also causes");
+    }
+    finding.fix(raise.with(ONLY_IF_NEEDED)).fix(timeout.backend_advice())
+}
+
+/// The finding for requests that end with this `outcome` before their client has sent all of them.
+pub(super) fn stalled_upload(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
+    let setting = match Cause::timeout_in(&outcome.details) {
+        Some(cause) => timeout_setting(rule, cause),
+        None if outcome.details == "request_overall_timeout" => rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT),
+        None => None,
+    };
+    let finding = match setting {
+        Some(timeout) => {
+            let cause = format!(
+                "clients don't send their whole request, and the timeout of {} ends it",
+                timeout.value_text()
+            );
+            let raise = format!("raise `{}`, {ONLY_IF_NEEDED}", timeout.path);
+            catalogue::NO_SUCCESS
+                .found(timeout.object, cause)
+                .at(timeout.path)
+                .fix(MAY_BE_INTENDED)
+                .fix(raise)
+        }
+        None => catalogue::NO_SUCCESS.found(
+            rule.subject(),
+            "requests end before their clients have sent all of them",
+        ),
+    };
+    finding.fix("if the uploads are your own clients', check their network, and that the backend reads the body")
 }
 
 /// A timeout that ends requests.
@@ -77,6 +153,20 @@ struct ExpiredTimeout {
 }
 
 impl ExpiredTimeout {
+    /// The finding on the field that sets it for `rule`, the fix that raises it, and its value in seconds.
+    fn locate(&self, rule: &ServedRule<'_>) -> (Finding, Fix, i64) {
+        if let Some(setting) = timeout_setting(rule, self.cause) {
+            let seconds = setting.duration().map_or(0, Duration::as_secs);
+            let raise = Fix::set(&setting.object, &setting.path, self.raised(seconds));
+            let finding = self.finding(setting.object.clone(), &setting.value_text());
+            (finding.at(setting.path), raise, seconds)
+        } else if self.cause == Cause::IdleTimeout {
+            let raise = rule.set_in_policy(STREAM_IDLE_TIMEOUT, "1h".into());
+            (self.finding(rule.subject(), "5m (the default)"), raise, 5 * 60)
+        } else {
+            default_request_timeout(rule, self)
+        }
+    }
     /// The finding on `object`, where the timeout has `value`.
     fn finding(&self, object: ReportedObject, value: &str) -> Finding {
         let name = match self.cause {
@@ -151,8 +241,8 @@ fn timeout_setting(rule: &ServedRule<'_>, cause: Cause) -> Option<Setting> {
     }
 }
 
-/// The finding for a request `timeout` that no field sets.
-fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> Finding {
+/// [`ExpiredTimeout::locate`] for a request `timeout` that no field sets.
+fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> (Finding, Fix, i64) {
     let (seconds, origin) = match rule.ir.request_timeout() {
         Some(derived) => (derived.as_secs(), "the time for all tries"),
         None => (REQUEST_TIMEOUT, "the default"),
@@ -162,13 +252,16 @@ fn default_request_timeout(rule: &ServedRule<'_>, timeout: &ExpiredTimeout) -> F
 
     // Only the rules of an HTTPRoute have timeouts.
     if rule.route.kind != RouteKind::Http {
-        return finding.fix(rule.set_in_policy(POLICY_REQUEST_TIMEOUT, raised.into()));
+        return (
+            finding,
+            rule.set_in_policy(POLICY_REQUEST_TIMEOUT, raised.into()),
+            seconds,
+        );
     }
     let path = rule.path("timeouts.request");
     let manifest = rule.context.route_manifest(rule.route.kind, &rule.route.key);
-    finding
-        .fix(Fix::set_within(&rule.subject(), &manifest, &path, raised))
-        .at(path)
+    let raise = Fix::set_within(&rule.subject(), &manifest, &path, raised);
+    (finding.at(path), raise, seconds)
 }
 
 pub(super) fn client_gave_up(rule: &ServedRule<'_>) -> Finding {
@@ -402,7 +495,7 @@ struct ErrorSource {
     is_deliberate: bool,
 }
 
-const ERROR_SOURCES: [ErrorSource; 4] = [
+const ERROR_SOURCES: [ErrorSource; 3] = [
     ErrorSource {
         details: "fault_filter",
         cause: "fault injection aborts requests",
@@ -418,13 +511,6 @@ const ERROR_SOURCES: [ErrorSource; 4] = [
         is_deliberate: false,
     },
     ErrorSource {
-        details: "lua",
-        cause: "a Lua script responds with an error",
-        policy: EnvoyExtensionPolicy,
-        path: "spec.lua",
-        is_deliberate: false,
-    },
-    ErrorSource {
         details: "wasm",
         cause: "a Wasm module fails or isn't loaded",
         policy: EnvoyExtensionPolicy,
@@ -435,7 +521,6 @@ const ERROR_SOURCES: [ErrorSource; 4] = [
 
 /// The finding for an error response from Envoy itself, on the policy that causes it if that is known.
 pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Finding {
-    const READ_LOG: &str = "read the proxy's log: kubectl gateway logs";
     for source in &ERROR_SOURCES {
         if outcome.details.contains(source.details)
             && let Some(Setting { object, path, value: _ }) = rule.setting(source.policy, source.path)
@@ -443,11 +528,11 @@ pub(super) fn envoy_error(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Fi
             let fix = if source.is_deliberate {
                 Fix::remove(&object, &path)
             } else {
-                Fix::from(READ_LOG)
+                Fix::from(READ_PROXY_LOG)
             };
             return catalogue::ENVOY_ERROR.found(object, source.cause).at(path).fix(fix);
         }
     }
-    let cause = format!("Envoy itself responds: {}", outcome.details);
-    catalogue::ENVOY_ERROR.found(rule.subject(), cause).fix(READ_LOG)
+    let cause = format!("Envoy itself responds: {}", logged_reason(outcome));
+    catalogue::ENVOY_ERROR.found(rule.subject(), cause).fix(READ_PROXY_LOG)
 }

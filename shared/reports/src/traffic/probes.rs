@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests};
 
-use super::findings::without_healthy_endpoints;
+use super::down::without_healthy_endpoints;
 use super::layer4::tcp;
 use super::rule::{ServedRule, addresses};
 use crate::facts::ExplainContext;

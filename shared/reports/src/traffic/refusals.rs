@@ -3,16 +3,20 @@
 
 use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, ClientTrafficPolicy, SecurityPolicy};
 use gateway_evidence::cause::Cause;
+use gateway_evidence::login_failure::LoginFailure;
 use gateway_evidence::requests::{OutcomeGroup, RequestOutcome};
 use gateway_findings::catalogue::{ALL_DENIED, NO_SUCCESS, PREFLIGHT_REFUSED};
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::list;
+use serde_json::Value;
 
 use super::rule::{RuleBackend, ServedRule, Setting};
 use super::stages;
+use crate::facts::list_items;
 
-const RECEIVED_TIMEOUT: &str = "spec.timeout.http.requestReceivedTimeout";
+/// The most client addresses that may all be those of a load balancer.
+const MAX_BALANCER_ADDRESSES: u32 = 4;
 const CLIENT_IP_DETECTION: &str = "spec.clientIPDetection";
 const CLIENT_IP_DETECTION_FIX: &str = "only if every client passes a load balancer that sets X-Forwarded-For, set \
     `spec.clientIPDetection.xForwardedFor` in a ClientTrafficPolicy; a client that connects directly can forge the header";
@@ -23,6 +27,13 @@ pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setti
     (0..filter_count)
         .filter_map(|index| rule.field(&format!("filters[{index}].{field}")))
         .find(|setting| setting.value != 0)
+}
+
+/// Envoy's own words for why requests had this `outcome`.
+pub(super) fn logged_reason(outcome: &RequestOutcome) -> &str {
+    let fields = [&outcome.details, &outcome.reason, &outcome.flags];
+    let first = fields.into_iter().find(|field| !field.is_empty());
+    first.map_or("it logs no reason", String::as_str)
 }
 
 const OIDC_LOGIN_FAILS: &str = "the OIDC login fails";
@@ -83,10 +94,14 @@ const DENIALS: &[(&str, &str, &str)] = &[
 ];
 
 /// Why requests are denied, and the setting that denies them.
-fn denial(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<(&'static str, Setting)> {
-    if cause == Cause::RateLimited {
-        let limit = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
-        return Some(("the rate limit is exceeded", limit));
+fn denial(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<(&'static str, Setting)> {
+    if let Some(failure) = LoginFailure::of(&outcome.details) {
+        let why = if failure == LoginFailure::NoSession {
+            "they have no session, and `denyRedirect` applies to them"
+        } else {
+            OIDC_LOGIN_FAILS
+        };
+        return Some((why, rule.setting(SecurityPolicy, "spec.oidc")?));
     }
     if outcome.details.contains("ext_authz")
         && let Some(filter) = filter_setting(rule, "externalAuth")
@@ -106,16 +121,13 @@ fn denial(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Opti
         }
     }
 
-    // The OIDC filter has many details of its own, so it is assumed for any other denial except a script's.
-    if outcome.details.contains("lua") {
-        return None;
-    }
-    Some((OIDC_LOGIN_FAILS, rule.setting(SecurityPolicy, "spec.oidc")?))
+    None
 }
 
 /// The finding for requests that a policy denies; `None` if no policy of the rule is known to.
-pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutcome) -> Option<Finding> {
-    let (why, setting) = denial(rule, cause, outcome)?;
+pub(super) fn denied(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Finding> {
+    let outcome = &responses.outcome;
+    let (why, setting) = denial(rule, outcome)?;
     let Setting { object, path, value: _ } = &setting;
     let mut finding = ALL_DENIED
         .found(object.clone(), format!("{object} denies requests: {why}"))
@@ -136,11 +148,68 @@ pub(super) fn denied(rule: &ServedRule<'_>, cause: Cause, outcome: &RequestOutco
         "if that isn't intended, correct `{path}`; `kubectl gateway trace` with a client's headers shows what differs"
     ));
 
-    if selects_by_address(&setting) && rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_none() {
-        let address = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
-        finding = finding.fact("address", address).fix(CLIENT_IP_DETECTION_FIX);
+    Some(with_client_address(finding, rule, &setting, responses))
+}
+
+/// The finding for requests over a rate limit.
+pub(super) fn rate_limited(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Finding> {
+    let setting = rule.setting(BackendTrafficPolicy, "spec.rateLimit")?;
+    let (scope, counted) = if responses.outcome.details.starts_with("local_") {
+        ("local", "each proxy counts by itself")
+    } else {
+        ("global", "all proxies count together")
+    };
+    let rules_path = format!("spec.rateLimit.{scope}.rules");
+    // With merged policies, the rules of this scope may be those of another one.
+    let rules = rule
+        .setting(BackendTrafficPolicy, &rules_path)
+        .unwrap_or_else(|| setting.clone());
+    let object = &rules.object;
+
+    // Envoy doesn't log which of the rules it applied.
+    let limits: Vec<String> = list_items(&rules.value)
+        .iter()
+        .filter_map(describe_rate_limit)
+        .collect();
+    let mut cause = format!("{object} denies requests: they exceed its {scope} rate limit");
+    if !limits.is_empty() {
+        cause = format!("{cause} of {}", list(limits, "or"));
     }
-    Some(finding)
+    let fix = format!("if that isn't intended, raise `limit` in `{rules_path}`; {counted}");
+    let finding = ALL_DENIED.found(object.clone(), cause).at(&setting.path).fix(fix);
+    Some(with_client_address(finding, rule, &rules, responses))
+}
+
+/// `10 requests per second for all clients together`.
+fn describe_rate_limit(rule: &Value) -> Option<String> {
+    let requests = rule.pointer("/limit/requests")?.as_u64()?;
+    let unit = rule.pointer("/limit/unit")?.as_str()?.to_lowercase();
+    let noun = if requests == 1 { "request" } else { "requests" };
+    let clients = if rule.get("clientSelectors").is_some() {
+        "for selected clients"
+    } else {
+        "for all clients together"
+    };
+    Some(format!("{requests} {noun} per {unit} {clients}"))
+}
+
+/// Says which address `setting` sees, if it selects clients by their address.
+fn with_client_address(
+    finding: Finding,
+    rule: &ServedRule<'_>,
+    setting: &Setting,
+    responses: &OutcomeGroup,
+) -> Finding {
+    if !selects_by_address(setting) || rule.setting(ClientTrafficPolicy, CLIENT_IP_DETECTION).is_some() {
+        return finding;
+    }
+    let address = "that of the connection; X-Forwarded-For is ignored without `clientIPDetection`";
+    let finding = finding.fact("address", address);
+    // Behind a load balancer, all connections come from its few addresses.
+    if responses.clients.count() > MAX_BALANCER_ADDRESSES {
+        return finding;
+    }
+    finding.fix(CLIENT_IP_DETECTION_FIX)
 }
 
 /// The first `extractFrom` among the JWT `providers` of the rule.
@@ -173,7 +242,7 @@ pub(super) fn preflight(rule: &ServedRule<'_>, backend: Option<&RuleBackend<'_>>
 
     // Another filter has responded.
     if outcome.details != "via_upstream"
-        && let Some((_, Setting { object, path, value: _ })) = denial(rule, Cause::Denied, outcome)
+        && let Some((_, Setting { object, path, value: _ })) = denial(rule, outcome)
     {
         let why = format!("{object} denies CORS preflight requests, which never have credentials");
         let fix = format!("add `spec.cors` with the allowed origins to {object}");
@@ -238,11 +307,12 @@ pub(super) fn no_success(
         .at(rule.path("backendRefs"))
         .fix("route the WebSocket path to a backend that accepts WebSockets"),
         Cause::UpgradeRefused => upgrade_refused(rule),
-        Cause::SlowClient => slow_clients(rule),
+
         Cause::Cancelled => on_route(rule, "clients cancel their requests before a response"),
         _ => {
             let stage = stages::stop(responses).stage.label();
-            on_route(rule, format!("requests stop at the {stage} stage"))
+            let reason = logged_reason(&responses.outcome);
+            on_route(rule, format!("requests stop at the {stage} stage: {reason}"))
         }
     };
     finding.fix("if that isn't intended, run `kubectl gateway trace URL --live` with a client's request")
@@ -299,14 +369,4 @@ fn replaced_responses(rule: &ServedRule<'_>, backend: &str) -> Finding {
     };
     let cause = format!("`responseOverride` replaces the responses of {backend}");
     NO_SUCCESS.found(setting.object, cause).at(setting.path)
-}
-
-fn slow_clients(rule: &ServedRule<'_>) -> Finding {
-    let Some(timeout) = rule.setting(ClientTrafficPolicy, RECEIVED_TIMEOUT) else {
-        return on_route(rule, "clients stop sending before their request is complete");
-    };
-    let cause = format!("clients don't send their whole request within {}", timeout.value_text());
-    NO_SUCCESS.found(timeout.object, cause).at(timeout.path).fix(format!(
-        "raise `{RECEIVED_TIMEOUT}`, only if your own clients need that"
-    ))
 }

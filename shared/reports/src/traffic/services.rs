@@ -32,7 +32,7 @@ pub(crate) struct RuleDependency<'f> {
     /// The kind of policy that names it; `None` for a filter of the Route.
     policy: Option<RawKind>,
     path: String,
-    destination: Option<&'f RouteDestination>,
+    pub(crate) destination: Option<&'f RouteDestination>,
     url: &'f str,
 }
 

@@ -1,24 +1,131 @@
-//! The finding for requests that Envoy rejects with 431, before it knows their Route.
+//! The findings for requests whose headers Envoy rejects, before it knows their Route.
 
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::requests::RequestOutcome;
-use gateway_findings::catalogue::TOO_LARGE;
+use gateway_findings::catalogue::{NO_SUCCESS, TOO_LARGE};
 use gateway_findings::fix::Fix;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::Finding;
 use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 use serde_json::json;
 
+use super::handshakes::{self, GatewayListener};
 use crate::facts::{ExplainContext, value_at};
 use crate::traffic::limits::{MAY_BE_INTENDED, ONLY_IF_NEEDED};
+use crate::traffic::refusals::logged_reason;
 
 /// Envoy's default limit for the headers of a request.
 pub const DEFAULT_HEADER_LIMIT_KIB: u32 = 60;
 /// The highest limit that Envoy accepts.
 const MAX_HEADER_LIMIT_KIB: u32 = 8192;
 const LIMIT: &str = "spec.headers.maxRequestHeaderLimit";
+
+/// One reason why Envoy rejects a request.
+struct Rejection {
+    /// The parts of the response code details that show it.
+    details: &'static [&'static str],
+    /// What is wrong with the requests.
+    why: &'static str,
+    /// The field of a ClientTrafficPolicy that decides about them.
+    path: Option<&'static str>,
+    fix: &'static str,
+}
+
+const REJECTIONS: [Rejection; 9] = [
+    Rejection {
+        details: &["underscore"],
+        why: "a header name has an underscore, which `withUnderscoresAction` doesn't allow",
+        path: Some("spec.headers.withUnderscoresAction"),
+        fix: "remove the underscores from the header names, or set `spec.headers.withUnderscoresAction` in a \
+              ClientTrafficPolicy",
+    },
+    Rejection {
+        details: &["low_version"],
+        why: "they use HTTP/1.0",
+        path: Some("spec.http1.http10"),
+        fix: "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy",
+    },
+    Rejection {
+        details: &["path_normalization_failed"],
+        why: "the path has an escaped slash or a fragment, or can't be normalized",
+        path: Some("spec.path.escapedSlashesAction"),
+        fix: "remove `%2F`, `%5C` and `#` from the paths, or set `spec.path.escapedSlashesAction` in a \
+              ClientTrafficPolicy",
+    },
+    Rejection {
+        details: &[
+            "request_header_timeout",
+            "stream_idle_timeout",
+            "request_overall_timeout",
+        ],
+        why: "their headers don't arrive in time",
+        path: Some("spec.timeout.http.requestHeadersReceivedTimeout"),
+        fix: "find out why clients send their headers so slowly",
+    },
+    Rejection {
+        details: &["codec_error"],
+        why: "they aren't valid HTTP",
+        path: Some("spec.proxyProtocol"),
+        fix: "check that clients use a standard method, and escape spaces and non-ASCII characters in URLs. TLS needs \
+              an HTTPS listener, and a PROXY header needs `spec.proxyProtocol` in a ClientTrafficPolicy",
+    },
+    Rejection {
+        details: &["missing_host_header", "invalid_authority"],
+        why: "the Host header is missing or invalid",
+        path: None,
+        fix: "make the clients, and the health checks of a load balancer, send a valid Host header",
+    },
+    Rejection {
+        details: &["invalid_characters", "invalid.header.field", "invalid_header_field"],
+        why: "a header has a character or a value that HTTP doesn't allow",
+        path: None,
+        fix: "make the clients encode their header values, such as cookies",
+    },
+    Rejection {
+        details: &["content_length", "transfer_encoding"],
+        why: "Content-Length and Transfer-Encoding are invalid, or contradict each other",
+        path: None,
+        fix: "make the clients send either Content-Length or `Transfer-Encoding: chunked`",
+    },
+    Rejection {
+        details: &["https_url_on_plaintext_connection"],
+        why: "they name an https URL on a connection without TLS",
+        path: None,
+        fix: "make the clients connect to an HTTPS listener",
+    },
+];
+
+/// The finding for invalid requests with this `outcome` at `listeners`. It is on the ClientTrafficPolicy that decides
+/// about them, or else on the Gateway or ListenerSet.
+pub(in crate::traffic) fn rejected(
+    context: &ExplainContext<'_>,
+    listeners: &[GatewayListener<'_>],
+    outcome: &RequestOutcome,
+) -> Option<Finding> {
+    let (_, listener) = listeners.first()?;
+    let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
+    let name = handshakes::listener_names(listeners);
+    let cause = |why: &str| format!("Envoy rejects requests to listener {name} before it chooses a Route: {why}");
+
+    let is_shown = |rejection: &&Rejection| rejection.details.iter().any(|part| outcome.details.contains(part));
+    let Some(rejection) = REJECTIONS.iter().find(is_shown) else {
+        let finding = NO_SUCCESS.found(parent, cause(logged_reason(outcome)));
+        return Some(finding.fix("`kubectl gateway logs --failed` for the Gateway shows the requests"));
+    };
+    if let Some(path) = rejection.path
+        && let Some(policy) = handshakes::policy_with(context, listeners, path)
+    {
+        return Some(
+            NO_SUCCESS
+                .found(policy, cause(rejection.why))
+                .at(path)
+                .fix(rejection.fix),
+        );
+    }
+    Some(NO_SUCCESS.found(parent, cause(rejection.why)).fix(rejection.fix))
+}
 
 /// The finding for a 431 at one of `listeners`. It is about the one with the lowest limit.
 /// `None` if there is no HTTP listener.
@@ -40,7 +147,7 @@ pub(crate) fn too_large<'f>(
         return Some(finding.fix("send fewer headers"));
     }
 
-    let policy = super::handshakes::policy(context, (gateway, listener));
+    let policy = handshakes::policy(context, (gateway, listener));
     let is_configured =
         policy.is_some_and(|policy| value_at(&policy.spec, LIMIT.trim_start_matches("spec.")).is_some());
     let note = if is_configured { "" } else { " (the default)" };

@@ -1,0 +1,68 @@
+//! The finding for requests that a Lua script, a Wasm module or an external processor refuses.
+
+use gateway_api::raw_object::RawKind::{EnvoyExtensionPolicy, SecurityPolicy};
+use gateway_evidence::cause::Cause;
+use gateway_evidence::login_failure::LoginFailure;
+use gateway_evidence::requests::OutcomeGroup;
+use gateway_findings::catalogue::{ALL_DENIED, ENVOY_ERROR};
+use gateway_findings::report::Finding;
+use gateway_findings::words::list;
+
+use crate::traffic::rule::{ServedRule, Setting};
+use crate::traffic::stages;
+
+/// The extensions that choose their own response code details, each with its field.
+const WITH_OWN_DETAILS: [(&str, &str); 3] = [
+    ("spec.extProc", "an external processor"),
+    ("spec.wasm", "a Wasm module"),
+    ("spec.dynamicModule", "a dynamic module"),
+];
+
+/// Parts of the response code details of Envoy's own filters.
+const BUILT_IN: [&str; 14] = [
+    "rbac_",
+    "jwt_authn",
+    "ext_authz",
+    "basic_auth",
+    "api_key",
+    "csrf_",
+    "oauth.",
+    "cors_",
+    "grpc_json",
+    "admission_control",
+    "payload_too_large",
+    "upstream_",
+    "_not_found",
+    // The module didn't load, or it crashed.
+    "wasm_fail_stream",
+];
+
+/// The extensions of `rule` that may have sent a response with these `details`.
+fn senders(rule: &ServedRule<'_>, details: &str) -> Vec<(Setting, &'static str)> {
+    let configured = |(path, name): (&str, &'static str)| Some((rule.setting(EnvoyExtensionPolicy, path)?, name));
+    if details == "lua_response" {
+        return configured(("spec.lua", "a Lua script")).into_iter().collect();
+    }
+    let is_login = LoginFailure::of(details).is_some() && rule.setting(SecurityPolicy, "spec.oidc").is_some();
+    if is_login || BUILT_IN.iter().any(|part| details.contains(part)) {
+        return Vec::new();
+    }
+    WITH_OWN_DETAILS.into_iter().filter_map(configured).collect()
+}
+
+/// The finding for `responses`, if an extension of `rule` sent them in place of the backend.
+pub(super) fn refusal(rule: &ServedRule<'_>, responses: &OutcomeGroup) -> Option<Finding> {
+    let outcome = &responses.outcome;
+    let definition = match responses.cause() {
+        Cause::Denied | Cause::Rejected => ALL_DENIED,
+        Cause::Envoy if outcome.status >= 500 => ENVOY_ERROR,
+        _ => return None,
+    };
+    let senders = senders(rule, &outcome.details);
+    let (Setting { object, path, value: _ }, _) = senders.first()?;
+
+    let names = list(senders.iter().map(|(_, name)| *name), "or");
+    let cause = format!("{names} of {object} refuses requests with {}", stages::status(outcome));
+    let fix = format!("if that isn't intended, correct the code or the settings in `{path}` of {object}");
+    Some(definition.found(object.clone(), cause).at(path).fix(fix))
+}

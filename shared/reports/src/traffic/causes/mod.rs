@@ -1,0 +1,225 @@
+//! The table from the cause of an outcome to its finding. The counts decide elsewhere whether there is one.
+
+mod backend_responses;
+mod exhaustion;
+mod extensions;
+mod logins;
+
+use gateway_api::raw_object::RawKind;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::live::AdminFacts;
+use gateway_evidence::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
+use gateway_findings::catalogue;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
+use gateway_xds::request_log::RequestLogLine;
+
+pub(super) use self::exhaustion::proxy_exhausted;
+pub(super) use self::logins::login_loop;
+use super::down::{all_admin_facts, endpoint_total, in_cluster, is_down};
+use super::listeners::request_headers;
+use super::rule::{RuleBackend, ServedRule};
+use super::{backend_tls, backends, limits, refusals, services};
+use crate::facts::ExplainContext;
+
+/// The finding for `responses`. For a cause without a finding of its own, it says where the requests stopped.
+pub(super) fn finding_for_outcome(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+    requests: &RuleRequests,
+) -> Finding {
+    match specific_finding(rule, backend, responses, requests) {
+        Some(finding) => finding,
+        None => limits::with_abandoned_retry(refusals::no_success(rule, backend, responses), rule, responses),
+    }
+}
+
+/// The finding for `responses`, if there is more to say than their status. A failure always has one.
+pub(super) fn specific_finding(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+    requests: &RuleRequests,
+) -> Option<Finding> {
+    let finding = match by_cause(rule, backend, responses, requests) {
+        Some(finding) => finding,
+        None if responses.failed => limits::envoy_error(rule, &responses.outcome),
+        None => return None,
+    };
+    Some(limits::with_abandoned_retry(finding, rule, responses))
+}
+
+fn by_cause(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+    requests: &RuleRequests,
+) -> Option<Finding> {
+    let cause = responses.cause();
+    let outcome = &responses.outcome;
+    if cause.is_failure()
+        && let Some(finding) = backends::routing_loop(rule)
+    {
+        return Some(finding);
+    }
+    if let Some(finding) = logins::failed_login(rule, outcome).or_else(|| extensions::refusal(rule, responses)) {
+        return Some(finding);
+    }
+
+    let probe = backends::probe(rule.context, &responses.endpoints);
+    Some(match cause {
+        Cause::Application | Cause::GrpcError => backends::application_error(rule, backend, responses),
+        Cause::Connect => backends::connect_failure(rule, backend, responses),
+        Cause::ProxyExhausted => proxy_exhausted(rule.subject(), responses),
+        Cause::Reset => {
+            if let (Some(backend), Some(probe)) = (backend, probe)
+                && let Some(finding) = backend_tls::lacks_certificate(rule, backend, probe)
+            {
+                return Some(finding);
+            }
+            backends::reset(rule, backend, responses, requests.succeeded > 0)
+        }
+        Cause::Tls => {
+            let certificate = probe.and_then(|probe| probe.certificate.as_ref());
+            backend_tls::handshake_failure(rule, backend, responses, certificate)
+        }
+        Cause::NoHealthyUpstream => {
+            let endpoints = endpoint_total(rule.context, &outcome.cluster);
+            backends::unhealthy(rule, &in_cluster(rule, &outcome.cluster), endpoints)
+        }
+        Cause::RouteTimeout | Cause::PerTryTimeout | Cause::IdleTimeout | Cause::StreamDuration => {
+            limits::timeout(rule, cause, outcome)
+        }
+        Cause::StalledStream => match Cause::timeout_in(&outcome.details) {
+            Some(timeout) => limits::stalled_stream(rule, timeout, outcome),
+            None => backends::cut_long_response(rule, responses),
+        },
+        Cause::SlowClient => limits::stalled_upload(rule, outcome),
+        Cause::ClientGaveUp => limits::client_gave_up(rule),
+        Cause::Cancelled if !responses.endpoints.is_empty() => limits::client_gave_up(rule),
+        Cause::Overflow => limits::overflow(rule),
+        Cause::RequestBody | Cause::Response => limits::too_large(rule, cause, outcome),
+        Cause::RequestHeaders if outcome.details.contains("header") => headers_too_large(rule, outcome)?,
+        Cause::ExtProc if outcome.details.contains("timeout") => services::slow_processor(rule)?,
+        Cause::Jwks | Cause::ExtAuth | Cause::ExtProc | Cause::Oidc => unavailable_service(rule, cause)?,
+        Cause::RateLimitService => unavailable_rate_limit_service(rule)?,
+        Cause::Anonymous | Cause::Denied => refusals::denied(rule, responses)?,
+        Cause::RateLimited => refusals::rate_limited(rule, responses)?,
+        Cause::PreflightRefused => refusals::preflight(rule, backend, outcome),
+        Cause::ClientError | Cause::BadRequest | Cause::Redirect => {
+            backend_responses::finding(rule, backend, responses, requests)?
+        }
+        _ => return None,
+    })
+}
+
+/// The finding for responses that look as if a client caused them, if other evidence shows that the backend fails.
+pub(super) fn proven_backend_failure(
+    rule: &ServedRule<'_>,
+    backend: Option<&RuleBackend<'_>>,
+    responses: &OutcomeGroup,
+    admins: &[&AdminFacts],
+) -> Option<Finding> {
+    match responses.cause() {
+        Cause::BadRequest => {
+            let backend = backend?;
+            backends::expects_tls(rule, backend, responses)
+                .or_else(|| backends::rejects_proxy_header(rule, backend, responses))
+        }
+        // Envoy logs only the new status, and counts the backend's.
+        Cause::Replaced if admins.iter().any(|admin| is_down(admin, &responses.outcome.cluster)) => {
+            Some(backends::hidden_errors(rule, backend, responses))
+        }
+        _ => None,
+    }
+}
+
+/// The Service or Backend behind the service of `rule` that makes requests fail with `cause`.
+pub(super) fn service_backend(rule: &ServedRule<'_>, cause: Cause) -> Option<ReportedObject> {
+    let services = services::for_route(rule.ir);
+    let service = services.iter().find(|service| service.cause == Some(cause))?;
+    Some(service.backend(rule)?.object)
+}
+
+/// The finding for one request that didn't succeed.
+pub fn finding_for_request(rule: &ServedRule<'_>, line: &RequestLogLine<'_>) -> Option<Finding> {
+    let cause = Cause::of(line)?;
+    let mut responses = OutcomeGroup {
+        outcome: RequestOutcome::of(line, cause),
+        failed: cause.is_failure(),
+        count: 1,
+        ..OutcomeGroup::default()
+    };
+    if !line.endpoint.is_empty() {
+        responses.endpoints.push(line.endpoint.to_owned());
+    }
+    let backend = if cause.is_of_backend() {
+        rule.backend(&responses)
+    } else {
+        None
+    };
+
+    let is_stopped_by_envoy = matches!(
+        cause,
+        Cause::Denied
+            | Cause::RateLimited
+            | Cause::Rejected
+            | Cause::RequestBody
+            | Cause::RequestHeaders
+            | Cause::ClientGaveUp
+            | Cause::StalledStream
+    );
+    if cause.is_failure() || is_stopped_by_envoy {
+        specific_finding(rule, backend.as_ref(), &responses, &RuleRequests::default())
+    } else {
+        // One such response may be what the client asked for.
+        proven_backend_failure(rule, backend.as_ref(), &responses, &[])
+    }
+}
+
+/// The finding for requests that Envoy rejects at `listeners`, before it chooses a Route.
+pub(super) fn at_listener(
+    context: &ExplainContext<'_>,
+    listeners: &[(&GatewayContext, &ListenerContext)],
+    responses: &OutcomeGroup,
+) -> Option<Finding> {
+    match responses.cause() {
+        Cause::RequestHeaders => request_headers::too_large(context, listeners.iter().copied(), &responses.outcome),
+        Cause::Malformed | Cause::SlowClient => request_headers::rejected(context, listeners, &responses.outcome),
+        _ => None,
+    }
+}
+
+/// The finding for request headers over the limit of the rule's listener.
+fn headers_too_large(rule: &ServedRule<'_>, outcome: &RequestOutcome) -> Option<Finding> {
+    let fleets = rule.context.outcome.translation.fleets.values();
+    let gateways = fleets.flat_map(|fleet| &fleet.gateways);
+    let listeners = gateways.filter_map(|gateway| Some((&**gateway, gateway.listener(&rule.listener.ir_name)?)));
+    request_headers::too_large(rule.context, listeners, outcome)
+}
+
+/// The finding for the service of `rule` that makes requests fail with `cause`.
+fn unavailable_service(rule: &ServedRule<'_>, cause: Cause) -> Option<Finding> {
+    let mut candidates = services::for_route(rule.ir);
+    candidates.retain(|service| service.cause == Some(cause));
+
+    // Of several providers or processors, the one whose endpoints fail is the likeliest.
+    let admins = all_admin_facts(rule.context);
+    let down = candidates
+        .iter()
+        .find(|service| admins.iter().any(|(_, admin)| is_down(admin, &service.cluster)));
+    let service = down.or(candidates.first())?;
+    let is_unresolved = endpoint_total(rule.context, &service.cluster) == Some(0);
+    Some(service.unavailable(rule, is_unresolved))
+}
+
+fn unavailable_rate_limit_service(rule: &ServedRule<'_>) -> Option<Finding> {
+    let definition = catalogue::NOBODY_COUNTS;
+    let limit = rule.setting(RawKind::BackendTrafficPolicy, "spec.rateLimit.global")?;
+    let cause = "the rate limit service or its Redis is unavailable, and `rateLimit.failClosed` is set";
+    Some(definition.found(limit.object, cause).at(limit.path).fix(definition.fix))
+}
+
+#[cfg(test)]
+mod tests;

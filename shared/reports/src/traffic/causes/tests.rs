@@ -1,0 +1,234 @@
+//! The findings for lines that Envoy logs.
+
+use gateway_evidence::history::{RecordedRequest, RuleHistory, TimeSpent, TrafficHistory};
+use gateway_evidence::live::LiveEvidence;
+use gateway_evidence::requests::{ClientSet, RuleId};
+use gateway_fixtures::{translate, with_class};
+use gateway_resources::decode;
+
+use super::*;
+use crate::facts::sources::Sources;
+
+const RULE: &str = "httproute/shop/cart/rule/0";
+
+const MANIFESTS: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: cart, namespace: shop}
+spec:
+  parentRefs: [{name: edge}]
+  rules: [{backendRefs: [{name: cart, port: 80}], timeouts: {request: 3s}}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cart, namespace: shop}
+spec: {clusterIP: 10.96.0.1, ports: [{port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: cart-1, namespace: shop, labels: {kubernetes.io/service-name: cart}}
+addressType: IPv4
+ports: [{port: 8080, protocol: TCP}]
+endpoints: [{addresses: [10.1.0.1], conditions: {ready: true}}]
+";
+
+/// A Route with some traffic.
+#[derive(Default)]
+struct Scene {
+    /// The kind and the settings of its policy.
+    policy: Option<(&'static str, &'static str)>,
+    /// How long its 20 earlier requests took; `None` if it had none.
+    earlier_milliseconds: Option<u64>,
+    /// The clients of the requests that didn't succeed.
+    clients: ClientSet,
+}
+
+impl Scene {
+    fn manifests(&self) -> String {
+        let Some((kind, spec)) = self.policy else {
+            return MANIFESTS.to_owned();
+        };
+        format!(
+            "{MANIFESTS}---\napiVersion: gateway.envoyproxy.io/v1alpha1\nkind: {kind}\n\
+             metadata: {{name: rules, namespace: shop}}\n\
+             spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}}], {spec}}}\n"
+        )
+    }
+
+    fn history(&self) -> TrafficHistory {
+        let now = 1_800_000_000_000;
+        let mut recorded = RuleHistory::default();
+        if let Some(backend) = self.earlier_milliseconds {
+            for _ in 0..20 {
+                recorded.record(&RecordedRequest {
+                    at: now,
+                    weight: 1,
+                    time: Some(TimeSpent {
+                        backend,
+                        ..TimeSpent::default()
+                    }),
+                    ..RecordedRequest::default()
+                });
+            }
+        }
+        let id = RuleId {
+            ir_key: "shop/edge".into(),
+            rule: RULE.into(),
+        };
+        TrafficHistory {
+            now,
+            rules: [(id, recorded)].into(),
+            ..TrafficHistory::default()
+        }
+    }
+
+    /// The finding for requests with this status and these flags, and with these details and this reason.
+    fn finding(&self, status_and_flags: &str, details_and_reason: &str) -> Finding {
+        let outcome = translate(decode::applied("f", &with_class(&self.manifests())));
+        let sources = Sources::default();
+        let live = LiveEvidence {
+            history: Some(self.history()),
+            ..LiveEvidence::default()
+        };
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        let rule = ServedRule::from_envoy_name(&context, "shop/edge", RULE, None).unwrap();
+
+        let text = format!("{status_and_flags} 500 {RULE} {RULE} 10.1.0.1:8080 {details_and_reason}");
+        let line = RequestLogLine::parse(&text).unwrap();
+        let cause = Cause::of(&line).unwrap();
+        let responses = OutcomeGroup {
+            outcome: RequestOutcome::of(&line, cause),
+            failed: cause.is_failure(),
+            endpoints: vec![line.endpoint.to_owned()],
+            clients: self.clients,
+            ..OutcomeGroup::default()
+        };
+        let backend = rule.backend(&responses);
+        finding_for_outcome(&rule, backend.as_ref(), &responses, &RuleRequests::default())
+    }
+}
+
+fn fixes(finding: &Finding) -> String {
+    let texts: Vec<&str> = finding.fix.iter().map(|fix| fix.text.as_str()).collect();
+    texts.join("; ")
+}
+
+#[test]
+fn only_a_refused_connection_gets_the_advice_to_start_the_application() {
+    for (error, code, words) in [
+        ("Connection_refused", "EGX-5105", "refuses connections"),
+        ("No_route_to_host", "EGX-5105", "no network route"),
+        ("Link_has_been_severed", "EGX-5105", "Link_has_been_severed"),
+        ("Cannot_assign_requested_address", "EGX-5139", "no free source port"),
+        ("Too_many_open_files", "EGX-5119", "too many open files"),
+    ] {
+        let logged = format!("upstream_reset_before_response_started immediate_connect_error:_{error}");
+        let finding = Scene::default().finding("503 UF", &logged);
+        assert_eq!(finding.code, code);
+        assert!(finding.cause.contains(words), "{}", finding.cause);
+        let advice = fixes(&finding);
+        assert_eq!(
+            advice.contains("start the application"),
+            error == "Connection_refused",
+            "{advice}"
+        );
+    }
+}
+
+#[test]
+fn reset_with_an_unknown_reason_prints_it_and_changes_nothing() {
+    let finding = Scene::default().finding("503 UR", "upstream_reset_before_response_started{a_future_reason} -");
+    assert!(finding.cause.contains("a_future_reason"), "{}", finding.cause);
+    assert_eq!(fixes(&finding), "read the proxy's log: kubectl gateway logs");
+}
+
+#[test]
+fn timeout_is_raised_automatically_unless_other_requests_take_milliseconds() {
+    for (earlier_milliseconds, is_raised) in [(None, true), (Some(2_000), true), (Some(4), false)] {
+        let scene = Scene {
+            earlier_milliseconds,
+            ..Scene::default()
+        };
+        let finding = scene.finding("504 UT", "response_timeout -");
+        assert_eq!(
+            finding.fix.iter().any(|fix| fix.action.is_some()),
+            is_raised,
+            "{finding:?}"
+        );
+        assert_eq!(
+            finding.fix[0].text.contains("timeouts.request"),
+            is_raised,
+            "{finding:?}"
+        );
+    }
+}
+
+#[test]
+fn status_413_from_the_backend_names_the_backends_limit() {
+    let finding = Scene::default().finding("413 -", "via_upstream -");
+    assert_eq!(
+        (finding.code.as_str(), finding.object.kind.as_str()),
+        ("EGX-5117", "Service")
+    );
+    assert!(
+        finding.cause.contains("the limit is the backend's"),
+        "{}",
+        finding.cause
+    );
+}
+
+#[test]
+fn forwarded_request_that_is_cancelled_within_a_second_gets_the_finding_for_waiting_clients() {
+    let finding = Scene::default().finding("0 DC", "downstream_remote_disconnect -");
+    assert_eq!(finding.cause, "clients disconnect while they wait for the backend");
+}
+
+#[test]
+fn rate_limit_finding_names_the_limit() {
+    let limit = "rateLimit: {local: {rules: [{limit: {requests: 10, unit: Second}}]}}";
+    let scene = Scene {
+        policy: Some(("BackendTrafficPolicy", limit)),
+        ..Scene::default()
+    };
+    let finding = scene.finding("429 RL", "local_rate_limited -");
+    assert!(
+        finding.cause.contains("local rate limit of 10 requests per second"),
+        "{}",
+        finding.cause
+    );
+}
+
+#[test]
+fn denial_of_many_addresses_has_no_advice_to_trust_x_forwarded_for() {
+    let allow_list =
+        "authorization: {defaultAction: Deny, rules: [{action: Allow, principal: {clientCIDRs: [10.0.0.0/8]}}]}";
+    for (clients, is_advised) in [(0b1, true), (0xffff, false)] {
+        let scene = Scene {
+            policy: Some(("SecurityPolicy", allow_list)),
+            clients: ClientSet(clients),
+            ..Scene::default()
+        };
+        let finding = scene.finding("403 -", "rbac_access_denied_matched_policy[DEFAULT] -");
+        assert!(!finding.fix[0].text.contains("X-Forwarded-For"), "{finding:?}");
+        assert_eq!(fixes(&finding).contains("X-Forwarded-For"), is_advised, "{finding:?}");
+    }
+}
+
+#[test]
+fn refusal_with_unknown_details_is_on_the_external_processor() {
+    let scene = Scene {
+        policy: Some((
+            "EnvoyExtensionPolicy",
+            "extProc: [{backendRefs: [{name: cart, port: 80}]}]",
+        )),
+        ..Scene::default()
+    };
+    let finding = scene.finding("403 -", "blocked_by_waf -");
+    assert_eq!(finding.object.kind, "EnvoyExtensionPolicy");
+    assert_eq!(finding.path.as_deref(), Some("spec.extProc"));
+}
