@@ -26,6 +26,91 @@ pub fn in_pem(text: &[u8]) -> Vec<Certificate> {
         .collect()
 }
 
+/// A certificate that is near the end of its validity, or past it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ExpiringCertificate {
+    /// The certificate.
+    pub certificate: Certificate,
+    /// How long it stays valid; negative if it has expired.
+    pub seconds_left: i64,
+    /// Whether it is the first of its file.
+    pub is_first: bool,
+}
+
+const HOUR: i64 = 3600;
+
+/// The earliest that a certificate counts as expiring. The alert `GatewayListenerCertificateExpiring` has the same.
+const EXPIRY_WARNING: i64 = 14 * 24 * HOUR;
+
+/// Issuers renew a certificate when a third of its lifetime is left, so one in its last fifth is overdue.
+const OVERDUE_DIVISOR: i64 = 5;
+
+/// A certificate with a lifetime of about a day or more also counts as expiring on its last day.
+const ABOUT_A_DAY: i64 = 20 * HOUR;
+
+/// What decides whether one certificate of a file needs renewal. Times are seconds since 1970.
+struct Lifetime {
+    der: Vec<u8>,
+    subject: String,
+    issuer: String,
+    start: i64,
+    end: i64,
+}
+
+impl Lifetime {
+    fn all_in(pem: &[u8]) -> Vec<Self> {
+        let mut lifetimes = Vec::new();
+        for block in certificate_blocks(pem) {
+            if let Ok(parsed) = block.parse_x509() {
+                lifetimes.push(Self {
+                    der: block.contents.clone(),
+                    subject: parsed.subject().to_string(),
+                    issuer: parsed.issuer().to_string(),
+                    start: parsed.validity().not_before.timestamp(),
+                    end: parsed.validity().not_after.timestamp(),
+                });
+            }
+        }
+        lifetimes
+    }
+
+    const fn is_ending(&self, now: i64) -> bool {
+        let length = self.end.saturating_sub(self.start);
+        let left = self.end.saturating_sub(now);
+        let is_overdue = left < EXPIRY_WARNING && left < length / OVERDUE_DIVISOR;
+        is_overdue || (length >= ABOUT_A_DAY && left < 24 * HOUR)
+    }
+
+    /// Whether this CA takes the place of `old`: it has the same name, or is a newer one that doesn't depend on it.
+    fn replaces(&self, old: &Self, now: i64) -> bool {
+        let is_successor = self.subject == old.subject || (self.start >= old.start && self.issuer != old.subject);
+        is_successor && self.end > old.end && !self.is_ending(now)
+    }
+}
+
+/// The certificate of a chain that expires first, if it does so soon. `now` is in seconds since 1970.
+pub fn expiring_in_chain(pem: &[u8], now: i64) -> Option<ExpiringCertificate> {
+    first_to_expire(&Lifetime::all_in(pem), now, |lifetime| lifetime.is_ending(now))
+}
+
+/// The same for a bundle of CAs. A CA that another one of the bundle replaces doesn't count.
+pub fn expiring_in_bundle(pem: &[u8], now: i64) -> Option<ExpiringCertificate> {
+    let bundle = Lifetime::all_in(pem);
+    first_to_expire(&bundle, now, |old| {
+        old.is_ending(now) && !bundle.iter().any(|other| other.replaces(old, now))
+    })
+}
+
+fn first_to_expire(file: &[Lifetime], now: i64, counts: impl Fn(&Lifetime) -> bool) -> Option<ExpiringCertificate> {
+    let ending = file.iter().enumerate().filter(|(_, lifetime)| counts(lifetime));
+    let (index, lifetime) = ending.min_by_key(|(_, lifetime)| lifetime.end)?;
+    Some(ExpiringCertificate {
+        certificate: certificate(&lifetime.der)?,
+        seconds_left: lifetime.end.saturating_sub(now),
+        is_first: index == 0,
+    })
+}
+
 /// The readable `CERTIFICATE` blocks of a PEM file.
 fn certificate_blocks(text: &[u8]) -> impl Iterator<Item = Pem> {
     Pem::iter_from_buffer(text)
@@ -105,6 +190,47 @@ pub fn covers(name: &str, hostname: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// A certificate that was issued `age` hours before 1970, and is valid for `left` more.
+    fn lifetime(subject: &str, issuer: &str, age: i64, left: i64) -> Lifetime {
+        Lifetime {
+            der: Vec::new(),
+            subject: subject.to_owned(),
+            issuer: issuer.to_owned(),
+            start: -age * HOUR,
+            end: left * HOUR,
+        }
+    }
+
+    #[test]
+    fn certificate_is_ending_only_after_its_renewal_was_due() {
+        for (age, left, is_ending) in [
+            (60 * 24, 30 * 24, false),
+            (77 * 24, 13 * 24, true),
+            (3000 * 24, 15 * 24, false),
+            (4 * 24, 2 * 24, false),
+            (1, 23, true),
+            (4, 2, false),
+            (11, 1, true),
+            (24, -1, true),
+        ] {
+            assert_eq!(lifetime("a", "ca", age, left).is_ending(0), is_ending, "{age} {left}");
+        }
+    }
+
+    #[test]
+    fn ca_is_replaced_by_a_newer_one_but_not_by_its_issuer_or_its_intermediate() {
+        let old = lifetime("old", "root", 9000, 5);
+        for (other, replaces) in [
+            (lifetime("new", "new", 1, 9000), true),
+            (lifetime("old", "root", 9999, 9000), true),
+            (lifetime("root", "root", 9999, 9000), false),
+            (lifetime("intermediate", "old", 1, 9000), false),
+            (lifetime("new", "new", 8000, 6), false),
+        ] {
+            assert_eq!(other.replaces(&old, 0), replaces, "{}", other.subject);
+        }
+    }
 
     #[test]
     fn certificate_wildcard_matches_exactly_one_dns_label() {

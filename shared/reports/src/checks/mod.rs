@@ -40,6 +40,7 @@ pub(crate) fn route_findings(
     };
 
     let mut findings = certificate::route_findings(context, gateway, parent);
+    findings.extend(certificate::expiry::route_findings(context, gateway, parent));
     findings.extend(backends::empty_backend_findings(context, route, parent));
     findings.extend(ports::container_port(context, route, parent));
     findings.extend(bypass::findings(context, route, parent, ir_key));

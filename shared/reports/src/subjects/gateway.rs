@@ -205,6 +205,11 @@ pub(super) fn listener_problems(
     findings.extend(faults(context, gateway, listener));
     if let Some(gateway_context) = context.outcome.translation.gateway(gateway) {
         findings.extend(certificate::listener_finding(context, gateway_context, listener));
+        findings.extend(certificate::expiry::listener_findings(
+            context,
+            gateway_context,
+            listener,
+        ));
     }
     findings
 }

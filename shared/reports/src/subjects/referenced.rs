@@ -18,6 +18,7 @@ use serde_json::Value;
 
 use super::rule::backend_traffic_layer;
 use crate::checks::backends::without_endpoints;
+use crate::checks::certificate::expiry;
 use crate::facts::provenance::{self, GeneratedResources, Provenance};
 use crate::facts::usage::{Usage, Users};
 use crate::facts::{ExplainContext, evidence_scope, reference_at};
@@ -42,7 +43,12 @@ pub(crate) fn layers(context: &ExplainContext<'_>, kind: ObjectKind, key: &Objec
     let mut visible_users = usage.users.clone();
     visible_users.retain(|(kind, key)| context.may_name(*kind, key));
     let hidden_users = usage.users.len() - visible_users.len();
-    let findings = reference_findings(context, &visible_users, kind, &subject);
+    let mut findings = reference_findings(context, &visible_users, kind, &subject);
+    for expiring in expiry::holder_findings(context, &subject, &object) {
+        if !findings.contains(&expiring) {
+            findings.push(expiring);
+        }
+    }
 
     let mut layers = vec![Layer::yes(
         LayerName::Attachment,
@@ -84,7 +90,7 @@ fn backend_layers(
         ),
         snapshot::layer(context, subject, &provenance),
         delivery::layer(context, subject, &provenance),
-        backend_traffic_layer(context, subject, &provenance, !is_shared),
+        backend_traffic_layer(context, subject, subject, &provenance, !is_shared),
     ]
 }
 

@@ -1,5 +1,7 @@
 //! Certificates that aren't valid for the hostnames that they are presented for.
 
+pub(crate) mod expiry;
+
 use gateway_api::gateway_api::gateway::listener::ProtocolType;
 use gateway_evidence::certificate::{covers, in_pem};
 use gateway_findings::catalogue::CERTIFICATE_FOR_ANOTHER_NAME;
