@@ -1,13 +1,14 @@
-//! Fetches Envoy's `/clusters` as a stream, and compares its counters with earlier ones.
+//! Fetches Envoy's `/clusters` as a stream and the statistics of a few clusters, and compares counters with earlier ones.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
+use gateway_shared::inspect::admin::load::{ClusterStats, STAT_NAMES};
 use gateway_shared::reports::facts::evidence::FailingEndpoint;
 
 use super::endpoints::EndpointHistory;
-use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
+use super::name_filter::{MAX_NAMES_PER_QUERY, any_of, by_name};
 use crate::infra::admin_client::AdminConnection;
 use crate::program::clock::Clock;
 
@@ -32,6 +33,39 @@ async fn fetch(admin: &mut AdminConnection, path: &str) -> Result<ClusterStatuse
     let mut statuses = ClusterStatuses::default();
     admin.lines(path, |line| statuses.read(line)).await?;
     Ok(statuses)
+}
+
+/// Fetches the statistics of `clusters`, which are pairs of a name and a name in `/stats`. The result lacks a cluster
+/// whose statistics an EnvoyProxy filters out.
+pub(super) async fn fetch_stats<'n>(
+    admin: &mut AdminConnection,
+    clusters: &[(&'n str, &str)],
+) -> Result<BTreeMap<&'n str, ClusterStats>, String> {
+    let mut stats: BTreeMap<&str, ClusterStats> = BTreeMap::new();
+    if clusters.is_empty() {
+        return Ok(stats);
+    }
+    let names = any_of(clusters.iter().map(|(_, stat_name)| *stat_name));
+    let path = format!("/stats?usedonly&filter=%5Ecluster%5C.({names})%5C.{STAT_NAMES}%24");
+    let read_line = |line: &str| {
+        for (cluster, stat_name) in clusters {
+            if let Some((name, value)) = cluster_stat(line, stat_name) {
+                stats.entry(cluster).or_default().read(name, value);
+            }
+        }
+    };
+    admin.lines(&path, read_line).await?;
+    Ok(stats)
+}
+
+/// The name and the value in a `line` of `/stats`, if it is a counter or a gauge of the cluster `stat_name`.
+fn cluster_stat<'l>(line: &'l str, stat_name: &str) -> Option<(&'l str, u64)> {
+    let stat = line
+        .strip_prefix("cluster.")?
+        .strip_prefix(stat_name)?
+        .strip_prefix('.')?;
+    let (name, value) = stat.split_once(": ")?;
+    Some((name, value.parse().ok()?))
 }
 
 /// The endpoints that are failing at the proxy `node` although EDS reports them as healthy.

@@ -11,6 +11,7 @@ use gateway_shared::inspect::admin::config_dump::{
     CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, admin_facts,
     requests,
 };
+use gateway_shared::inspect::admin::load::ClusterStats;
 use gateway_shared::reports::facts::concern::ClusterSelection;
 use gateway_shared::reports::facts::counters::Counters;
 use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint};
@@ -80,11 +81,26 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     facts.ailing = proxy.failing_endpoints(&statuses);
     facts.counters = proxy.counters(&mut admin, &statuses).await?;
 
-    // Counters don't say whether successes or failures came last. If there is traffic, a second sample settles that.
+    let mut suspects = statuses.suspects();
+    suspects.truncate(MAX_NAMES_PER_QUERY);
+    let first_stats = clusters::fetch_stats(&mut admin, &suspects).await?;
+    let first_read = clock.now();
+    suspects.retain(|(cluster, _)| first_stats.get(cluster).is_some_and(ClusterStats::may_be_stuck));
+
+    // Counters don't say whether successes or failures came last, or whether open requests end. A second sample does.
     let has_mixed_counters = counters::is_mixed(&facts.counters);
     let unsure_clusters = proxy.unsure_clusters(selection, &statuses, &facts.ailing);
-    if has_mixed_counters || !unsure_clusters.is_empty() {
+    if has_mixed_counters || !unsure_clusters.is_empty() || !suspects.is_empty() {
         clock.sleep(RESAMPLE_DELAY).await;
+    }
+    let second_stats = clusters::fetch_stats(&mut admin, &suspects).await?;
+    let pause = clock.now().saturating_duration_since(first_read);
+    for (cluster, first) in &first_stats {
+        let load = facts.loads.entry((*cluster).to_owned()).or_default();
+        load.add_stats(first);
+        if let Some(second) = second_stats.get(cluster) {
+            load.add_readings(first, second, u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
+        }
     }
     if has_mixed_counters {
         facts.counters = proxy.counters(&mut admin, &statuses).await?;

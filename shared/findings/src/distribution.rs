@@ -20,6 +20,16 @@ pub struct Distribution {
     pub stops: Vec<Stop>,
     /// Whether the counts are estimated from a sample.
     pub estimated: bool,
+    /// How many have reached a backend and not ended yet, including streams. They are no part of `total`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub in_flight: u64,
+    /// How many wait for a connection to a backend. They are no part of `total`.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub queued: u64,
+}
+
+fn is_zero<N: Default + PartialEq>(number: &N) -> bool {
+    *number == N::default()
 }
 
 /// Connections or requests that ended at one stage, in one way.
@@ -89,8 +99,26 @@ impl Distribution {
         }
     }
 
-    /// `120 connections: 118 failed the TLS handshake (no client certificate), 2 accepted`.
+    /// `174 in flight, 28 queued`; `None` if all have ended.
+    pub fn open_text(&self) -> Option<String> {
+        let open = if self.unit == "request" { "in flight" } else { "open" };
+        match (self.in_flight, self.queued) {
+            (0, 0) => None,
+            (in_flight, 0) => Some(format!("{in_flight} {open}")),
+            (in_flight, queued) => Some(format!("{in_flight} {open}, {queued} queued")),
+        }
+    }
+
+    /// `120 connections: 118 failed the TLS handshake (no client certificate), 2 accepted`, and those that are open.
     pub fn text(&self) -> String {
+        match self.open_text() {
+            Some(open) if self.total == 0 => format!("{open}; no {} has ended lately", self.unit),
+            Some(open) => format!("{}; {open}", self.ended_text()),
+            None => self.ended_text(),
+        }
+    }
+
+    fn ended_text(&self) -> String {
         let mut parts = Vec::new();
         for stop in &self.stops {
             parts.push(format!("{} {}", stop.count, stop.outcome));

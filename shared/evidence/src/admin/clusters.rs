@@ -3,7 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::live::{EndpointCount, EndpointFailure, FailingEndpoint};
+use super::load::{ClusterLoad, MIN_WAITING};
+use crate::live::{EndpointCount, EndpointFailure, FailingEndpoint, RegionHealth};
 use crate::traffic_counts::Counts;
 
 /// What one Envoy counted for one endpoint.
@@ -48,7 +49,11 @@ pub struct ClusterStatuses {
 #[derive(Default)]
 struct ClusterStatus {
     name: String,
+    /// Its name in `/stats`.
+    stat_name: String,
     added_via_api: bool,
+    /// The circuit breaker's limit on connections.
+    max_connections: u64,
     hosts: Vec<HostStatus>,
 }
 
@@ -57,6 +62,10 @@ struct HostStatus {
     address: String,
     region: String,
     counts: EndpointCounters,
+    /// The requests that haven't ended.
+    in_flight: u64,
+    /// Whether Envoy prefers other endpoints.
+    is_standby: bool,
     /// Whether EDS reports it as healthy.
     is_ready: bool,
     /// The health flags that Envoy's own checks set, as text.
@@ -72,9 +81,10 @@ impl ClusterStatuses {
                 .and_then(|rest| rest.strip_prefix("::"))
         {
             cluster.read(rest);
-        } else if let Some((name, _)) = line.split_once("::observability_name::") {
+        } else if let Some((name, stat_name)) = line.split_once("::observability_name::") {
             self.clusters.push(ClusterStatus {
                 name: name.to_owned(),
+                stat_name: stat_name.replace(':', "_"),
                 ..ClusterStatus::default()
             });
         }
@@ -93,6 +103,39 @@ impl ClusterStatuses {
         self.clusters
             .iter()
             .map(|cluster| (cluster.name.clone(), cluster.healthy_addresses()))
+            .collect()
+    }
+
+    /// The health of each region, for the clusters that have an unhealthy endpoint or a standby.
+    pub(super) fn region_health(&self) -> BTreeMap<String, BTreeMap<String, RegionHealth>> {
+        let mut by_cluster = BTreeMap::new();
+        for cluster in &self.clusters {
+            if cluster.hosts.iter().any(|host| host.is_standby || !host.is_healthy()) {
+                by_cluster.insert(cluster.name.clone(), cluster.region_health());
+            }
+        }
+        by_cluster
+    }
+
+    /// The requests in flight, for the dynamic clusters that have any or are at their limit on connections.
+    pub(super) fn loads(&self) -> BTreeMap<String, ClusterLoad> {
+        let mut loads = BTreeMap::new();
+        for cluster in &self.clusters {
+            if cluster.added_via_api && (cluster.in_flight() > 0 || cluster.may_be_stuck()) {
+                loads.insert(cluster.name.clone(), cluster.load());
+            }
+        }
+        loads
+    }
+
+    /// The dynamic clusters whose requests may hang or queue, each with its name in `/stats`, the busiest first.
+    pub fn suspects(&self) -> Vec<(&str, &str)> {
+        let mut suspects: Vec<&ClusterStatus> = self.clusters.iter().collect();
+        suspects.retain(|cluster| cluster.added_via_api && cluster.may_be_stuck());
+        suspects.sort_by_cached_key(|cluster| std::cmp::Reverse(cluster.in_flight()));
+        suspects
+            .into_iter()
+            .map(|cluster| (cluster.name.as_str(), cluster.stat_name.as_str()))
             .collect()
     }
 
@@ -181,6 +224,42 @@ impl ClusterStatus {
             .collect()
     }
 
+    fn region_health(&self) -> BTreeMap<String, RegionHealth> {
+        let mut regions: BTreeMap<String, RegionHealth> = BTreeMap::new();
+        for host in &self.hosts {
+            let region = regions.entry(host.region.clone()).or_default();
+            region.endpoints.total += 1;
+            region.endpoints.healthy += usize::from(host.is_healthy());
+            region.is_standby |= host.is_standby;
+        }
+        regions
+    }
+
+    fn in_flight(&self) -> u64 {
+        self.hosts.iter().map(|host| host.in_flight).sum()
+    }
+
+    /// Whether several requests are open, or its connections are all busy or at their limit.
+    fn may_be_stuck(&self) -> bool {
+        let connections: u64 = self.hosts.iter().map(|host| host.counts.open).sum();
+        let in_flight = self.in_flight();
+        let is_at_limit = self.max_connections > 0 && connections >= self.max_connections;
+        is_at_limit || in_flight >= connections.clamp(1, MIN_WAITING)
+    }
+
+    fn load(&self) -> ClusterLoad {
+        let mut endpoints: BTreeMap<String, u64> = BTreeMap::new();
+        for host in self.hosts.iter().filter(|host| host.in_flight > 0) {
+            *endpoints.entry(host.address.clone()).or_default() += host.in_flight;
+        }
+        ClusterLoad {
+            in_flight: self.in_flight(),
+            endpoints,
+            max_connections: self.max_connections,
+            ..ClusterLoad::default()
+        }
+    }
+
     fn successes(&self) -> u64 {
         self.hosts.iter().map(|host| host.counts.good).sum()
     }
@@ -215,6 +294,9 @@ impl ClusterStatus {
         let Some((field, value)) = split_field(rest) else {
             return;
         };
+        if address == "default_priority" && field == "max_connections" {
+            self.max_connections = value.parse().unwrap_or_default();
+        }
         // This field starts a new host. The address can't be used for that: two backends may share an endpoint.
         if field == "cx_active" {
             self.hosts.push(HostStatus {
@@ -234,6 +316,8 @@ impl HostStatus {
         match field {
             "cx_connect_fail" => add(&mut self.counts.refused),
             "cx_active" => add(&mut self.counts.open),
+            "rq_active" => add(&mut self.in_flight),
+            "priority" => self.is_standby = value != "0",
             "rq_total" => add(&mut self.counts.requests),
             "rq_success" => add(&mut self.counts.good),
             "rq_error" | "rq_timeout" => add(&mut self.counts.bad),
@@ -289,6 +373,30 @@ fn split_field(text: &str) -> Option<(&str, &str)> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cluster_is_a_suspect_if_several_requests_are_open_or_its_connections_are_used_up() {
+        let mut statuses = ClusterStatuses::default();
+        let clusters = [
+            ("idle", 1024, 9, 0),
+            ("light", 1024, 9, 2),
+            ("full", 2, 2, 0),
+            ("busy", 1024, 9, 8),
+        ];
+        for (name, limit, connections, requests) in clusters {
+            for line in [
+                format!("observability_name::{name}:80"),
+                format!("default_priority::max_connections::{limit}"),
+                "added_via_api::true".to_owned(),
+                format!("10.0.0.1:80::cx_active::{connections}"),
+                format!("10.0.0.1:80::rq_active::{requests}"),
+            ] {
+                statuses.read(&format!("{name}::{line}"));
+            }
+        }
+        assert_eq!(statuses.suspects(), [("busy", "busy_80"), ("full", "full_80")]);
+        assert_eq!(statuses.loads()["light"].in_flight, 2);
+    }
 
     #[test]
     fn host_is_healthy_unless_eds_or_a_health_check_flags_it() {

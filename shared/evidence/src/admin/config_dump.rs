@@ -120,5 +120,7 @@ pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &Cluste
         .collect();
     admin.endpoints = statuses.endpoint_counts();
     admin.healthy_addresses = statuses.healthy_addresses();
+    admin.regions = statuses.region_health();
+    admin.loads = statuses.loads();
     admin
 }

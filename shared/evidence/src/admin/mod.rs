@@ -2,4 +2,5 @@
 
 pub mod clusters;
 pub mod config_dump;
+pub mod load;
 pub mod responses;

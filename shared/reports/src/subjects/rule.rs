@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
-use gateway_evidence::live::MaybeKnown;
+use gateway_evidence::live::{EndpointCount, MaybeKnown};
+use gateway_findings::catalogue;
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
 use gateway_ir::destination::RouteDestination;
 use gateway_ir::metadata::ResourceMetadata;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 use serde_json::Value;
 
+use crate::facts::localities::localities;
 use crate::facts::provenance::{self, Provenance};
 use crate::facts::{ExplainContext, files_only_layer};
 use crate::layers::traffic;
@@ -146,14 +148,16 @@ pub fn backend_layers(
     }
 
     let (clusters, is_alone) = clusters_of(route, backend);
-    layers.push(backend_traffic_layer(context, &subject, &clusters, is_alone));
+    let object = context.subject(&backend.kind, &backend.key);
+    layers.push(backend_traffic_layer(context, &subject, &object, &clusters, is_alone));
     layers
 }
 
-/// The traffic layer for a backend's `clusters`; `is_alone` means that they contain no other backend.
+/// The traffic layer for the `clusters` of `backend`; `is_alone` means that they contain no other backend.
 pub(super) fn backend_traffic_layer(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
+    backend: &ReportedObject,
     clusters: &Provenance,
     is_alone: bool,
 ) -> Layer {
@@ -162,11 +166,53 @@ pub(super) fn backend_traffic_layer(
     match layer.verdict {
         Verdict::Yes if !has_cluster => Layer::unknown(LayerName::Warming, "no proxy sends traffic to it"),
         Verdict::Yes if !is_alone && !all_healthy(context, clusters) => {
+            if let Some(count) = own_endpoints(context, backend, clusters) {
+                return with_own_endpoints(layer, backend, count);
+            }
             let why = "it shares a cluster with other backends, and some endpoints are unhealthy";
             Layer::unknown(LayerName::Warming, why)
         }
         _ => layer,
     }
+}
+
+/// The endpoints of `backend` in the cluster and at the proxy where the fewest are healthy; `None` if Envoy doesn't tell
+/// them from those of other backends.
+fn own_endpoints(
+    context: &ExplainContext<'_>,
+    backend: &ReportedObject,
+    clusters: &Provenance,
+) -> Option<EndpointCount> {
+    let mut counts = Vec::new();
+    for (ir_key, generated) in clusters {
+        let table = context.table(ir_key).ok()?;
+        for admin in context.admin_facts(ir_key) {
+            for cluster in &generated.clusters {
+                let Some(regions) = admin.regions.get(cluster) else {
+                    continue;
+                };
+                let own = localities(table, cluster).into_iter().find(|locality| {
+                    locality.object.kind == backend.kind && locality.object.object_key() == backend.object_key()
+                })?;
+                counts.push(regions.get(&own.region)?.endpoints);
+            }
+        }
+    }
+    counts.into_iter().min_by_key(|count| count.healthy)
+}
+
+/// The `layer` of a cluster that serves, for one `backend` in it, which has `count` endpoints.
+fn with_own_endpoints(mut layer: Layer, backend: &ReportedObject, count: EndpointCount) -> Layer {
+    let EndpointCount { healthy, total } = count;
+    layer.summary = format!("healthy endpoints of its own: {healthy} of {total}");
+    if healthy == 0 && !layer.has_warning() {
+        let cause = format!("no endpoint of {backend} is healthy, and its rule has other backends");
+        let definition = catalogue::NO_HEALTHY_ENDPOINT;
+        let mut finding = definition.found(backend.clone(), cause).fix(definition.fix);
+        finding.severity = Severity::Warning;
+        layer.findings.push(finding);
+    }
+    layer
 }
 
 /// Whether the proxies have a rule's clusters, and whether those are healthy.

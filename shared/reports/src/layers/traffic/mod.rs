@@ -13,6 +13,7 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_evidence::live::{AdminFacts, EndpointCount, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::RuleId;
 use gateway_findings::catalogue::{self, FindingType, has_code};
+use gateway_findings::distribution::Distribution;
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_xds::plain_name;
@@ -20,10 +21,11 @@ use gateway_xds::table::ResourceType;
 use prost::Message as _;
 
 use super::delivery::proxies;
-use super::{endpoints, rollout};
+use super::{endpoints, processes, rollout};
 use crate::facts::ExplainContext;
 use crate::facts::index::XdsIndex;
 use crate::facts::provenance::{GeneratedResources, Provenance};
+use crate::facts::suppression::acknowledged_findings;
 use crate::traffic::waiting;
 
 /// What the proxies of all fleets show about an object's resources.
@@ -40,6 +42,12 @@ struct ProxyObservations<'a> {
     healthy_endpoints: BTreeSet<&'a str>,
     /// Where clients reach the proxies.
     addresses: Vec<&'a str>,
+    /// The requests at the object's clusters that haven't ended.
+    in_flight: u64,
+    /// Those that wait for a connection.
+    queued: u64,
+    /// Why the proxies' restarts are unknown, if they are.
+    unread_processes: Option<&'a str>,
 }
 
 /// The resources that were generated from an object in one fleet, and what is needed to judge them.
@@ -74,7 +82,9 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
 
     let request_findings = requests::findings(context, subject, provenance, !is_of_one_route(subject));
     let findings = merge_findings(request_findings, std::mem::take(&mut observed.findings));
-    let stages = requests::distributions(context, subject, provenance);
+    let findings = acknowledged_findings(context, subject, findings);
+    let mut stages = requests::distributions(context, subject, provenance);
+    observed.add_open_requests(subject, &mut stages);
 
     let layer = if let Some(error) = findings.iter().find(|finding| finding.severity == Severity::Error) {
         Layer::no(LayerName::Warming, error.cause.clone(), Vec::new())
@@ -88,6 +98,12 @@ pub(crate) fn layer(context: &ExplainContext<'_>, subject: &ReportedObject, prov
         let has_own_counts = stages.iter().any(|counts| counts.listener.is_empty());
         if !has_own_counts && let Some(note) = requests::idle_note(context, subject, provenance) {
             summary = format!("{summary}; {note}");
+        }
+        for note in requests::past_notes(context, subject, provenance, &findings) {
+            summary = format!("{summary}; {note}");
+        }
+        if let Some(why) = observed.unread_processes {
+            summary = format!("{summary}; restarts are unknown, because {why}");
         }
         Layer::yes(LayerName::Warming, summary)
     };
@@ -129,6 +145,7 @@ impl<'a> ProxyObservations<'a> {
             self.findings.extend(rollout::stuck(context, ir_key, subject));
             self.findings.extend(infra_findings(context, ir_key, infra, subject));
             self.addresses.extend(infra.addresses.iter().map(String::as_str));
+            self.unread_processes = self.unread_processes.or(infra.unread_processes.as_deref());
         }
     }
 
@@ -137,10 +154,40 @@ impl<'a> ProxyObservations<'a> {
         self.queried += 1;
         self.healthy_endpoints.extend(fleet.healthy_endpoints(admin));
         self.findings.extend(fleet.proxy_findings(node, admin));
+        for (cluster, load) in &admin.loads {
+            if fleet.generated.clusters.contains(cluster) {
+                self.in_flight = self.in_flight.saturating_add(load.in_flight);
+                self.queued = self.queued.saturating_add(load.queued);
+            }
+        }
 
         let mut missing_secrets = fleet.missing_secret_findings(admin);
         missing_secrets.retain(|finding| !self.findings.contains(finding));
         self.findings.extend(missing_secrets);
+    }
+
+    /// Adds the requests that haven't ended to the counts of `subject` in `stages`, if it is a Route.
+    fn add_open_requests(&self, subject: &ReportedObject, stages: &mut Vec<Distribution>) {
+        let unit = match subject.kind.as_str() {
+            "HTTPRoute" | "GRPCRoute" => "request",
+            "TCPRoute" | "TLSRoute" => "connection",
+            _ => return,
+        };
+        if let Some(counts) = stages.iter_mut().find(|counts| counts.listener.is_empty()) {
+            counts.in_flight = self.in_flight;
+            counts.queued = self.queued;
+        } else if self.in_flight > 0 || self.queued > 0 {
+            stages.push(Distribution {
+                listener: String::new(),
+                unit: unit.to_owned(),
+                total: 0,
+                passed: 0,
+                stops: Vec::new(),
+                estimated: false,
+                in_flight: self.in_flight,
+                queued: self.queued,
+            });
+        }
     }
 
     /// `2 proxies serve, at 10.0.0.1, 3 healthy endpoints`.
@@ -297,6 +344,8 @@ impl<'a> FleetResources<'a> {
             warming_clusters,
             endpoints,
             healthy_addresses: _,
+            regions: _,
+            loads: _,
             ailing: _,
             requests: _,
             counters: _,
@@ -419,9 +468,12 @@ fn infra_findings(
     subject: &ReportedObject,
 ) -> Vec<Finding> {
     let mut findings = Vec::new();
-    if infra.ready < infra.wanted {
+    if let Some(hang) = processes::hang(infra, subject) {
+        findings.push(hang);
+    } else if infra.ready < infra.wanted {
         findings.push(not_enough_proxies(context, ir_key, infra, subject));
     }
+    findings.extend(processes::restarts(infra, subject));
     if infra.addresses.is_empty() {
         let cause = format!("{ir_key} has no address");
         findings.push(
@@ -448,6 +500,8 @@ fn not_enough_proxies(
         trouble,
         remedy: _,
         rollout,
+        processes: _,
+        unread_processes: _,
     } = infra;
     let is_unreachable = *ready == 0 && *behind_service;
     let cause = if is_unreachable {

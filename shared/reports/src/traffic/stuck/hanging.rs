@@ -1,0 +1,242 @@
+//! Finds requests that wait for a response far longer than the rule's requests usually do.
+//!
+//! Envoy doesn't say how old an open request is. By Little's law, the mean is their number divided by their rate.
+
+use gateway_api::duration::Duration;
+use gateway_evidence::admin::load::{ClusterLoad, LastingLoad, MIN_WAITING};
+use gateway_evidence::history::HISTORY_SECONDS;
+use gateway_evidence::requests::RuleId;
+use gateway_findings::catalogue;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::{age, list};
+use gateway_ir::route::http::HttpRoute;
+use gateway_translate::decision::RouteKind;
+
+use super::users::{BackendFinding, ClusterUser, Past, describe_backends, only_backend};
+use crate::traffic::rule::{ServedRule, addresses};
+
+/// Requests hang if they wait this many times as long as the slowest usually do.
+const TIMES_USUAL: u64 = 3;
+/// They also have to wait this long, in milliseconds.
+const MIN_WAIT: u64 = 2_000;
+/// The same for a rule without earlier requests.
+const MIN_WAIT_WITHOUT_PAST: u64 = 5_000;
+/// The rate of requests is that of at least this many milliseconds.
+const RATE_WINDOW: u64 = 10_000;
+/// A history of this many milliseconds would have a long poll of the rule.
+const LONGEST_POLL: u64 = 5 * 60 * 1000;
+/// Endpoints are named if they have this share of the requests in flight, in percent.
+const NEARLY_ALL: u64 = 90;
+/// The most endpoints that are named.
+const MAX_NAMED_ENDPOINTS: usize = 3;
+
+/// The finding for the requests of `user` that hang, if any do.
+pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<BackendFinding> {
+    let lasting = load.lasting?;
+    let Some(rule) = &user.rule else {
+        return silent_connections(user, lasting);
+    };
+
+    let past = user.past();
+    let open = OpenRequests {
+        lasting,
+        has_responded: load.has_responded,
+        // The request timeout starts after the filters.
+        timeout: if user.service.is_some() { None } else { timeout(rule.ir) },
+        is_shared: user.service.is_none() && RuleId::route(user.cluster).is_none(),
+        is_grpc: user.route.kind == RouteKind::Grpc,
+        usual: usual_wait(&past),
+        past: &past,
+    };
+    let hanging = open.hanging()?;
+
+    let endpoints = hanging_endpoints(user, load);
+    let backends = backends_of(user, &endpoints);
+    let names = describe_backends(&backends);
+    let cause = if endpoints.is_empty() {
+        format!("{hanging} requests hang: {names} accepts them and doesn't respond")
+    } else {
+        let endpoints = list(&endpoints, "and");
+        format!("{hanging} requests hang: {names} accepts them at {endpoints} and doesn't respond")
+    };
+    let backend = only_backend(&backends);
+    let object = backend.clone().unwrap_or_else(|| user.subject());
+    let mut finding = open
+        .with_facts(catalogue::REQUESTS_HANG.found(object, cause))
+        .fix(format!("find out what blocks {names}, or restart it"));
+
+    if let Some(service) = &user.service {
+        let (owner, path) = service.owner(rule);
+        finding.cause = format!("{}; it is the service in `{path}` of {owner}", finding.cause);
+    } else if open.timeout.is_none() {
+        finding = finding.fix(timeout_advice(rule));
+    }
+    Some((finding, backend))
+}
+
+/// The request timeout of `route` in milliseconds; `None` if it is off.
+fn timeout(route: &HttpRoute) -> Option<u64> {
+    let timeout = route.request_timeout().unwrap_or(HttpRoute::DEFAULT_TIMEOUT);
+    (!timeout.is_zero()).then(|| milliseconds(timeout))
+}
+
+const fn milliseconds(duration: Duration) -> u64 {
+    duration.as_millis().unsigned_abs()
+}
+
+/// How long the slow requests of the last hour waited for their response, in milliseconds.
+fn usual_wait(past: &Past) -> Option<u64> {
+    let (counts, _) = past.within(HISTORY_SECONDS * 1000);
+    // A few very long polls raise the mean, and not the percentile.
+    let mean = counts.time.total().checked_div(counts.latencies.count().estimated)?;
+    Some(counts.latencies.percentile(99)?.max(mean))
+}
+
+/// What is known about the open requests of one rule. Times are in milliseconds.
+struct OpenRequests<'p> {
+    lasting: LastingLoad,
+    has_responded: bool,
+    timeout: Option<u64>,
+    /// Whether other Routes may use the cluster, so that the rule's past says little about it.
+    is_shared: bool,
+    is_grpc: bool,
+    usual: Option<u64>,
+    past: &'p Past,
+}
+
+impl OpenRequests<'_> {
+    /// How many hang, if any do.
+    fn hanging(&self) -> Option<u64> {
+        let LastingLoad {
+            milliseconds,
+            waiting_at_least: _,
+            waiting_at_most: _,
+            queued_at_limit: _,
+            sent,
+            answered,
+            has_sent_bytes,
+            is_silent: _,
+        } = self.lasting;
+        let waiting = self.waiting();
+        let is_uploading = has_sent_bytes && sent == 0;
+        let has_no_baseline = self.usual.is_none() || self.is_shared;
+        if waiting < MIN_WAITING || is_uploading || (has_no_baseline && answered > 0) {
+            return None;
+        }
+
+        let limit = match self.usual {
+            Some(usual) => usual.saturating_mul(TIMES_USUAL).max(MIN_WAIT),
+            None => MIN_WAIT_WITHOUT_PAST,
+        };
+        let (recent, recent_time) = self.past.within(limit.max(RATE_WINDOW));
+        let ended = recent.total().estimated;
+        if ended == 0 && answered == 0 && self.is_silence_suspect() {
+            return Some(waiting);
+        }
+
+        // The higher rate gives the shorter wait.
+        let by_arrivals = waiting.saturating_mul(milliseconds).checked_div(sent);
+        let by_history = waiting.saturating_mul(recent_time).checked_div(ended);
+        let wait = by_arrivals.into_iter().chain(by_history).min()?;
+        // No request outlives its timeout, so these arrived at once.
+        let is_burst = self.timeout.is_some_and(|timeout| wait > timeout.saturating_mul(2));
+        (wait >= limit && !is_burst).then_some(waiting)
+    }
+
+    /// How many wait for response headers.
+    fn waiting(&self) -> u64 {
+        let lasting = self.lasting;
+        let responds_quickly = self.usual.is_none_or(|usual| usual < lasting.milliseconds);
+        if responds_quickly && lasting.sent > 1 && lasting.answered == 0 {
+            lasting.waiting_at_most
+        } else {
+            lasting.waiting_at_least
+        }
+    }
+
+    /// Whether it is enough that no request has ended lately. A short timeout soon ends requests that hang.
+    fn is_silence_suspect(&self) -> bool {
+        let default = milliseconds(HttpRoute::DEFAULT_TIMEOUT);
+        if self.is_shared || self.timeout.is_some_and(|timeout| timeout <= default) {
+            return false;
+        }
+        // A gRPC stream may have no headers until its first message.
+        self.usual.is_some() || (!self.is_grpc && (!self.has_responded || self.past.length >= LONGEST_POLL))
+    }
+
+    fn with_facts(&self, mut finding: Finding) -> Finding {
+        if let Some(usual) = self.usual {
+            finding = finding.fact(
+                "before",
+                format!("99 % of the responses began within {} ms", usual.max(1)),
+            );
+        }
+        match self.past.last_request {
+            Some(last) => {
+                let seconds = self.past.now.saturating_sub(last) / 1000;
+                finding.fact("last", format!("the last request ended {} ago", age(seconds)))
+            }
+            None => finding.fact("last", "the agent has seen no request end"),
+        }
+    }
+}
+
+/// The endpoints that have nearly all requests in flight, if they are a few of the cluster's.
+fn hanging_endpoints<'l>(user: &ClusterUser<'_>, load: &'l ClusterLoad) -> Vec<&'l str> {
+    let mut busiest: Vec<(&String, &u64)> = load.endpoints.iter().collect();
+    busiest.sort_by_key(|(_, requests)| std::cmp::Reverse(**requests));
+
+    let admins = user.context.admin_facts(user.ir_key);
+    let count = admins.iter().find_map(|admin| admin.endpoints.get(user.cluster));
+    let most = count.map_or(0, |count| count.healthy / 2).min(MAX_NAMED_ENDPOINTS);
+
+    let mut endpoints = Vec::new();
+    let mut in_flight: u64 = 0;
+    for (address, requests) in busiest.into_iter().take(most) {
+        endpoints.push(address.as_str());
+        in_flight = in_flight.saturating_add(*requests);
+        if in_flight.saturating_mul(100) >= load.in_flight.saturating_mul(NEARLY_ALL) {
+            return endpoints;
+        }
+    }
+    Vec::new()
+}
+
+/// The backends that `endpoints` belong to, or else all in the cluster.
+fn backends_of(user: &ClusterUser<'_>, endpoints: &[&str]) -> Vec<ReportedObject> {
+    let mut settings = user.settings.clone();
+    settings.retain(|setting| addresses(setting).any(|address| endpoints.contains(&address.as_str())));
+    if settings.is_empty() {
+        user.backends()
+    } else {
+        user.objects(&settings)
+    }
+}
+
+/// The advice for a rule whose timeout is off. It is no patch, since a timeout also cuts the rule's streams.
+fn timeout_advice(rule: &ServedRule<'_>) -> Fix {
+    let field = match rule.field("timeouts.request") {
+        Some(setting) => format!("`{}` of {}", setting.path, setting.object),
+        None => "`spec.timeout.http.requestTimeout` of a BackendTrafficPolicy".to_owned(),
+    };
+    format!("the request timeout is off: unless the rule has streams, set {field}, so that clients get a 504").into()
+}
+
+/// The finding for open TCP connections to a backend that has never sent a byte.
+fn silent_connections(user: &ClusterUser<'_>, lasting: LastingLoad) -> Option<BackendFinding> {
+    let open = lasting.waiting_at_most;
+    // A protocol without replies keeps sending on its connections.
+    let is_one_way = lasting.has_sent_bytes && lasting.sent == 0;
+    if !lasting.is_silent || open < MIN_WAITING || is_one_way {
+        return None;
+    }
+    let backends = user.backends();
+    let names = describe_backends(&backends);
+    let backend = only_backend(&backends);
+    let cause = format!("{open} connections hang: {names} accepts them, and has never sent anything back");
+    let finding = catalogue::REQUESTS_HANG
+        .found(backend.clone().unwrap_or_else(|| user.subject()), cause)
+        .fix(format!("find out what blocks {names}, or restart it"));
+    Some((finding, backend))
+}

@@ -1,0 +1,49 @@
+//! Finds what is stuck, from Envoy's admin data: requests that hang or queue, and standby backends that serve.
+
+mod hanging;
+mod queue;
+mod standby;
+#[cfg(test)]
+mod tests;
+mod users;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_evidence::admin::load::ClusterLoad;
+use gateway_translate::engine::assembly::RouteId;
+
+use crate::facts::ExplainContext;
+use crate::facts::traffic::RuleFinding;
+
+/// The findings of all queried fleets.
+pub(super) fn findings(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleFinding)> {
+    let Some(live) = context.live else {
+        return Vec::new();
+    };
+    let mut findings = Vec::new();
+    for ir_key in live.fleets.keys() {
+        for (cluster, load) in loads(context, ir_key) {
+            if load.lasting.is_none() && !load.has_overflowed {
+                continue;
+            }
+            for user in users::of_cluster(context, ir_key, cluster) {
+                findings.extend(hanging::finding(&user, &load).map(|finding| user.rule_finding(finding)));
+                findings.extend(queue::finding(&user, &load).map(|finding| user.rule_finding(finding)));
+            }
+        }
+        findings.extend(standby::findings(context, ir_key));
+    }
+    findings
+}
+
+/// The open requests of each cluster, at all proxies of a fleet that responded.
+fn loads<'f>(context: &ExplainContext<'f>, ir_key: &Arc<str>) -> BTreeMap<&'f str, ClusterLoad> {
+    let mut loads: BTreeMap<&str, ClusterLoad> = BTreeMap::new();
+    for admin in context.admin_facts(ir_key) {
+        for (cluster, load) in &admin.loads {
+            loads.entry(cluster).or_default().add(load);
+        }
+    }
+    loads
+}

@@ -1,0 +1,92 @@
+//! Finds requests that wait in the proxy because a circuit breaker allows no other connection.
+
+use gateway_api::raw_object::RawKind;
+use gateway_evidence::admin::load::ClusterLoad;
+use gateway_evidence::requests::WINDOW_SECONDS;
+use gateway_findings::catalogue;
+use gateway_findings::fix::Fix;
+
+use super::users::{BackendFinding, ClusterUser, Past, describe_backends};
+use crate::traffic::rule::{ServedRule, Setting};
+
+const MAX_CONNECTIONS: &str = "spec.circuitBreaker.maxConnections";
+const MAX_ENDPOINT_CONNECTIONS: &str = "spec.circuitBreaker.perEndpoint.maxConnections";
+/// Envoy's default for `maxConnections`.
+const DEFAULT_LIMIT: u64 = 1024;
+/// The shortest queue that is reported.
+const MIN_QUEUED: u64 = 2;
+/// The shortest mean wait that is reported, in milliseconds.
+const MIN_WAIT: u64 = 100;
+/// The mean wait needs this many requests.
+const MIN_REQUESTS: u64 = 5;
+
+/// The finding for the requests of `user` that queue, if that adds at least half to their time.
+pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<BackendFinding> {
+    let rule = user.rule.as_ref()?;
+    let queued = load.lasting.map_or(0, |lasting| lasting.queued_at_limit);
+    let is_long = queued >= MIN_QUEUED && queued.saturating_mul(2) >= load.in_flight;
+    // Without an overflow, the time went into setting up connections.
+    let wait = if load.has_overflowed && user.service.is_none() {
+        recent_wait(&user.past())
+    } else {
+        None
+    };
+
+    let names = describe_backends(&user.backends());
+    let waiting = if is_long {
+        format!("{queued} requests wait for a connection to {names}")
+    } else if wait.is_some() {
+        format!("requests wait for a connection to {names}")
+    } else {
+        return None;
+    };
+
+    let definition = catalogue::REQUESTS_QUEUE;
+    let limit = load.max_connections;
+    let mut finding = if let Some(service) = &user.service {
+        let (owner, path) = service.owner(rule);
+        let cause = format!("{waiting}: its circuitBreaker.maxConnections is {limit}");
+        let fix = format!("raise `backendSettings.circuitBreaker.maxConnections` in `{path}` of {owner}");
+        definition.found(owner, cause).at(path).fix(fix)
+    } else if let Some(setting) = reached_limit(rule, load) {
+        let field = setting.path.trim_start_matches("spec.");
+        let cause = format!("{waiting}: {field} is {}", setting.value_text());
+        let raised = setting.value.as_u64().unwrap_or_default().saturating_mul(2);
+        definition
+            .found(setting.object.clone(), cause)
+            .fix(Fix::set(&setting.object, &setting.path, raised.max(DEFAULT_LIMIT)))
+            .at(setting.path)
+    } else {
+        let cause = format!("{waiting}: circuitBreaker.maxConnections is {limit} (the default)");
+        let raise = rule.set_in_policy(MAX_CONNECTIONS, limit.saturating_mul(4).into());
+        definition.found(user.subject(), cause).fix(raise)
+    };
+
+    if let Some((queue, backend)) = wait {
+        let times = format!("{queue} ms in the queue and {backend} ms in the backend, on average");
+        finding = finding.fact("time", times);
+    }
+    // The backend isn't to blame.
+    Some((finding.fix(format!("make {names} respond sooner")), None))
+}
+
+/// The mean milliseconds of recent requests in the queue and in the backend, if the former matter.
+fn recent_wait(past: &Past) -> Option<(u64, u64)> {
+    let (recent, _) = past.within(WINDOW_SECONDS * 1000);
+    let requests = recent.latencies.count();
+    let queue = recent.time.queue.checked_div(requests.estimated)?;
+    let backend = recent.time.backend.checked_div(requests.estimated)?;
+    let matters = requests.logged >= MIN_REQUESTS && queue >= MIN_WAIT && queue.saturating_mul(2) >= backend;
+    matters.then_some((queue, backend))
+}
+
+/// The field with the limit that makes requests wait; `None` if it has its default.
+fn reached_limit(rule: &ServedRule<'_>, load: &ClusterLoad) -> Option<Setting> {
+    let for_cluster = rule.setting(RawKind::BackendTrafficPolicy, MAX_CONNECTIONS);
+    let for_endpoint = rule.setting(RawKind::BackendTrafficPolicy, MAX_ENDPOINT_CONNECTIONS);
+    if load.in_flight >= load.max_connections {
+        for_cluster
+    } else {
+        for_endpoint.or(for_cluster)
+    }
+}

@@ -1,0 +1,96 @@
+//! Finds rules whose requests go to a backend with `fallback`, because the preferred one is unhealthy.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_evidence::live::RegionHealth;
+use gateway_findings::catalogue;
+use gateway_ir::destination::DestinationSetting;
+use gateway_translate::engine::assembly::RouteId;
+
+use super::users::{self, BackendFinding, ClusterUser, describe_backends, only_backend};
+use crate::facts::ExplainContext;
+use crate::facts::traffic::RuleFinding;
+use crate::traffic::backends;
+
+/// Envoy's overprovisioning factor: a priority gets this percentage of its healthy share of the requests.
+const OVERPROVISIONING: usize = 140;
+
+/// The findings of one fleet, once for each proxy.
+pub(super) fn findings(context: &ExplainContext<'_>, ir_key: &Arc<str>) -> Vec<(RouteId, RuleFinding)> {
+    let mut findings = Vec::new();
+    for admin in context.admin_facts(ir_key) {
+        for (cluster, regions) in &admin.regions {
+            let Some(preferred) = Preferred::if_overtaken(regions) else {
+                continue;
+            };
+            for user in users::of_cluster(context, ir_key, cluster) {
+                findings.extend(preferred.finding(&user).map(|finding| user.rule_finding(finding)));
+            }
+        }
+    }
+    findings
+}
+
+/// The endpoints of a cluster that are no standby.
+struct Preferred {
+    healthy: usize,
+    total: usize,
+}
+
+impl Preferred {
+    /// Those of `regions`, if a healthy standby gets some of their requests.
+    fn if_overtaken(regions: &BTreeMap<String, RegionHealth>) -> Option<Self> {
+        let mut preferred = Self { healthy: 0, total: 0 };
+        let mut has_healthy_standby = false;
+        for region in regions.values() {
+            if region.is_standby {
+                has_healthy_standby |= region.endpoints.healthy > 0;
+            } else {
+                preferred.healthy += region.endpoints.healthy;
+                preferred.total += region.endpoints.total;
+            }
+        }
+        (has_healthy_standby && preferred.percent_of_requests() < 100).then_some(preferred)
+    }
+
+    fn percent_of_requests(&self) -> usize {
+        let share = self.healthy.saturating_mul(OVERPROVISIONING).checked_div(self.total);
+        share.unwrap_or_default()
+    }
+
+    fn finding(&self, user: &ClusterUser<'_>) -> Option<BackendFinding> {
+        let (standby, preferred): (Vec<&DestinationSetting>, Vec<&DestinationSetting>) = user
+            .settings
+            .iter()
+            .partition(|setting| setting.priority.is_some_and(|priority| priority > 0));
+        if standby.is_empty() || preferred.is_empty() {
+            return None;
+        }
+
+        let objects = user.objects(&preferred);
+        let names = describe_backends(&objects);
+        let standby = describe_backends(&user.objects(&standby));
+        let Self { healthy, total } = *self;
+        let cause = if healthy == 0 {
+            format!("the standby {standby} gets all traffic, because {names} has no healthy endpoint")
+        } else {
+            let percent = 100 - self.percent_of_requests();
+            format!(
+                "the standby {standby} gets {percent} % of the traffic, because {names} has only {healthy} of {total} \
+                 endpoints healthy"
+            )
+        };
+
+        let backend = only_backend(&objects);
+        let mut finding = catalogue::STANDBY_SERVES.found(backend.clone().unwrap_or_else(|| user.subject()), cause);
+        if let Some(rule) = &user.rule
+            && healthy == 0
+        {
+            let unhealthy = backends::unhealthy(rule, &preferred, Some(total));
+            finding = finding.fact("health", unhealthy.cause);
+            finding.evidence.extend(unhealthy.evidence);
+        }
+        Some((finding.fix(format!("make {names} healthy again")), backend))
+    }
+}

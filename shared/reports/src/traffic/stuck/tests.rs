@@ -1,0 +1,232 @@
+//! Verdicts on recorded admin data and histories.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use gateway_evidence::admin::load::{ClusterLoad, LastingLoad};
+use gateway_evidence::history::{RecordedRequest, RuleHistory, TimeSpent, TrafficHistory};
+use gateway_evidence::live::{
+    AdminFacts, EndpointCount, FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, RegionHealth,
+};
+use gateway_evidence::requests::RuleId;
+use gateway_findings::report::Finding;
+use gateway_fixtures::{translate, with_class};
+use gateway_resources::decode;
+
+use crate::facts::ExplainContext;
+use crate::facts::sources::Sources;
+
+const CLUSTER: &str = "httproute/shop/cart/rule/0";
+/// The time of the query, in milliseconds.
+const NOW: u64 = 1_800_000_000_000;
+
+const MANIFESTS: &str = "\
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {name: edge, namespace: shop}
+spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: cart, namespace: shop}
+spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: cart, port: 80}], timeouts: {request: 0s}}]}
+---
+apiVersion: v1
+kind: Service
+metadata: {name: cart, namespace: shop}
+spec: {clusterIP: 10.96.0.1, ports: [{name: http, port: 80}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: cart, namespace: shop, labels: {kubernetes.io/service-name: cart}}
+addressType: IPv4
+ports: [{name: http, port: 8080, protocol: TCP}]
+endpoints: [{addresses: [10.0.0.1]}, {addresses: [10.0.0.2]}, {addresses: [10.0.0.3]}]
+";
+
+const TWO_CONNECTIONS: &str = "---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: BackendTrafficPolicy
+metadata: {name: limits, namespace: shop}
+spec:
+  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: cart}]
+  circuitBreaker: {maxConnections: 2}
+";
+
+/// Five requests a second that took `time`, from two minutes ago until `seconds_ago`.
+fn steady(time: TimeSpent, seconds_ago: u64) -> RuleHistory {
+    let mut history = RuleHistory::default();
+    for at in (NOW - 120_000..NOW - seconds_ago * 1000).step_by(200) {
+        history.record(&RecordedRequest {
+            at,
+            weight: 1,
+            time: Some(time),
+            ..RecordedRequest::default()
+        });
+    }
+    history
+}
+
+fn in_backend(backend: u64) -> TimeSpent {
+    TimeSpent {
+        backend,
+        ..TimeSpent::default()
+    }
+}
+
+/// `waiting` requests without response headers, while `sent` more arrive and `answered` get theirs.
+fn waiting(waiting: u64, sent: u64, answered: u64) -> ClusterLoad {
+    ClusterLoad {
+        in_flight: waiting,
+        lasting: Some(LastingLoad {
+            milliseconds: 500,
+            waiting_at_least: waiting,
+            waiting_at_most: waiting,
+            sent,
+            answered,
+            ..LastingLoad::default()
+        }),
+        ..ClusterLoad::default()
+    }
+}
+
+fn findings(manifests: &str, load: ClusterLoad, past: RuleHistory) -> Vec<Finding> {
+    let admin = AdminFacts {
+        loads: [(CLUSTER.to_owned(), load)].into(),
+        endpoints: [(CLUSTER.to_owned(), EndpointCount { healthy: 3, total: 3 })].into(),
+        ..AdminFacts::default()
+    };
+    findings_of(manifests, admin, past)
+}
+
+fn findings_of(manifests: &str, admin: AdminFacts, past: RuleHistory) -> Vec<Finding> {
+    let ir_key: Arc<str> = Arc::from("shop/edge");
+    let proxy = ProxyFacts {
+        connected: true,
+        admin: Some(MaybeKnown::Is(admin)),
+        ..ProxyFacts::default()
+    };
+    let fleet = FleetEvidence {
+        snapshot: MaybeKnown::unknown("not queried"),
+        proxies: MaybeKnown::Is(vec![proxy]),
+        infra: MaybeKnown::unknown("not queried"),
+    };
+    let rule = RuleId {
+        ir_key: Arc::clone(&ir_key),
+        rule: Arc::from(CLUSTER),
+    };
+    let live = LiveEvidence {
+        fleets: BTreeMap::from([(ir_key, fleet)]),
+        history: Some(TrafficHistory {
+            now: NOW,
+            since: NOW - 120_000,
+            rules: BTreeMap::from([(rule, past)]),
+            events: Vec::new(),
+        }),
+        ..LiveEvidence::default()
+    };
+    let outcome = translate(decode::applied("f", &with_class(manifests)));
+    let sources = Sources::default();
+    let found = super::findings(&ExplainContext::new(&outcome, &sources, Some(&live)));
+    found.into_iter().map(|(_, found)| found.finding).collect()
+}
+
+fn causes(findings: &[Finding]) -> Vec<&str> {
+    findings.iter().map(|finding| finding.cause.as_str()).collect()
+}
+
+#[test]
+fn requests_hang_if_none_ends_with_or_without_a_past_and_new_arrivals() {
+    for past in [RuleHistory::default(), steady(in_backend(5), 35)] {
+        for sent in [0, 3] {
+            assert_eq!(
+                causes(&findings(MANIFESTS, waiting(174, sent, 0), past.clone())),
+                ["174 requests hang: Service shop/cart accepts them and doesn't respond"]
+            );
+        }
+    }
+}
+
+#[test]
+fn one_endpoint_that_hangs_is_named_while_the_others_respond() {
+    let load = ClusterLoad {
+        endpoints: [("10.0.0.1:8080".to_owned(), 1), ("10.0.0.2:8080".to_owned(), 39)].into(),
+        ..waiting(40, 3, 2)
+    };
+    assert_eq!(
+        causes(&findings(MANIFESTS, load, steady(in_backend(5), 0))),
+        ["40 requests hang: Service shop/cart accepts them at 10.0.0.2:8080 and doesn't respond"]
+    );
+}
+
+#[test]
+fn long_polls_that_wait_as_long_as_before_do_not_hang() {
+    for (seconds_ago, sent) in [(0, 3), (25, 0)] {
+        let found = findings(
+            MANIFESTS,
+            waiting(150, sent, 0),
+            steady(in_backend(30_000), seconds_ago),
+        );
+        assert!(found.is_empty(), "{found:?}");
+    }
+}
+
+#[test]
+fn open_streams_do_not_hang() {
+    let mut load = waiting(100, 1, 1);
+    load.lasting.as_mut().unwrap().waiting_at_least = 0;
+    let found = findings(MANIFESTS, load, steady(in_backend(5), 60));
+    assert!(found.is_empty(), "{found:?}");
+}
+
+#[test]
+fn burst_of_requests_that_a_short_timeout_would_end_does_not_hang() {
+    let manifests = MANIFESTS.replace("request: 0s", "request: 5s");
+    let found = findings(&manifests, waiting(100, 0, 0), steady(in_backend(5), 0));
+    assert!(found.is_empty(), "{found:?}");
+}
+
+#[test]
+fn queue_at_the_connection_limit_is_reported_on_the_policy() {
+    let mut load = waiting(2, 5, 5);
+    load.max_connections = 2;
+    load.lasting.as_mut().unwrap().queued_at_limit = 28;
+    let found = findings(&format!("{MANIFESTS}{TWO_CONNECTIONS}"), load, RuleHistory::default());
+    assert_eq!(
+        causes(&found),
+        ["28 requests wait for a connection to Service shop/cart: circuitBreaker.maxConnections is 2"]
+    );
+    assert_eq!(found[0].object.name, "limits");
+    assert_eq!(found[0].path.as_deref(), Some("spec.circuitBreaker.maxConnections"));
+}
+
+#[test]
+fn time_before_a_connection_is_a_queue_only_if_the_circuit_breaker_overflowed() {
+    let time = TimeSpent {
+        queue: 2_800,
+        ..in_backend(200)
+    };
+    for (has_overflowed, expected) in [(true, 1), (false, 0)] {
+        let load = ClusterLoad {
+            has_overflowed,
+            max_connections: 2,
+            ..waiting(0, 0, 0)
+        };
+        let found = findings(&format!("{MANIFESTS}{TWO_CONNECTIONS}"), load, steady(time, 5));
+        assert_eq!(found.len(), expected, "{found:?}");
+    }
+}
+
+#[test]
+fn standby_without_a_preferred_backend_in_its_cluster_is_no_finding() {
+    let standby = RegionHealth {
+        endpoints: EndpointCount { healthy: 1, total: 1 },
+        is_standby: true,
+    };
+    let admin = AdminFacts {
+        regions: [(CLUSTER.to_owned(), [(format!("{CLUSTER}/backend/0"), standby)].into())].into(),
+        ..AdminFacts::default()
+    };
+    let found = findings_of(MANIFESTS, admin, RuleHistory::default());
+    assert!(found.is_empty(), "{found:?}");
+}
