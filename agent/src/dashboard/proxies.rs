@@ -3,7 +3,7 @@
 use axum::response::Html;
 use gateway_shared::proto::v1::ProxiesRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState, ServedType};
+use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
 use gateway_shared::reports::words::age;
 use maud::{Markup, html};
 
@@ -70,9 +70,16 @@ fn line(proxy: &ProxyRow, types: &[&str]) -> Markup {
         agent,
         connected_seconds,
         state,
+        fault,
         why,
         types: served,
     } = proxy;
+    let state = match fault {
+        Some(ProxyFault::Hanging) => badge("broken", "✗", "hanging"),
+        Some(ProxyFault::Restarting) => badge("warning", "‼", "restarting"),
+        None => state_badge(*state),
+    };
+    let shows_why = (served.is_empty() || fault.is_some()) && !why.is_empty();
     html! {
         tr role="row" {
             th scope="row" role="rowheader" {
@@ -81,7 +88,7 @@ fn line(proxy: &ProxyRow, types: &[&str]) -> Markup {
                 @if !name.is_empty() { " " span.kind { "for " (age(*connected_seconds)) } }
                 @if !agent.is_empty() { " " span.kind { "at " (agent) } }
             }
-            td role="cell" { (state_badge(*state)) @if served.is_empty() && !why.is_empty() { " " (why) } }
+            td role="cell" { (state) @if shows_why { " " (why) } }
             @for name in types {
                 td role="cell" data-label=(name) {
                     @if let Some(served) = served.iter().find(|served| served.name == *name) { (cell(served)) }

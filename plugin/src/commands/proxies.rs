@@ -1,7 +1,7 @@
 //! `proxies`: what each Envoy runs, and what it should run.
 
 use gateway_shared::proto::v1::ProxiesRequest;
-use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState};
+use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
 use gateway_shared::reports::shell::ShellCommand;
 
 use super::watch::watch;
@@ -108,6 +108,9 @@ fn print(list: &ProxyList, output: Format, printer: &mut Printer<'_>) -> Result<
 }
 
 const fn exit(proxy: &ProxyRow) -> Exit {
+    if matches!(proxy.fault, Some(ProxyFault::Hanging)) {
+        return Exit::Problem;
+    }
     match proxy.state {
         ProxyState::Missing | ProxyState::Rejecting => Exit::Problem,
         ProxyState::Unknown => Exit::Undetermined,

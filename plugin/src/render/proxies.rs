@@ -1,7 +1,7 @@
 //! Renders proxies: one line each, or one line per resource type.
 
 use comfy_table::Cell;
-use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState, ServedType};
+use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
 use gateway_shared::reports::words::{age, proxies};
 
 use super::style::{Mark, Style, Tone};
@@ -55,7 +55,7 @@ fn table_by_type(items: &[ProxyRow], style: &Style) -> String {
     ];
     let mut lines = Vec::new();
     for proxy in items {
-        if proxy.types.is_empty() {
+        if proxy.types.is_empty() || proxy.fault.is_some() {
             lines.push(cells_without_type(proxy, style));
         }
         for served in &proxy.types {
@@ -72,7 +72,8 @@ fn proxy_cells(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
         envoy,
         agent,
         connected_seconds,
-        state: proxy_state,
+        state: _,
+        fault: _,
         why,
         types: _,
     } = proxy;
@@ -87,16 +88,16 @@ fn proxy_cells(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
         Cell::new(envoy.as_deref().unwrap_or_default()),
         Cell::new(agent),
         Cell::new(since),
-        state(mark(proxy), word(*proxy_state), style),
+        state(mark(proxy), proxy_word(proxy), style),
         Cell::new(why),
     ]
 }
 
-/// The wide row of a proxy that is served nothing, such as one that isn't connected.
+/// The wide row of a proxy as a whole, such as one that isn't connected or keeps restarting.
 fn cells_without_type(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
     let mut cells = vec![Cell::new(proxy.gateways.join(",")), Cell::new(&proxy.name)];
     cells.extend(["", "", "", "", ""].map(Cell::new));
-    cells.push(state(mark(proxy), word(proxy.state), style));
+    cells.push(state(mark(proxy), proxy_word(proxy), style));
     cells.push(Cell::new(&proxy.why));
     cells
 }
@@ -150,6 +151,14 @@ const fn word(state: ProxyState) -> &'static str {
     }
 }
 
+const fn proxy_word(proxy: &ProxyRow) -> &'static str {
+    match proxy.fault {
+        Some(ProxyFault::Hanging) => "hanging",
+        Some(ProxyFault::Restarting) => "restarting",
+        None => word(proxy.state),
+    }
+}
+
 const fn sign(state: ProxyState) -> Mark {
     match state {
         ProxyState::Missing | ProxyState::Rejecting => Mark::No,
@@ -161,7 +170,9 @@ const fn sign(state: ProxyState) -> Mark {
 
 /// The mark of a proxy. One that is current but has a remark gets a warning.
 fn mark(proxy: &ProxyRow) -> Mark {
-    if proxy.state == ProxyState::Current && !proxy.why.is_empty() {
+    if proxy.fault == Some(ProxyFault::Hanging) {
+        Mark::No
+    } else if proxy.state == ProxyState::Current && !proxy.why.is_empty() {
         Mark::Warning
     } else {
         sign(proxy.state)
@@ -180,9 +191,16 @@ fn summary_line(items: &[ProxyRow], style: &Style) -> String {
     ];
     let mut parts = Vec::new();
     for state in states {
-        let count = connected.iter().filter(|proxy| proxy.state == state).count();
+        let has_state = |proxy: &ProxyRow| proxy.state == state && proxy.fault.is_none();
+        let count = connected.iter().filter(|proxy| has_state(proxy)).count();
         if count > 0 {
             parts.push(format!("{count} {}", word(state)));
+        }
+    }
+    for fault in [ProxyFault::Restarting, ProxyFault::Hanging] {
+        let mut faulty = connected.iter().filter(|proxy| proxy.fault == Some(fault));
+        if let Some(first) = faulty.next() {
+            parts.push(format!("{} {}", 1 + faulty.count(), proxy_word(first)));
         }
     }
     let parts = if parts.is_empty() {
@@ -241,6 +259,7 @@ mod tests {
             agent: "agent-1".to_owned(),
             connected_seconds: 200,
             state: types[0].state,
+            fault: None,
             why: types[0].why.clone(),
             types,
         };

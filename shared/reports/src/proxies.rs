@@ -7,6 +7,7 @@ use gateway_api::kubernetes::labels::Labels;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::names::{ENVOY_VERSION, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_evidence::live::{Delivery, InfraFacts, MaybeKnown, PendingUpdate, ProxyFacts, ProxyRejection};
+use gateway_evidence::processes::ProxyProcess;
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_findings::words::{age, count};
 use gateway_resources::Resources;
@@ -17,7 +18,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::source_object;
 use crate::filter::LabelTerm;
-use crate::layers::{delivery, nack};
+use crate::layers::{delivery, nack, processes};
 use crate::traffic::waiting::first_warming;
 
 /// The proxies of some Gateways.
@@ -55,11 +56,24 @@ pub struct ProxyRow {
     pub connected_seconds: u64,
     /// Its state: the worst among its resource types.
     pub state: ProxyState,
+    /// What is wrong with its process. It matters more than `state`.
+    pub fault: Option<ProxyFault>,
     /// Why, in one line.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
     /// What it was sent, by type.
     pub types: Vec<ServedType>,
+}
+
+/// What is wrong with the process of a proxy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase")]
+pub enum ProxyFault {
+    /// It responds neither to the agent nor to clients.
+    Hanging,
+    /// It has restarted several times lately.
+    Restarting,
 }
 
 /// The state of a proxy, worst first.
@@ -137,12 +151,43 @@ fn fleet_rows(context: &ExplainContext<'_>, ir_key: &str, gateways: &[ObjectKey]
     for proxy in proxies.iter().filter(|proxy| proxy.connected) {
         rows.push(proxy_row(context, ir_key, &gateways, proxy, table));
     }
-    let connected = rows.len();
-    rows.extend(missing_proxies_row(context, ir_key, &gateways, connected));
+    if let Some(infra) = context.infra(ir_key) {
+        for process in &infra.processes {
+            add_fault(&mut rows, &gateways, process);
+        }
+    }
+    let listed = rows.len();
+    rows.extend(missing_proxies_row(context, ir_key, &gateways, listed));
     rows.extend(stuck_rollout_row(context, ir_key, &gateways));
 
-    rows.sort_by(|a, b| (a.state, &a.name).cmp(&(b.state, &b.name)));
+    rows.sort_by(|a, b| (a.fault.is_none(), a.state, &a.name).cmp(&(b.fault.is_none(), b.state, &b.name)));
     rows
+}
+
+/// Adds the fault of `process` to its row. One that hangs gets a row also after it has lost its connection.
+fn add_fault(rows: &mut Vec<ProxyRow>, gateways: &[String], process: &ProxyProcess) {
+    if let Some(evidence) = process.hang {
+        let why = format!("it {}; restart it", processes::describe_hang(evidence));
+        let hanging = ProxyRow {
+            name: process.name.clone(),
+            fault: Some(ProxyFault::Hanging),
+            ..placeholder_row(gateways, ProxyState::Unknown, why)
+        };
+        match rows.iter_mut().find(|row| row.name == process.name) {
+            Some(row) => {
+                row.fault = hanging.fault;
+                row.why = hanging.why;
+                row.types = hanging.types;
+            }
+            None => rows.push(hanging),
+        }
+    } else if let Some(series) = &process.restarts
+        && let Some(row) = rows.iter_mut().find(|row| row.name == process.name)
+        && row.state == ProxyState::Current
+    {
+        row.fault = Some(ProxyFault::Restarting);
+        row.why = format!("it {}", processes::describe_restarts(series));
+    }
 }
 
 /// All fleets, with their Gateways.
@@ -225,6 +270,7 @@ fn placeholder_row(gateways: &[String], state: ProxyState, why: String) -> Proxy
         agent: String::new(),
         connected_seconds: 0,
         state,
+        fault: None,
         why,
         types: Vec::new(),
     }
@@ -310,6 +356,7 @@ fn proxy_row(
         agent: proxy.agent.clone(),
         connected_seconds: proxy.connected_seconds,
         state,
+        fault: None,
         why,
         types,
     }

@@ -22,7 +22,7 @@ use kube::{Api, Client};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Semaphore, watch};
 
-pub(super) use self::ready::{ReadyPods, is_ready, not_connected};
+pub(super) use self::ready::{ReadyPods, fleet_key, is_ready, not_connected};
 use super::endpoints::EndpointHistory;
 use super::envoy::{self, AdminQuery, MAX_CONCURRENT_QUERIES};
 use super::name_filter::MAX_NAMES_PER_QUERY;
@@ -48,7 +48,7 @@ const MAX_PROXIES_PER_FLEET: usize = 8;
 const MAX_PROXIES_FOR_ALL_CLUSTERS: usize = 2;
 
 /// The proxy's container, and how much of its log is read for one request.
-const ENVOY: &str = "envoy";
+pub(super) const ENVOY: &str = "envoy";
 const LAST_SECONDS: i64 = 60;
 const LAST_LINES: i64 = 5_000;
 
@@ -107,6 +107,11 @@ impl ProxyPods {
             endpoint_history: Arc::default(),
             permits,
         }
+    }
+
+    /// The client of the API server.
+    pub(super) const fn client(&self) -> &Client {
+        &self.client
     }
 
     /// The state of a fleet's workload and Service.
@@ -384,6 +389,8 @@ fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
         trouble,
         remedy: None,
         rollout: rollout.clone(),
+        processes: Vec::new(),
+        unread_processes: None,
     })
 }
 

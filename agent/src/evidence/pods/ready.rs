@@ -69,7 +69,7 @@ fn by_fleet(slices: impl Iterator<Item = EndpointSlice>) -> ReadyPods {
 }
 
 /// The IR key of the fleet that owns an object with these labels.
-fn fleet_key(labels: &BTreeMap<String, String>) -> Option<String> {
+pub(in crate::evidence) fn fleet_key(labels: &BTreeMap<String, String>) -> Option<String> {
     match (labels.get(OWNING_GATEWAY_NAMESPACE), labels.get(OWNING_GATEWAY_NAME)) {
         (Some(namespace), Some(name)) => Some(format!("{namespace}/{name}")),
         _ => labels.get(OWNING_GATEWAY_CLASS).cloned(),

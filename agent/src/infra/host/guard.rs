@@ -10,9 +10,10 @@ use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
 use std::path::Path;
 use std::process::{ExitStatus, Stdio};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::Context as _;
+use gateway_shared::reports::facts::processes::ProxyExit;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::process::Child;
@@ -28,6 +29,8 @@ use crate::program::waiting::{Backoff, sleep_until};
 
 /// How many Envoy log lines are buffered for a slow agent; older ones are only in the log file.
 const LINES_KEPT: usize = 1024;
+/// How many of Envoy's exits are kept.
+const EXITS_KEPT: usize = 100;
 /// How long Envoy has to end after SIGTERM.
 const TERM_TIMEOUT: Duration = Duration::from_secs(5);
 /// How often a draining Envoy's connection count is polled.
@@ -172,7 +175,7 @@ impl Guard {
         let mut child = match self.start() {
             Ok(child) => child,
             Err(error) => {
-                self.record_exit(format!("can't start Envoy: {error:#}"));
+                self.record_exit(format!("can't start Envoy: {error:#}"), None);
                 return None;
             }
         };
@@ -181,7 +184,8 @@ impl Guard {
         tokio::select! {
             status = child.wait() => {
                 address_reader.abort();
-                self.record_exit(format!("Envoy exited unexpectedly: {}", describe_exit(status)));
+                let reason = describe_exit(status);
+                self.record_exit(format!("Envoy exited unexpectedly: {reason}"), Some(reason));
                 None
             }
             reason = stop_reasons.next() => {
@@ -192,15 +196,29 @@ impl Guard {
         }
     }
 
-    /// Records that Envoy exited or failed to start.
-    fn record_exit(&self, why: String) {
+    /// Records that Envoy exited for a `reason`, or failed to start.
+    fn record_exit(&self, why: String, reason: Option<String>) {
         self.log.line(&format!("guard: {why}"));
         drop(self.lines.send(OutputLine {
             is_stderr: true,
             text: why.clone(),
         }));
         self.state.send_modify(|state| {
+            let mut exits = std::mem::take(&mut state.exits);
+            // An Envoy that never started had no connections to lose.
+            if let Some(reason) = reason
+                && state.phase == Phase::Running
+            {
+                // This fails only for a clock that is set before 1970.
+                let now = UNIX_EPOCH.elapsed().unwrap_or_default();
+                let at = u64::try_from(now.as_millis()).unwrap_or(u64::MAX);
+                exits.push(ProxyExit { at, reason });
+                if exits.len() > EXITS_KEPT {
+                    exits.remove(0);
+                }
+            }
             *state = EnvoyState {
+                exits,
                 phase: Phase::BackingOff,
                 pid: None,
                 admin: None,

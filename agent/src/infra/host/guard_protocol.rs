@@ -4,6 +4,7 @@
 
 use std::path::Path;
 
+use gateway_shared::reports::facts::processes::ProxyExit;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
@@ -68,6 +69,9 @@ pub struct EnvoyState {
     pub restarts: u32,
     /// A description of its last exit.
     pub last_exit: Option<String>,
+    /// Its latest exits after a successful start, the oldest first. Older guards don't send this field.
+    #[serde(default)]
+    pub exits: Vec<ProxyExit>,
 }
 
 /// The agent's end of the connection to a guard.

@@ -1,6 +1,7 @@
 //! The agent's side of one Envoy instance: finds or starts its guard, holds the lease, reads its events and stops it.
 
 use std::fs::File;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -30,6 +31,8 @@ pub struct InstanceStatus {
     pub state: EnvoyState,
     /// Whether Envoy reports that it is ready for traffic.
     pub ready: bool,
+    /// Where its worker threads answer readiness probes, once it has been ready.
+    pub readiness_address: Option<SocketAddr>,
     /// Why it can't be run, if it can't.
     pub problem: Option<String>,
     /// Envoy's log file.
@@ -178,6 +181,8 @@ async fn hold(
                 if ready && !status.borrow().ready {
                     info!(ir_key = %launch.ir_key, "Envoy is ready");
                     readiness_checks = ticks_every(Duration::from_secs(2));
+                    let address = readiness_address(status).await;
+                    status.send_modify(|status| status.readiness_address = address.or(status.readiness_address));
                 }
                 status.send_if_modified(|status| std::mem::replace(&mut status.ready, ready) != ready);
             }
@@ -222,6 +227,27 @@ async fn is_envoy_ready(status: &watch::Sender<InstanceStatus>) -> bool {
     client.ready().await.unwrap_or(false)
 }
 
+/// The address of Envoy's readiness listener, whose port the system chooses; `None` if Envoy doesn't say.
+async fn readiness_address(status: &watch::Sender<InstanceStatus>) -> Option<SocketAddr> {
+    let admin = status.borrow().state.admin.clone()?;
+    let (_, body) = AdminClient::new(admin, Duration::from_secs(1))
+        .get("/listeners")
+        .await
+        .ok()?;
+    String::from_utf8_lossy(&body).lines().find_map(readiness_address_in)
+}
+
+/// The loopback address in a `line` of `/listeners`, which is `NAME::ADDRESS`, if it is the readiness listener's.
+fn readiness_address_in(line: &str) -> Option<SocketAddr> {
+    let (_, port) = line.strip_prefix("envoy-gateway-proxy-ready-")?.rsplit_once(':')?;
+    let port: u16 = port.parse().ok()?;
+    if line.contains("::[") {
+        Some((Ipv6Addr::LOCALHOST, port).into())
+    } else {
+        Some((Ipv4Addr::LOCALHOST, port).into())
+    }
+}
+
 /// Kills the guard of this instance, and with it its Envoy.
 fn kill_guard(dir: &InstanceDir) -> anyhow::Result<()> {
     let id = std::fs::read_to_string(dir.lock())?.trim().parse()?;
@@ -247,6 +273,9 @@ fn record_state(ir_key: &str, state: EnvoyState, status: &watch::Sender<Instance
     }
     status.send_modify(|status| {
         status.ready &= state.phase == Phase::Running;
+        if state.pid != status.state.pid {
+            status.readiness_address = None;
+        }
         status.state = state;
         status.problem = None;
     });

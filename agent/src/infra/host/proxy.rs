@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
 use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, to_yaml};
 
 use super::envoy_binary::EnvoyBinary;
@@ -31,6 +32,14 @@ pub struct HostProxy {
 }
 
 impl HostProxy {
+    /// Adds the request log's runtime layer to its bootstrap.
+    pub fn add_log_layer(&mut self) {
+        let text = self
+            .bootstrap_override
+            .take()
+            .unwrap_or_else(|| to_yaml(&bootstrap(&self.bootstrap)));
+        self.bootstrap_override = Some(with_log_layer(&text).unwrap_or(text));
+    }
     /// The launch parameters for running it with the binary `envoy`.
     pub fn launch(&self, envoy: &EnvoyBinary, grace: Duration) -> Launch {
         let Self {
@@ -83,7 +92,7 @@ impl HostProxy {
 }
 
 /// Envoy's node id, derived from the fleet's IR key.
-fn node_id(ir_key: &str) -> String {
+pub(crate) fn node_id(ir_key: &str) -> String {
     format!("envoy-{}", ir_key.replace('/', "-"))
 }
 

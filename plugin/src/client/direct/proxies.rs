@@ -122,6 +122,8 @@ pub(super) async fn query_fleet(
         trouble,
         remedy: None,
         rollout,
+        processes: Vec::new(),
+        unread_processes: None,
     };
     Ok((proxies, infra))
 }

@@ -1,7 +1,7 @@
 //! The health checks of a running installation. Each failure may be the cause of those that follow.
 
 use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME, Validity};
-use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState};
+use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
 use gateway_shared::reports::report::LayerName;
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow};
@@ -373,7 +373,7 @@ fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
     let unhealthy: Vec<&ProxyRow> = list
         .items
         .iter()
-        .filter(|proxy| proxy.state != ProxyState::Current)
+        .filter(|proxy| proxy.state != ProxyState::Current || proxy.fault.is_some())
         .collect();
     if unhealthy.is_empty() {
         let text = match list.items.len() {
@@ -416,6 +416,9 @@ fn check_proxy(proxy: &ProxyRow) -> InstallCheck {
         Some((namespace, name)) => ShellCommand::explain("Gateway", namespace, name).to_string(),
         None => "kubectl gateway proxies -o wide".to_owned(),
     };
+    if proxy.fault == Some(ProxyFault::Hanging) {
+        return InstallCheck::failed(text, fix);
+    }
     match state {
         ProxyState::Missing | ProxyState::Rejecting => InstallCheck::failed(text, fix),
         ProxyState::Unknown => InstallCheck {

@@ -11,7 +11,7 @@ use gateway_xds::plain_name;
 use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::nack::{self, Culprit};
-use super::rollout;
+use super::{processes, rollout};
 use crate::direct::presence;
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{GeneratedResources, Provenance};
@@ -218,8 +218,14 @@ fn no_proxy(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject
         return finding.fix(catalogue::NO_PROXY.fix);
     };
 
+    if let Some(hang) = processes::hang(infra, subject) {
+        return hang;
+    }
     if let Some(trouble) = &infra.trouble {
         finding.cause = format!("{}: {trouble}", finding.cause);
+    }
+    if let Some(restarts) = processes::restarts(infra, subject) {
+        finding = finding.fact("restarts", restarts.cause);
     }
     if let Some(remedy) = &infra.remedy {
         finding = finding.fix(Fix::command(remedy));

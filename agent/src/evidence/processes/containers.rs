@@ -1,0 +1,228 @@
+//! Reads the status of the proxy pods' Envoy containers. Every agent replica reads the same from the API server.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures::future::join_all;
+use gateway_shared::api::kubernetes::metadata::Timestamp;
+use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_shared::reports::facts::processes::{
+    HangEvidence, ProcessLocation, ProxyExit, ProxyProcess, RestartSeries,
+};
+use k8s_openapi::api::core::v1::Pod;
+use kube::api::{ApiResource, DynamicObject, ListParams};
+use kube::{Api, Client};
+use serde_json::Value;
+
+use crate::evidence::pods::{ENVOY, fleet_key};
+
+/// The timeout for the API server. It is short because a user is waiting.
+const LIST_TIMEOUT: Duration = Duration::from_secs(2);
+/// A container that has run for fewer milliseconds may not have been ready yet.
+const START_TIME: u64 = 30_000;
+/// The longest value of a label.
+const MAX_LABEL_LENGTH: usize = 63;
+
+/// The containers of each fleet by IR key, or why they are unknown.
+pub(in crate::evidence) type FleetContainers = BTreeMap<Arc<str>, Result<Vec<EnvoyContainer>, String>>;
+
+/// The Envoy container of one pod. Times are in milliseconds since 1970.
+#[derive(Debug)]
+pub(in crate::evidence) struct EnvoyContainer {
+    pub(super) pod: String,
+    namespace: String,
+    exits: usize,
+    pub(super) last_exit: Option<ProxyExit>,
+    /// When the run began that ended with `last_exit`.
+    last_start: u64,
+    /// Since when it runs, if it has passed its startup probe and fails its readiness probe.
+    unready_run: Option<u64>,
+}
+
+/// Lists the containers of `fleets`, which are grouped by the namespace of their pods.
+pub(super) async fn list(client: &Client, fleets: &BTreeMap<String, Vec<&Arc<str>>>) -> FleetContainers {
+    let mut lists = Vec::new();
+    for (namespace, keys) in fleets {
+        lists.push(list_pods(client, namespace, selector(keys)));
+    }
+
+    let mut containers = FleetContainers::new();
+    for (keys, listed) in fleets.values().zip(join_all(lists).await) {
+        for key in keys {
+            let of_fleet = match &listed {
+                Ok(pods) => Ok(containers_of(key, pods)),
+                Err(why) => Err(format!("the agent can't list the proxies' pods: {why}")),
+            };
+            containers.insert(Arc::clone(key), of_fleet);
+        }
+    }
+    containers
+}
+
+/// The label selector for the pods of the fleets `keys`.
+fn selector(keys: &[&Arc<str>]) -> String {
+    let proxies = format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
+    let [key] = keys else { return proxies };
+    if key.len() > MAX_LABEL_LENGTH {
+        return proxies;
+    }
+    match key.split_once('/') {
+        Some((namespace, name)) => {
+            format!("{proxies},{OWNING_GATEWAY_NAMESPACE}={namespace},{OWNING_GATEWAY_NAME}={name}")
+        }
+        None => format!("{proxies},{OWNING_GATEWAY_CLASS}={key}"),
+    }
+}
+
+async fn list_pods(client: &Client, namespace: &str, selector: String) -> Result<Vec<DynamicObject>, String> {
+    let pods: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
+    // The API server's cache is recent enough, and spares etcd a scan of the namespace.
+    let params = ListParams::default().labels(&selector).match_any();
+    match tokio::time::timeout(LIST_TIMEOUT, pods.list(&params)).await {
+        Ok(Ok(list)) => Ok(list.items),
+        Ok(Err(kube::Error::Api(status))) => Err(status.message),
+        Ok(Err(error)) => Err(error.to_string()),
+        Err(_) => Err(format!(
+            "the API server did not respond within {} s",
+            LIST_TIMEOUT.as_secs()
+        )),
+    }
+}
+
+/// The containers of those `pods` that belong to the fleet `key`, and aren't being deleted.
+fn containers_of(key: &str, pods: &[DynamicObject]) -> Vec<EnvoyContainer> {
+    let mut containers = Vec::new();
+    for pod in pods {
+        let fleet = pod.metadata.labels.as_ref().and_then(fleet_key);
+        if fleet.as_deref() == Some(key) && pod.metadata.deletion_timestamp.is_none() {
+            containers.extend(EnvoyContainer::read(pod));
+        }
+    }
+    containers
+}
+
+/// The time at `pointer` in `value`.
+fn time_at(value: &Value, pointer: &str) -> Option<u64> {
+    let time: Timestamp = value.pointer(pointer)?.as_str()?.parse().ok()?;
+    time.unix_milliseconds().try_into().ok()
+}
+
+/// `OOMKilled`, `signal 9` or `exit code 1`, for the state of a `terminated` container.
+fn describe_exit(terminated: &Value) -> String {
+    let reason = terminated.get("reason").and_then(Value::as_str);
+    let code = terminated.get("exitCode").and_then(Value::as_i64).unwrap_or_default();
+    match (reason, code) {
+        // Container runtimes report a signal as 128 plus its number.
+        (None | Some("Error"), 129..=192) => format!("signal {}", code - 128),
+        (None | Some("Error" | "Completed"), _) => format!("exit code {code}"),
+        (Some(reason), _) => reason.to_owned(),
+    }
+}
+
+impl EnvoyContainer {
+    /// The container of `pod`; `None` until the kubelet has reported on it.
+    fn read(pod: &DynamicObject) -> Option<Self> {
+        let statuses = pod.data.pointer("/status/containerStatuses")?.as_array()?;
+        let status = statuses
+            .iter()
+            .find(|status| status.get("name").and_then(Value::as_str) == Some(ENVOY))?;
+        let flag = |name: &str| status.get(name).and_then(Value::as_bool);
+
+        let terminated = status
+            .pointer("/state/terminated")
+            .or_else(|| status.pointer("/lastState/terminated"));
+        let last_exit = terminated.and_then(|terminated| {
+            Some(ProxyExit {
+                at: time_at(terminated, "/finishedAt")?,
+                reason: describe_exit(terminated),
+            })
+        });
+        let running_since = time_at(status, "/state/running/startedAt");
+        let restarts: usize = status.get("restartCount")?.as_u64()?.try_into().ok()?;
+        // The kubelet counts a restart when the next run starts.
+        let is_between_runs = running_since.is_none() && last_exit.is_some();
+        let is_unready = flag("started") == Some(true) && flag("ready") == Some(false);
+
+        Some(Self {
+            pod: pod.metadata.name.clone()?,
+            namespace: pod.metadata.namespace.clone()?,
+            exits: restarts.saturating_add(usize::from(is_between_runs)),
+            last_exit,
+            last_start: terminated
+                .and_then(|terminated| time_at(terminated, "/startedAt"))
+                .unwrap_or_default(),
+            unready_run: if is_unready { running_since } else { None },
+        })
+    }
+
+    /// Its process, if that has a problem. `is_silent` means that the admin query failed.
+    pub(super) fn process(&self, is_silent: bool, now: u64) -> Option<ProxyProcess> {
+        let restarts = self
+            .last_exit
+            .as_ref()
+            .and_then(|last| RestartSeries::of_container(self.exits, self.last_start, last, now));
+        let fails_probe = self
+            .unready_run
+            .is_some_and(|since| now.saturating_sub(since) >= START_TIME);
+        let hang = (is_silent && fails_probe).then_some(HangEvidence::FailedProbe);
+        if restarts.is_none() && hang.is_none() {
+            return None;
+        }
+        Some(ProxyProcess {
+            name: self.pod.clone(),
+            location: ProcessLocation::Pod {
+                namespace: self.namespace.clone(),
+            },
+            restarts,
+            hang,
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    /// The process of a pod of the fleet `infra/edge` at 12:10.
+    fn process(restarts: u64, is_ready: bool, is_silent: bool) -> Option<ProxyProcess> {
+        let envoy = json!({
+            "name": "envoy", "restartCount": restarts, "started": true, "ready": is_ready,
+            "state": {"running": {"startedAt": "2026-01-31T12:09:00Z"}},
+            "lastState": {"terminated": {
+                "reason": "OOMKilled", "exitCode": 137,
+                "startedAt": "2026-01-31T12:07:00Z", "finishedAt": "2026-01-31T12:08:50Z",
+            }},
+        });
+        let mut pod = DynamicObject::new("edge-1", &ApiResource::erase::<Pod>(&()))
+            .within("infra")
+            .data(json!({"status": {"containerStatuses": [{"name": "shutdown-manager", "restartCount": 9}, envoy]}}));
+        let labels = [(OWNING_GATEWAY_NAMESPACE, "infra"), (OWNING_GATEWAY_NAME, "edge")];
+        pod.metadata.labels = Some(labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+
+        let now = time_at(&json!("2026-01-31T12:10:00Z"), "").unwrap();
+        containers_of("infra/edge", &[pod]).remove(0).process(is_silent, now)
+    }
+
+    #[test]
+    fn container_with_several_recent_restarts_has_their_number_and_reason() {
+        let series = process(4, true, false).unwrap().restarts.unwrap();
+        assert_eq!((series.count, series.last.reason.as_str()), (4, "OOMKilled"));
+        assert_eq!(process(1, true, false), None);
+    }
+
+    #[test]
+    fn container_hangs_only_if_the_admin_query_and_the_readiness_probe_fail() {
+        assert_eq!(process(1, false, true).unwrap().hang, Some(HangEvidence::FailedProbe));
+        assert_eq!(process(1, true, true), None);
+        assert_eq!(process(1, false, false), None);
+    }
+
+    #[test]
+    fn exit_code_above_128_is_described_as_a_signal() {
+        assert_eq!(describe_exit(&json!({"reason": "Error", "exitCode": 139})), "signal 11");
+        assert_eq!(describe_exit(&json!({"reason": "Error", "exitCode": 1})), "exit code 1");
+    }
+}
