@@ -7,7 +7,7 @@ use envoy_types::pb::envoy::config::core::v3::{HealthStatus, Metadata};
 use envoy_types::pb::envoy::config::endpoint::v3::lb_endpoint::HostIdentifier;
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LbEndpoint, LocalityLbEndpoints};
 use gateway_evidence::assumed::ASSUMED_ADDRESS;
-use gateway_evidence::live::{AdminFacts, EndpointFailure, FailingEndpoint, MaybeKnown};
+use gateway_evidence::live::{AdminFacts, EndpointCount, EndpointFailure, FailingEndpoint, MaybeKnown};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::localities::{object_in_metadata, panic_threshold};
 use gateway_reports::facts::socket_address::format_address;
@@ -20,6 +20,9 @@ use crate::report::TracedBackend;
 /// The note on the backends of a cluster that has no ready endpoint, and sends to the unready ones.
 const PANIC_MODE_NOTE: &str = "no endpoint is ready, so Envoy is in panic mode and sends to the unready endpoints anyway; \
                                `healthCheck.panicThreshold: 0` in a BackendTrafficPolicy turns this off";
+
+/// Envoy's default: a priority gets all requests while 100 of 140 parts of it are healthy.
+const OVERPROVISIONING_PERCENT: usize = 140;
 
 /// The backends behind the cluster `name`, which gets `percent` of the requests. With `use_counters`, Envoy's counters of
 /// failures decide whether they work.
@@ -52,24 +55,24 @@ pub(crate) fn backends(
     let admins = admins(context, ir_key);
     let (trouble, observations) = diagnose(&admins, name, &endpoints, use_counters);
     whole_cluster.trouble = trouble;
-    let shares = endpoints.by_backend(name);
+    let shares = endpoints.by_backend(name, &endpoints.load_by_priority(&admins, name));
     if shares.is_empty() {
         return vec![whole_cluster];
     }
 
-    let total_weight: u32 = shares.iter().map(|share| share.weight).sum();
+    let total_weight: u64 = shares.iter().map(|share| share.weight).fold(0, u64::saturating_add);
     let mut backends = Vec::new();
     for mut share in shares {
         let notes = observations.notes_for(&share.addresses);
         if context.live.is_none() {
             share.addresses.retain(|address| !is_assumed(address));
         }
+        let own_percent = u64::from(percent)
+            .saturating_mul(share.weight)
+            .checked_div(total_weight);
         backends.push(TracedBackend {
             name: share.name,
-            percent: percent
-                .saturating_mul(share.weight)
-                .checked_div(total_weight)
-                .unwrap_or(percent),
+            percent: own_percent.and_then(|own| own.try_into().ok()).unwrap_or(percent),
             endpoints: share.addresses,
             panic_mode: endpoints.is_in_panic_mode,
             notes,
@@ -130,7 +133,7 @@ struct ClusterEndpoints {
 /// One backend's part of a cluster.
 struct BackendShare {
     name: String,
-    weight: u32,
+    weight: u64,
     /// The addresses that get requests.
     addresses: Vec<String>,
 }
@@ -192,10 +195,54 @@ impl ClusterEndpoints {
             .collect()
     }
 
+    /// The share of the requests that each priority gets, in percent, at the first proxy that reports their health.
+    fn load_by_priority(&self, admins: &[&AdminFacts], cluster: &str) -> BTreeMap<u32, u64> {
+        let mut health: BTreeMap<u32, EndpointCount> = BTreeMap::new();
+        if let Some(regions) = admins.iter().find_map(|admin| admin.regions.get(cluster)) {
+            let mut counted = BTreeSet::new();
+            for locality in &self.localities {
+                if let Some(name) = &locality.locality
+                    && let Some(region) = regions.get(&name.region)
+                    && counted.insert(&name.region)
+                {
+                    let sum = health.entry(locality.priority).or_default();
+                    sum.healthy += region.endpoints.healthy;
+                    sum.total += region.endpoints.total;
+                }
+            }
+        }
+
+        let mut loads = spill_over(&health);
+        if loads.is_empty()
+            && let Some(first) = self.priorities().first()
+        {
+            loads.insert(*first, 100);
+        }
+        loads
+    }
+
+    /// The weight of `locality` among those of its priority; 0 if it has no endpoint that gets requests.
+    fn weight_in_priority(&self, locality: &LocalityLbEndpoints) -> u64 {
+        if self.used_addresses(locality).is_empty() {
+            return 0;
+        }
+        locality.load_balancing_weight.map_or(1, |weight| weight.value.into())
+    }
+
     /// Groups the localities by backend, since each zone may be its own locality. A backend without endpoints leaves
-    /// its share to the others.
-    fn by_backend(&self, cluster: &str) -> Vec<BackendShare> {
-        let first_priority = self.priorities().first().copied();
+    /// its share to the others. `loads` has the share of each priority.
+    fn by_backend(&self, cluster: &str, loads: &BTreeMap<u32, u64>) -> Vec<BackendShare> {
+        let mut totals: BTreeMap<u32, u64> = BTreeMap::new();
+        for locality in &self.localities {
+            if loads.contains_key(&locality.priority) {
+                *totals.entry(locality.priority).or_default() += self.weight_in_priority(locality);
+            }
+        }
+        // With this factor, the weights of all priorities have a common unit and stay whole numbers.
+        let common = totals
+            .values()
+            .fold(1, |product: u64, total| product.saturating_mul((*total).max(1)));
+
         let mut shares: Vec<BackendShare> = Vec::new();
         for locality in &self.localities {
             let backend = locality.metadata.as_ref().and_then(backend_name);
@@ -203,11 +250,13 @@ impl ClusterEndpoints {
             let addresses = self.used_addresses(locality);
             let weight = if self.is_in_panic_mode {
                 // Envoy ignores priorities and the weights of localities.
-                sum_of_endpoint_weights(locality)
-            } else if addresses.is_empty() || Some(locality.priority) != first_priority {
-                0
+                sum_of_endpoint_weights(locality).into()
             } else {
-                locality.load_balancing_weight.map_or(1, |weight| weight.value)
+                let load = loads.get(&locality.priority).copied().unwrap_or_default();
+                let total = totals.get(&locality.priority).copied().unwrap_or_default();
+                let unit = common.checked_div(total).unwrap_or_default();
+                load.saturating_mul(unit)
+                    .saturating_mul(self.weight_in_priority(locality))
             };
 
             match shares.iter_mut().find(|share| share.name == name) {
@@ -224,6 +273,22 @@ impl ClusterEndpoints {
         }
         shares
     }
+}
+
+/// The share of each priority in percent, given its `health`. What one can't take goes to the next. A priority that
+/// gets nothing is left out.
+fn spill_over(health: &BTreeMap<u32, EndpointCount>) -> BTreeMap<u32, u64> {
+    let mut loads = BTreeMap::new();
+    let mut remaining = 100;
+    for (priority, count) in health {
+        let capacity = (count.healthy * OVERPROVISIONING_PERCENT).checked_div(count.total);
+        let load = capacity.unwrap_or_default().min(remaining);
+        if load > 0 {
+            loads.insert(*priority, load as u64);
+            remaining -= load;
+        }
+    }
+    loads
 }
 
 fn sum_of_endpoint_weights(locality: &LocalityLbEndpoints) -> u32 {
@@ -362,7 +427,7 @@ mod tests {
     use envoy_types::pb::envoy::config::core::v3::socket_address::PortSpecifier;
     use envoy_types::pb::envoy::config::core::v3::{Address as Socket, SocketAddress};
     use envoy_types::pb::envoy::config::endpoint::v3::Endpoint;
-    use gateway_evidence::live::{EndpointCount, FleetEvidence, LiveEvidence, ProxyFacts};
+    use gateway_evidence::live::{FleetEvidence, LiveEvidence, ProxyFacts};
     use gateway_pipeline::PipelineOutput;
     use gateway_reports::facts::sources::Sources;
     use gateway_xds::table::Resource;
@@ -472,6 +537,21 @@ mod tests {
         let why = "1 of 3 endpoints are healthy, based on health checks and earlier errors, so Envoy is in panic mode \
                    and sends to all of them (`healthCheck.panicThreshold` is 50)";
         assert_eq!((sick.trouble, sick.notes), (None, vec![why.to_owned()]));
+    }
+
+    #[test]
+    fn standby_gets_the_share_that_the_preferred_backend_is_too_unhealthy_for() {
+        for (healthy, expected) in [
+            (4, vec![(0, 100)]),
+            (3, vec![(0, 100)]),
+            (2, vec![(0, 70), (1, 30)]),
+            (0, vec![(1, 100)]),
+        ] {
+            let preferred = EndpointCount { healthy, total: 4 };
+            let standby = EndpointCount { healthy: 1, total: 1 };
+            let loads = spill_over(&[(0, preferred), (1, standby)].into());
+            assert_eq!(Vec::from_iter(loads), expected, "{healthy}");
+        }
     }
 
     #[test]

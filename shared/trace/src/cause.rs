@@ -241,9 +241,9 @@ fn add_backend_note(found: &RuleFinding, backends: &mut [TracedBackend]) {
     let names_a_backend = backends.iter().any(|backend| is_about_backend(found, backend));
     for backend in backends {
         if !names_a_backend || is_about_backend(found, backend) {
-            backend
-                .notes
-                .push(format!("{} ({})", found.finding.cause, found.finding.code));
+            let prefix = found.finding.acknowledged.map_or("", |_severity| "acknowledged: ");
+            let note = format!("{prefix}{} ({})", found.finding.cause, found.finding.code);
+            backend.notes.push(note);
         }
     }
 }

@@ -330,6 +330,8 @@ fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
         trouble,
         remedy,
         rollout,
+        processes: _,
+        unread_processes: _,
     } = infra;
     let needs_ready_proxy = *behind_service || trouble.is_some();
     if *ready > 0 || !needs_ready_proxy {

@@ -15,7 +15,10 @@ use serde_json::Value;
 /// The command operators that can identify one request.
 const IDENTIFYING_OPERATORS: [&str; 3] = ["REQ(USER-AGENT)", "REQ(X-REQUEST-ID)", "DOWNSTREAM_REMOTE_ADDRESS"];
 
-/// An access log in which a single request can be identified.
+/// The file of an access log without sinks.
+const STDOUT: &str = "/dev/stdout";
+
+/// An access log whose lines can be parsed.
 #[derive(Clone, Debug)]
 pub struct AccessLog {
     /// The file, `/dev/stdout` by default.
@@ -37,12 +40,22 @@ pub struct AccessLogEntry(Vec<(String, String)>);
 
 impl AccessLogEntry {
     /// The value of `command`; `None` if it is empty or not in the format.
-    pub(super) fn get(&self, command: &str) -> Option<&str> {
+    pub fn get(&self, command: &str) -> Option<&str> {
         let (_, value) = self.0.iter().find(|(name, _)| name == command)?;
         match value.as_str() {
             "" | "-" => None,
             value => Some(value),
         }
+    }
+
+    /// Whether the line has a field for `command`, even an empty one.
+    pub fn has(&self, command: &str) -> bool {
+        self.0.iter().any(|(name, _)| name == command)
+    }
+
+    /// How many fields of the format the line has.
+    pub const fn field_count(&self) -> usize {
+        self.0.len()
     }
 
     /// Whether its user agent, request ID or client address is one of `marks`.
@@ -53,6 +66,21 @@ impl AccessLogEntry {
 }
 
 impl AccessLog {
+    /// A JSON log on stdout, with the name and the format of each member.
+    pub fn json(members: &[(String, String)]) -> Self {
+        Self {
+            path: STDOUT.to_owned(),
+            format: json_format(members.iter().cloned()),
+        }
+    }
+
+    /// A text log on stdout; `None` if its lines can't be parsed.
+    pub fn text(format: &str) -> Option<Self> {
+        Some(Self {
+            path: STDOUT.to_owned(),
+            format: text_format(format)?,
+        })
+    }
     /// The first file access log of `manager` that can identify a request.
     ///
     /// # Errors
@@ -79,10 +107,14 @@ impl AccessLog {
     }
 
     fn identifies_requests(&self) -> bool {
-        let identifies = |command: &str| IDENTIFYING_OPERATORS.contains(&command);
+        IDENTIFYING_OPERATORS.iter().any(|command| self.has(command))
+    }
+
+    /// Whether its format has `command`.
+    pub fn has(&self, command: &str) -> bool {
         match &self.format {
-            Format::Json(members) => members.iter().any(|(_, command)| identifies(command)),
-            Format::Text(_, commands) => commands.iter().any(|command| identifies(command)),
+            Format::Json(members) => members.iter().any(|(_, known)| known == command),
+            Format::Text(_, commands) => commands.iter().any(|known| known == command),
         }
     }
 
@@ -95,14 +127,16 @@ impl AccessLog {
             .find(|entry| entry.has_any_mark(marks))
     }
 
-    fn parse_line(&self, line: &str) -> Option<AccessLogEntry> {
+    /// The fields of `line`; `None` if it isn't in this format.
+    pub fn parse_line(&self, line: &str) -> Option<AccessLogEntry> {
         let mut values = Vec::new();
         match &self.format {
             Format::Json(members) => {
                 let object: Value = serde_json::from_str(line).ok()?;
                 for (member, command) in members {
                     match object.get(member) {
-                        None | Some(Value::Null) => {}
+                        None => {}
+                        Some(Value::Null) => values.push((command.clone(), String::new())),
                         Some(Value::String(text)) => values.push((command.clone(), text.clone())),
                         Some(other) => values.push((command.clone(), other.to_string())),
                     }
@@ -131,7 +165,7 @@ fn read(log: FileAccessLog) -> Option<AccessLog> {
         return None;
     };
     let format = match format.format? {
-        Given::JsonFormat(object) => json_format(object),
+        Given::JsonFormat(object) => json_format(text_members(object)),
         Given::TextFormatSource(source) => match source.specifier {
             Some(Specifier::InlineString(text)) => text_format(&text)?,
             _ => return None,
@@ -141,12 +175,22 @@ fn read(log: FileAccessLog) -> Option<AccessLog> {
     Some(AccessLog { path, format })
 }
 
-/// The members of a JSON format whose value is one command and nothing else.
-fn json_format(object: Struct) -> Format {
+/// The members of `object` whose value is a text.
+fn text_members(object: Struct) -> Vec<(String, String)> {
     let mut members = Vec::new();
     for (member, value) in object.fields {
-        if let Some(Kind::StringValue(text)) = value.kind
-            && let Some((commands, literals)) = parts(&text)
+        if let Some(Kind::StringValue(text)) = value.kind {
+            members.push((member, text));
+        }
+    }
+    members
+}
+
+/// The members of a JSON format whose value is one command and nothing else.
+fn json_format(formats: impl IntoIterator<Item = (String, String)>) -> Format {
+    let mut members = Vec::new();
+    for (member, text) in formats {
+        if let Some((commands, literals)) = parts(&text)
             && let [command] = commands.as_slice()
             && literals.iter().all(String::is_empty)
         {

@@ -1,6 +1,7 @@
 //! Live traces: where to send a real request, what the proxy reported, and how that differs from the prediction.
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::login_failure::NOT_REDIRECTED;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::provenance::source_object;
@@ -11,16 +12,27 @@ use gateway_xds::request_log::RequestLogLine;
 
 pub use self::result::{ProbeResult, ProxyResult, Reply};
 pub use self::target::{LiveProbe, LiveTarget, target};
+use crate::filters::owner::kind_of;
 use crate::live::access_log::AccessLogEntry;
 use crate::live::flags::{ResponseFlagOrigin, meaning};
 use crate::report::{Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
-use crate::request::Request;
+
 use crate::{RecentTraffic, cause, trace_one_hop, with_redirects};
 
 pub mod access_log;
 pub(crate) mod flags;
 mod result;
 mod target;
+
+/// The filters that are predicted to respond to some requests by themselves, with the start of the response code
+/// details that they then log.
+const FILTER_REPLIES: [(&str, &str); 5] = [
+    ("oauth2", NOT_REDIRECTED),
+    ("oauth2", "oauth."),
+    ("ext_authz", "ext_authz_denied"),
+    ("csrf", "csrf_"),
+    ("lua", "lua_response"),
+];
 
 /// [`with_probe_results`] for plain HTTP requests.
 pub fn with_results(
@@ -45,7 +57,7 @@ pub fn with_probe_results(
         let rule_works = confirmed
             .live
             .iter()
-            .all(|result| shows_that_rule_works(result, &confirmed.request));
+            .all(|result| shows_that_rule_works(result, &confirmed));
         if confirmed.succeeds() && rule_works {
             return cause::after_success(context, confirmed);
         }
@@ -92,10 +104,24 @@ fn with_live_results(context: &ExplainContext<'_>, mut trace: Trace, results: &[
     trace
 }
 
-/// A rejection only shows that the rule works if it comes from the backend.
-fn shows_that_rule_works(result: &LiveResult, request: &Request) -> bool {
-    let details = result.log.as_ref().and_then(|log| log.details.as_deref());
-    result.rating(request) == Rating::Success || details == Some("via_upstream")
+/// A rejection only shows that the rule works if it comes from the backend. A redirect to a login page doesn't either.
+fn shows_that_rule_works(result: &LiveResult, predicted: &Trace) -> bool {
+    match result.log.as_ref().and_then(|log| log.details.as_deref()) {
+        Some("via_upstream") => true,
+        Some(details) if is_predicted_filter_reply(predicted, details) => false,
+        _ => result.rating(&predicted.request) == Rating::Success,
+    }
+}
+
+/// Whether a response with these `details` is from a filter that the trace lists as one that may respond.
+fn is_predicted_filter_reply(predicted: &Trace, details: &str) -> bool {
+    let Some((kind, _)) = FILTER_REPLIES.iter().find(|(_, start)| details.starts_with(start)) else {
+        return false;
+    };
+    predicted
+        .filters
+        .iter()
+        .any(|step| step.unsure && kind_of(&step.filter) == *kind)
 }
 
 /// Adds the cause of the first failure that the access log explains, or else of one that the reply itself shows.
@@ -341,6 +367,7 @@ fn response_difference(predicted: &Trace, response: Option<&Response>, log: Opti
         // Any details but `via_upstream` mean that Envoy responded, not a backend.
         return match log?.details.as_deref()? {
             "via_upstream" => None,
+            why if response.status < 500 && is_predicted_filter_reply(predicted, why) => None,
             why => Some(format!(
                 "expected a response from a backend, but Envoy responded directly: {why}"
             )),
@@ -361,8 +388,9 @@ fn response_difference(predicted: &Trace, response: Option<&Response>, log: Opti
 
 #[cfg(test)]
 mod tests {
-    use super::super::report::{RouteCandidate, UpstreamRequest};
+    use super::super::report::{FilterStep, RouteCandidate, UpstreamRequest};
     use super::*;
+    use crate::request::Request;
 
     fn route(name: &str) -> ReportedObject {
         ReportedObject {
@@ -372,6 +400,38 @@ mod tests {
             generation: None,
             origin: None,
         }
+    }
+
+    #[test]
+    fn redirect_to_the_login_page_agrees_with_a_trace_that_lists_the_oidc_filter_but_proves_no_backend() {
+        let mut predicted = Trace::new(&Request::parse("GET", "h", &[], None).unwrap());
+        predicted.sent = Some(UpstreamRequest {
+            host: None,
+            path: "/".to_owned(),
+        });
+        let redirect = LiveResult {
+            response: Some(Response {
+                status: 302,
+                ..Response::default()
+            }),
+            log: Some(LoggedRequest {
+                details: Some("oauth.missing_credentials".to_owned()),
+                ..LoggedRequest::default()
+            }),
+            ..LiveResult::default()
+        };
+        let differs = |trace: &Trace| !differences(trace, redirect.response.as_ref(), redirect.log.as_ref()).is_empty();
+        assert!(differs(&predicted));
+
+        predicted.filters.push(FilterStep {
+            filter: "envoy.filters.http.oauth2".to_owned(),
+            does: String::new(),
+            unsure: true,
+            policy: None,
+            details: Vec::new(),
+        });
+        assert!(!differs(&predicted));
+        assert!(!shows_that_rule_works(&redirect, &predicted));
     }
 
     #[test]
