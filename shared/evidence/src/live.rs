@@ -11,7 +11,10 @@ use gateway_api::status::rollout::RolloutFailure;
 use gateway_xds::table::{ResourceType, XdsResources};
 use serde::{Deserialize, Serialize};
 
+use crate::admin::load::ClusterLoad;
 use crate::counters::Counters;
+use crate::history::TrafficHistory;
+use crate::processes::ProxyProcess;
 use crate::requests::{EndpointProbe, ObjectChange, RecentRequests};
 
 /// The kind and key that identify an object.
@@ -44,7 +47,9 @@ pub struct LiveEvidence {
     pub requests: Option<RecentRequests>,
     /// Why `requests` may lack some: the agent replicas that didn't respond, one sentence each.
     pub request_gaps: Vec<String>,
-    /// The latest changes of objects, if any request has failed.
+    /// The last hour of the queried Routes; `None` if proxies don't report their requests.
+    pub history: Option<TrafficHistory>,
+    /// The latest changes of objects, for evidence without a `history`. The agent leaves it empty.
     pub changes: Vec<ObjectChange>,
     /// What the agent found at failing endpoints, by address.
     pub probes: BTreeMap<String, EndpointProbe>,
@@ -214,6 +219,10 @@ pub struct AdminFacts {
     pub endpoints: BTreeMap<String, EndpointCount>,
     /// The addresses of the healthy ones, with ports, by cluster.
     pub healthy_addresses: BTreeMap<String, Vec<String>>,
+    /// The health of each region, for the clusters that have an unhealthy endpoint or a standby.
+    pub regions: BTreeMap<String, BTreeMap<String, RegionHealth>>,
+    /// The requests that haven't ended, by cluster. An idle cluster is left out.
+    pub loads: BTreeMap<String, ClusterLoad>,
     /// Endpoints that are considered healthy but are failing, sorted by cluster name.
     pub ailing: Vec<FailingEndpoint>,
     /// Request counts for the clusters that were queried by name.
@@ -282,6 +291,15 @@ pub struct EndpointCount {
     pub total: usize,
 }
 
+/// The endpoints of one region of a cluster, which are those of one backend.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct RegionHealth {
+    /// How many there are, and how many are healthy.
+    pub endpoints: EndpointCount,
+    /// Whether they get requests only while too few others are healthy.
+    pub is_standby: bool,
+}
+
 /// The infrastructure that runs a fleet's proxies.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct InfraFacts {
@@ -299,4 +317,8 @@ pub struct InfraFacts {
     pub remedy: Option<String>,
     /// Why the pods of the current template don't run.
     pub rollout: Option<RolloutFailure>,
+    /// The proxies that hang or keep restarting.
+    pub processes: Vec<ProxyProcess>,
+    /// Why `processes` may lack some, if it may.
+    pub unread_processes: Option<String>,
 }

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::cause::{Cause, CauseEffect};
 use crate::certificate::Certificate;
+use crate::login_failure::without_quotes;
 
 /// For how long a request is recent.
 pub const WINDOW_SECONDS: u64 = 30;
@@ -115,8 +116,8 @@ impl<'n> ListenerId<'n> {
     }
 }
 
-/// The requests of one rule since its configuration last changed, or the connections of a TCP or TLS route or of a
-/// listener. Times are milliseconds before the query.
+/// The recent requests of one rule, or the connections of a TCP or TLS route or of a listener. Times are milliseconds
+/// before the query. Counts are estimates if the log is sampled, but requests in a row are counted as logged.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RuleRequests {
@@ -134,13 +135,15 @@ pub struct RuleRequests {
     pub rejected: u64,
     /// How many requests have failed with a status that Envoy's statistics count as a success. It only grows.
     pub failed_below_400: u64,
+    /// How many requests Envoy has answered itself with a status below 400, such as redirects. It only grows.
+    pub local_replies: u64,
     /// How many requests have failed since `last_success`.
     pub failures_since_success: u64,
     /// The latest requests, all of which succeeded or all of which didn't.
     pub streak: Streak,
     /// The clients of the requests that succeeded.
     pub clients: ClientSet,
-    /// How many successes each logged one stands for; 0 or 1 if the log is complete.
+    /// The most successes that one entry of the fleet's log has stood for lately; 0 or 1 if the log is complete.
     pub sampling: u64,
     /// How many recent requests got a response from the backend only after a retry.
     pub retried: u64,
@@ -148,7 +151,7 @@ pub struct RuleRequests {
     pub endpoints: Vec<EndpointAttempts>,
     /// The most frequent failure of an outage, if no request has succeeded since, and none is recent.
     pub outage: Option<OutcomeGroup>,
-    /// When a change of the configuration last restarted the count.
+    /// When the configuration or the endpoints last changed, if it had requests before. Those are still counted.
     pub restarted: Option<u64>,
 }
 
@@ -233,6 +236,8 @@ pub struct RequestOutcome {
     pub grpc_status: Option<u8>,
     /// Whether the request asked for an upgrade.
     pub is_upgrade: bool,
+    /// Whether a successful response had begun, and no byte of its body came.
+    pub lacks_body: bool,
     /// The cause; an agent replica of an earlier release sends none.
     pub cause: Option<Cause>,
 }
@@ -243,11 +248,12 @@ impl RequestOutcome {
         Self {
             status: line.status,
             flags: line.flags.to_owned(),
-            details: line.details.to_owned(),
+            details: without_quotes(line.details),
             reason: line.reason.to_owned(),
             cluster: line.cluster.to_owned(),
             grpc_status: line.grpc_status,
             is_upgrade: line.is_upgrade,
+            lacks_body: line.status == 200 && line.sent == Some(0),
             cause: Some(cause),
         }
     }
@@ -373,6 +379,7 @@ impl RuleRequests {
             successes_in_a_row: _,
             rejected,
             failed_below_400,
+            local_replies,
             failures_since_success,
             streak,
             clients,
@@ -389,7 +396,8 @@ impl RuleRequests {
         self.failures_since_success += failures_since_success;
         self.failed_below_400 += failed_below_400;
         self.retried += retried;
-        self.restarted = self.restarted.max(restarted);
+        self.local_replies += local_replies;
+        self.restarted = self.restarted.into_iter().chain(restarted).min();
         self.clients.0 |= clients.0;
         self.sampling = self.sampling.max(sampling);
         self.last_success = match (self.last_success, last_success) {

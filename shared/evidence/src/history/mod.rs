@@ -1,0 +1,47 @@
+//! The last hour of each rule and listener: its traffic in intervals, and the changes beside it.
+//!
+//! Times are since 1970, and intervals begin at multiples of their length, so the parts of agent replicas can be merged.
+
+mod counts;
+mod events;
+mod latency;
+mod packed;
+mod rule;
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+pub use self::counts::{Count, Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
+pub use self::events::{EventDetail, HistoryEvent};
+pub use self::latency::Latencies;
+pub use self::packed::FORMAT;
+pub use self::rule::{EndpointSeries, HISTORY_SECONDS, RecordedRequest, RuleHistory};
+use crate::requests::RuleId;
+
+/// The index under which the history has the rules that were removed from a Route. No Route has so many rules.
+pub const REMOVED_RULES: usize = 9999;
+
+/// The history of the queried Routes and of the listeners of their fleets, merged from all agent replicas.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct TrafficHistory {
+    /// The time of the query, in milliseconds.
+    pub now: u64,
+    /// From when on it is complete, in milliseconds: the start of the youngest replica, or an hour ago.
+    pub since: u64,
+    /// Each rule and listener that had traffic, named as in [`RecentRequests`](crate::requests::RecentRequests). It
+    /// includes the rules of deleted Routes. A rule that has moved has its past under its present index, and removed
+    /// rules have theirs under [`REMOVED_RULES`].
+    pub rules: BTreeMap<RuleId, RuleHistory>,
+    /// The changes, the oldest first.
+    pub events: Vec<HistoryEvent>,
+}
+
+impl TrafficHistory {
+    /// The length of a rule's interval that starts at `start`; 0 if none can start there. Both are in milliseconds.
+    pub const fn interval_starting_at(&self, start: u64) -> u64 {
+        let is_old = start / 1000 < rule::short_intervals_from(self.now / 1000);
+        let length = 1000 * if is_old { packed::MINUTE } else { packed::SHORT };
+        if start.is_multiple_of(length) { length } else { 0 }
+    }
+}
