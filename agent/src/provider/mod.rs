@@ -31,6 +31,8 @@ pub struct LoadedObjects {
     pub resources: Arc<Resources>,
     /// Where each object is defined, for objects from files.
     pub origins: OrdMap<ObjectIdentity, Origin>,
+    /// The field manager of the last write, for objects in a cluster that were written since the agent started.
+    pub managers: OrdMap<ObjectIdentity, Arc<str>>,
     /// The errors, by file. The objects these files held before, if any, stay in use.
     pub errors: Arc<[ManifestFinding]>,
     /// Warnings about input that was ignored.

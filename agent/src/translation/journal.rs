@@ -8,13 +8,16 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::requests::ObjectChange;
+
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::resources::Resources;
 use gateway_shared::trace::journey::RecordedChange;
 use gateway_shared::trace::serving::Publication;
 use gateway_shared::xds::table::{ResourceType, XdsResources};
 use rustc_hash::FxHashMap;
+
+use super::changes::ChangeLog;
+pub use super::changes::clock::milliseconds;
 
 /// How many changes of one object are remembered.
 const CHANGES_PER_OBJECT: usize = 3;
@@ -25,13 +28,13 @@ const PUBLICATIONS_PER_FLEET: usize = 32;
 /// How many objects are remembered; the least recently changed are evicted.
 const MAX_OBJECTS: usize = 10_000;
 
-/// For how long a change may explain a failure, in milliseconds, and how many such changes are reported.
-const RECENT: u64 = 60 * 60 * 1000;
-const RECENT_CHANGES: usize = 1_000;
-
 /// The journal. Clones share their content.
 #[derive(Clone, Debug)]
-pub struct Journal(Arc<Mutex<JournalState>>);
+pub struct Journal {
+    state: Arc<Mutex<JournalState>>,
+    /// What changed in the last hour, for the traffic history.
+    pub changes: ChangeLog,
+}
 
 #[derive(Debug)]
 struct JournalState {
@@ -62,11 +65,22 @@ impl Default for Journal {
             objects: FxHashMap::default(),
             publications: BTreeMap::new(),
         };
-        Self(Arc::new(Mutex::new(state)))
+        Self {
+            state: Arc::new(Mutex::new(state)),
+            changes: ChangeLog::default(),
+        }
     }
 }
 
 impl Journal {
+    /// An empty journal that records into `changes`.
+    #[cfg(test)]
+    pub(crate) fn with_changes(changes: ChangeLog) -> Self {
+        Self {
+            changes,
+            ..Self::default()
+        }
+    }
     /// Records the objects that differ between two translations; `seen` is when the newer ones arrived. The cost is
     /// proportional to the difference.
     pub fn changed(&self, old: &Resources, new: &Resources, seen: SystemTime, translated: SystemTime) {
@@ -134,31 +148,8 @@ impl Journal {
         })
     }
 
-    /// The latest changes within the last hour, the newest first.
-    pub fn recent_changes(&self, now: SystemTime) -> Vec<ObjectChange> {
-        let now = milliseconds(now);
-        let mut recent = Vec::new();
-        self.with(|state| {
-            for ((kind, key), entries) in &state.objects {
-                for entry in entries {
-                    let age = now.saturating_sub(entry.translated);
-                    if age < RECENT {
-                        recent.push(ObjectChange {
-                            kind: *kind,
-                            key: key.clone(),
-                            age,
-                        });
-                    }
-                }
-            }
-        });
-        recent.sort_by_key(|change| change.age);
-        recent.truncate(RECENT_CHANGES);
-        recent
-    }
-
     fn with<T>(&self, work: impl FnOnce(&mut JournalState) -> T) -> T {
-        work(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        work(&mut self.state.lock().unwrap_or_else(PoisonError::into_inner))
     }
 }
 
@@ -225,12 +216,6 @@ impl JournalState {
         let (_, &mut cutoff, _) = translations.select_nth_unstable(MAX_OBJECTS / 10);
         self.objects.retain(|_, changes| last_translation(changes) > cutoff);
     }
-}
-
-/// Milliseconds since 1970.
-pub fn milliseconds(time: SystemTime) -> u64 {
-    let since = time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    u64::try_from(since.as_millis()).unwrap_or(u64::MAX)
 }
 
 #[cfg(test)]

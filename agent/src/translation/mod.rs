@@ -23,6 +23,7 @@ use crate::program::clock::Clock;
 use crate::program::waiting::{changed, send_if_changed};
 use crate::provider::LoadedObjects;
 use crate::telemetry::trace::{Span, Trace};
+use crate::translation::changes::Transition;
 use crate::translation::journal::Journal;
 use crate::translation::quarantine::{NackVerdict, Quarantine};
 use crate::translation::quarantine_store::QuarantineChannels;
@@ -32,6 +33,7 @@ use crate::xds::metrics::XdsMetrics;
 
 pub mod attribution;
 mod authentication;
+pub mod changes;
 pub mod journal;
 pub(super) mod metrics;
 pub mod quarantine;
@@ -404,6 +406,9 @@ fn publish(
 
     let replaced = publish_snapshots(&outcome, now, &trace, outputs);
     remove_unused_snapshots(&outcome, before.as_deref(), now, outputs);
+    if let Some(before) = &before {
+        record_changes(before, &outcome, &loaded, outputs);
+    }
 
     let snapshots = outcome.snapshots.values();
     let problems = snapshots.clone().map(|snapshot| snapshot.problems.len()).sum();
@@ -420,6 +425,23 @@ fn publish(
     };
     outputs.latest.send_replace(Some(Arc::new(translated)));
     replaced
+}
+
+/// Records what users changed between two translations. What the quarantine does to an object is no such change.
+fn record_changes(
+    before: &PublishedTranslation,
+    after: &PipelineOutput,
+    loaded: &LoadedObjects,
+    outputs: &TranslationOutputs,
+) {
+    let cache = outputs.cache.0.lock().unwrap_or_else(PoisonError::into_inner);
+    let transition = Transition {
+        before: &before.outcome,
+        after,
+        cache: &cache,
+    };
+    let changes = &outputs.journal.changes;
+    changes.record(&before.loaded.resources, loaded, transition, Instant::now());
 }
 
 /// Puts each usable snapshot of `outcome` into the cache. Returns the IR keys that got a new snapshot.

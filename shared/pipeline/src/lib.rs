@@ -10,7 +10,8 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
 use gateway_ir as ir;
 use gateway_ir::build_report::{RefusedRule, XdsBuildReport};
-use gateway_resources::Resources;
+use gateway_resources::{LookupKey, Resources};
+use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
 use gateway_xds::table::{Resource, XdsResources};
@@ -113,6 +114,13 @@ pub struct HeldBack {
 pub struct Cache {
     translation: translate::TranslationCache,
     fleets: BTreeMap<Arc<str>, FleetCache>,
+}
+
+impl Cache {
+    /// The fleets and routes whose last translation made `lookup`.
+    pub fn readers_of(&self, lookup: LookupKey) -> Vec<Decider> {
+        self.translation.readers_of(lookup)
+    }
 }
 
 /// The cached state of one fleet.

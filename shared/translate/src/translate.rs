@@ -128,6 +128,13 @@ pub struct TranslationCache {
 }
 
 impl TranslationCache {
+    /// The fleets and routes whose last translation made `lookup`.
+    pub fn readers_of(&self, lookup: LookupKey) -> Vec<Decider> {
+        let lookups = FxHashSet::from_iter([lookup]);
+        let fleets = self.fleets.readers_of(&lookups).into_iter().map(Decider::Fleet);
+        let routes = self.routes.readers_of(&lookups).into_iter().map(Decider::Route);
+        fleets.chain(routes).collect()
+    }
     /// Stores the contexts of a new fleet's Gateways. An unchanged context keeps its `Arc`; the others are added to
     /// `changed`.
     fn store_gateways(&mut self, fleet: &mut Fleet, changed: &mut FxHashSet<LookupKey>) {

@@ -392,6 +392,7 @@ impl FileStore {
         LoadedObjects {
             resources: Arc::new(self.resources.clone()),
             origins: self.origins.clone(),
+            managers: OrdMap::new(),
             errors: errors.into(),
             warnings: warnings.into(),
             earlier: None,

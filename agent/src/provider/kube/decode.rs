@@ -1,10 +1,12 @@
 //! Decodes objects from the API server: trims them, separates their status, and converts them to typed objects.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::SystemTime;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_shared::api::raw_object::extension_key;
 use gateway_shared::resources::decode::{self, ObjectDecodeError};
 use gateway_shared::resources::references::referenced_by_manifest;
@@ -17,6 +19,10 @@ use super::status_cache::CachedStatus;
 
 /// The annotation in which `kubectl apply` stores a full copy of the object.
 const LAST_APPLIED: &str = "kubectl.kubernetes.io/last-applied-configuration";
+
+/// An entry of `managedFields` that is older than this many seconds is not about the write that has just arrived. A write
+/// that only removes fields renews no entry.
+const RECENT_WRITE: u64 = 10;
 
 /// One decoded object.
 #[derive(Debug)]
@@ -31,6 +37,8 @@ pub(super) struct WatchedObject {
     pub(super) secrets: BTreeSet<ObjectKey>,
     /// How it is attached, if it is a policy that protects routes or a target of one.
     pub(super) attachment: Option<Attachment>,
+    /// The field manager that has just written it, if that is known.
+    pub(super) manager: Option<Arc<str>>,
     /// The object without unused fields, or the decoding fault.
     pub(super) result: Result<AnyObject, ObjectDecodeError>,
 }
@@ -38,6 +46,7 @@ pub(super) struct WatchedObject {
 /// Decodes an object of the kind `watched`. `None` if it has no name.
 pub(super) fn decode(watched: &WatchedKind, mut value: Value) -> Option<WatchedObject> {
     let key = key_of(watched, &value)?;
+    let manager = recent_manager(&value, SystemTime::now());
     let version: ResourceVersion = trim(&mut value).unwrap_or_default().into();
     let status = value.as_object_mut().and_then(|object| object.remove("status"));
     if let Some(trim) = watched.trim {
@@ -61,8 +70,27 @@ pub(super) fn decode(watched: &WatchedKind, mut value: Value) -> Option<WatchedO
         version,
         secrets,
         attachment: Attachment::read(watched.row, &value),
+        manager,
         result,
     })
+}
+
+/// The field manager of the last write, if that was just before `now` and not to a subresource such as the status.
+fn recent_manager(object: &Value, now: SystemTime) -> Option<Arc<str>> {
+    let entries = object.get("metadata")?.get("managedFields")?.as_array()?;
+    let mut writes = Vec::new();
+    for entry in entries {
+        let text = |field: &str| entry.get(field).and_then(Value::as_str).unwrap_or_default();
+        if text("subresource").is_empty()
+            && let Ok(time) = text("time").parse::<Timestamp>()
+        {
+            writes.push((time, text("manager")));
+        }
+    }
+    let (time, manager) = writes.into_iter().max_by_key(|(time, _)| *time)?;
+    let now = now.duration_since(SystemTime::UNIX_EPOCH).ok()?.as_secs();
+    let is_recent = now.cast_signed().abs_diff(time.unix_seconds()) <= RECENT_WRITE;
+    (is_recent && !manager.is_empty()).then(|| manager.into())
 }
 
 /// Sets `apiVersion` and `kind`, which the items of a list omit.
@@ -101,4 +129,30 @@ fn trim(value: &mut Value) -> Option<String> {
     metadata
         .remove("resourceVersion")
         .and_then(|version| version.as_str().map(str::to_owned))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::provider::kube::untyped::UntypedObject;
+
+    #[test]
+    fn the_manager_is_that_of_the_last_write_unless_that_is_old_or_to_the_status() {
+        let object = json!({"metadata": {"name": "a", "managedFields": [
+            {"manager": "kubectl-edit", "time": "2026-01-31T12:00:05Z", "fieldsV1": {"f:spec": {}}},
+            {"manager": "helm", "time": "2026-01-31T12:00:00Z"},
+            {"manager": "envoy-gateway", "subresource": "status", "time": "2026-01-31T12:00:09Z"},
+        ]}});
+        let object: UntypedObject = serde_json::from_str(&object.to_string()).unwrap();
+        assert!(!object.value.to_string().contains("fieldsV1"));
+
+        // 2026-01-31 12:00:10 UTC
+        let now = SystemTime::UNIX_EPOCH + Duration::from_secs(1_769_860_810);
+        assert_eq!(recent_manager(&object.value, now).as_deref(), Some("kubectl-edit"));
+        assert_eq!(recent_manager(&object.value, now + Duration::from_secs(60)), None);
+    }
 }

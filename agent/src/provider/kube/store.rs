@@ -27,6 +27,9 @@ const AGENT: &str = "the agent";
 /// The origin of the objects, as named in messages.
 const CLUSTER: &str = "the cluster";
 
+/// The most field managers that are kept.
+const MAX_MANAGERS: usize = 10_000;
+
 /// An input to the store.
 #[derive(Debug)]
 pub(super) enum StoreEvent {
@@ -72,6 +75,7 @@ pub(super) struct ObjectStore {
     /// Objects that refer to an existing Secret that isn't fetched yet. Their previous version is used until it is.
     waiting: BTreeMap<ObjectIdentity, WaitingObject>,
     ordering: Ordering<WatchedObject>,
+    managers: imbl::OrdMap<ObjectIdentity, Arc<str>>,
 }
 
 /// An object that waits for Secrets.
@@ -99,6 +103,7 @@ impl ObjectStore {
             secrets: SecretTracker::default(),
             waiting: BTreeMap::new(),
             ordering: Ordering::new(),
+            managers: imbl::OrdMap::new(),
         };
         // Every OIDC login needs the first, and every call to one of our services the second.
         store.require_secrets(
@@ -165,6 +170,7 @@ impl ObjectStore {
         LoadedObjects {
             resources: Arc::new(self.resources.clone()),
             origins: imbl::OrdMap::new(),
+            managers: self.managers.clone(),
             errors: Arc::clone(&self.errors),
             warnings: Arc::clone(&self.warnings),
             earlier: None,
@@ -213,6 +219,7 @@ impl ObjectStore {
             return false;
         }
 
+        self.note_manager((Secret::KIND, secret.key.clone()), secret.manager);
         let mut changed = self.place(Secret::KIND, secret.key, secret.result);
         changed |= self.release_waiting();
         // Fetching the last outstanding Secret is a change, too.
@@ -311,6 +318,7 @@ impl ObjectStore {
             version,
             secrets,
             attachment: _,
+            manager,
             result,
         } = decoded;
         if let Some(status) = status {
@@ -325,6 +333,7 @@ impl ObjectStore {
             return self.place(kind, key, result);
         };
         let identity = (kind, key);
+        self.note_manager(identity.clone(), manager);
         if !self.secrets.are_read(&secrets) {
             // Its previous version still needs the Secrets it referred to.
             self.secrets.refer_also(&identity, &secrets);
@@ -333,6 +342,18 @@ impl ObjectStore {
         }
         self.waiting.remove(&identity);
         self.place_with_secrets(identity, object, secrets)
+    }
+
+    /// Keeps who wrote the version of an object that is about to be stored. Only the next translation needs that.
+    fn note_manager(&mut self, identity: ObjectIdentity, manager: Option<Arc<str>>) {
+        if let Some(manager) = manager {
+            if self.managers.len() >= MAX_MANAGERS {
+                self.managers.clear();
+            }
+            self.managers.insert(identity, manager);
+        } else if self.managers.contains_key(&identity) {
+            self.managers.remove(&identity);
+        }
     }
 
     /// Stores the waiting objects whose Secrets are no longer outstanding.
@@ -407,6 +428,7 @@ impl ObjectStore {
         self.ordering.forget(&identity);
         self.waiting.remove(&identity);
         self.unselected.remove(&identity);
+        self.managers.remove(&identity);
         changed |= self.clear_fault(&identity);
         changed |= self.resources.remove_key(kind, key);
 

@@ -5,7 +5,7 @@ use std::fmt;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use kube::core::{ApiResource, DynamicResourceScope, PartialObjectMeta};
-use serde::de::{DeserializeSeed, IgnoredAny, MapAccess, Visitor};
+use serde::de::{DeserializeSeed, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 use serde_json::{Map, Value};
 
@@ -36,7 +36,7 @@ impl fmt::Debug for UntypedObject {
 
 impl<'de> Deserialize<'de> for UntypedObject {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let value = SkipField(&["metadata", "managedFields"]).deserialize(deserializer)?;
+        let value = SkipFieldSets(&["metadata", "managedFields"]).deserialize(deserializer)?;
         let text = |field| Some(value.get("metadata")?.get(field)?.as_str()?.to_owned());
         let metadata = ObjectMeta {
             name: text("name"),
@@ -48,10 +48,25 @@ impl<'de> Deserialize<'de> for UntypedObject {
     }
 }
 
-/// Parses a JSON object, and skips the field at this path. `managedFields` is often larger than the rest.
-struct SkipField(&'static [&'static str]);
+/// An entry of `managedFields` without its set of fields, which is often larger than the rest of the object.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct FieldManagerEntry {
+    manager: Value,
+    subresource: Value,
+    time: Value,
+}
 
-impl<'de> DeserializeSeed<'de> for SkipField {
+impl From<FieldManagerEntry> for Value {
+    fn from(entry: FieldManagerEntry) -> Self {
+        serde_json::json!({"manager": entry.manager, "subresource": entry.subresource, "time": entry.time})
+    }
+}
+
+/// Parses a JSON object, and skips the sets of fields in the `managedFields` at this path.
+struct SkipFieldSets(&'static [&'static str]);
+
+impl<'de> DeserializeSeed<'de> for SkipFieldSets {
     type Value = Value;
 
     fn deserialize<D: Deserializer<'de>>(self, deserializer: D) -> Result<Value, D::Error> {
@@ -59,7 +74,7 @@ impl<'de> DeserializeSeed<'de> for SkipField {
     }
 }
 
-impl<'de> Visitor<'de> for SkipField {
+impl<'de> Visitor<'de> for SkipFieldSets {
     type Value = Value;
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -70,10 +85,7 @@ impl<'de> Visitor<'de> for SkipField {
         let mut fields = Map::new();
         while let Some(name) = map.next_key::<String>()? {
             let value = match self.0 {
-                [last] if name == *last => {
-                    map.next_value::<IgnoredAny>()?;
-                    continue;
-                }
+                [last] if name == *last => map.next_value::<Option<Vec<FieldManagerEntry>>>()?.into(),
                 [first, rest @ ..] if name == *first => map.next_value_seed(Self(rest))?,
                 _ => map.next_value()?,
             };

@@ -1,0 +1,130 @@
+//! Finds the Routes and fleets that a changed object concerns, from the look-ups that translation has recorded.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_shared::api::kinds::ObjectKind;
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::api::raw_object::{RawId, RawKind};
+use gateway_shared::pipeline::{Cache, PipelineOutput};
+use gateway_shared::resources::{LookupKey, LookupKind};
+use gateway_shared::translate::decision::{ParentOutcome, RouteKind};
+use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_shared::translate::engine::policy_index::Decider;
+
+/// The Routes and fleets that a change concerns.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Concerned {
+    pub(super) fleets: Vec<Arc<str>>,
+    /// Sorted; `None` for all Routes of the fleets.
+    pub(super) routes: Option<Vec<RouteId>>,
+}
+
+/// Two translations in a row.
+#[derive(Clone, Copy)]
+pub struct Transition<'t> {
+    /// The earlier one.
+    pub before: &'t PipelineOutput,
+    /// The later one.
+    pub after: &'t PipelineOutput,
+    /// The cache as the later one left it. It has the look-ups of deleted objects too, as misses.
+    pub cache: &'t Cache,
+}
+
+impl Transition<'_> {
+    /// What an object concerned before or after; `None` if no fleet uses it.
+    pub(super) fn concerned_by_object(self, kind: ObjectKind, key: &ObjectKey) -> Option<Concerned> {
+        if let Some(kind) = RouteKind::of(kind) {
+            return self.concerned(vec![Decider::Route(RouteId { kind, key: key.clone() })]);
+        }
+        let policy_kind = RawKind::ALL.iter().find(|raw| raw.row() == kind);
+        let users = match (kind, policy_kind) {
+            (ObjectKind::Gateway | ObjectKind::ListenerSet, _) => self.fleets_of_parent(kind, key),
+            (ObjectKind::EnvoyPatchPolicy, _) => self.fleets_with_other_patches(),
+            (ObjectKind::ReferenceGrant, _) => self
+                .cache
+                .readers_of(LookupKey::named(LookupKind::Grants, &key.namespace)),
+            (_, Some(&kind)) => self.deciders_of(&RawId { kind, key: key.clone() }),
+            (_, None) => self
+                .cache
+                .readers_of(LookupKey::new(LookupKind::Object(kind), key.clone())),
+        };
+        self.concerned(users)
+    }
+
+    /// What made `lookup`; `None` if nothing did that a fleet serves.
+    pub(super) fn concerned_by_lookup(self, lookup: LookupKey) -> Option<Concerned> {
+        self.concerned(self.cache.readers_of(lookup))
+    }
+
+    fn deciders_of(self, policy: &RawId) -> Vec<Decider> {
+        let before = self.before.translation.policies.deciders_of(policy);
+        let after = self.after.translation.policies.deciders_of(policy);
+        before.chain(after).cloned().collect()
+    }
+
+    /// The fleets of a Gateway or a ListenerSet.
+    fn fleets_of_parent(self, kind: ObjectKind, key: &ObjectKey) -> Vec<Decider> {
+        let mut fleets = Vec::new();
+        for outcome in [self.before, self.after] {
+            let gateway = if kind == ObjectKind::Gateway {
+                Some(key.clone())
+            } else {
+                outcome.resources.listener_sets().get(key).and_then(|set| set.gateway())
+            };
+            if let Some(context) = gateway.and_then(|gateway| outcome.translation.gateway(&gateway)) {
+                fleets.push(Decider::Fleet(Arc::clone(&context.ir_key)));
+            }
+        }
+        fleets
+    }
+
+    fn fleets_with_other_patches(self) -> Vec<Decider> {
+        let mut fleets = Vec::new();
+        for (ir_key, fleet) in &self.after.translation.fleets {
+            let earlier = self.before.translation.fleets.get(ir_key);
+            if earlier.is_some_and(|earlier| earlier.frame.envoy_patch_policies != fleet.frame.envoy_patch_policies) {
+                fleets.push(Decider::Fleet(Arc::clone(ir_key)));
+            }
+        }
+        fleets
+    }
+
+    fn concerned(self, users: Vec<Decider>) -> Option<Concerned> {
+        let mut fleets = BTreeSet::new();
+        let mut routes = Vec::new();
+        let mut is_fleet_wide = false;
+        for user in users {
+            match user {
+                Decider::Fleet(ir_key) => {
+                    is_fleet_wide = true;
+                    fleets.insert(ir_key);
+                }
+                Decider::Route(route) => {
+                    self.add_fleets_of(&route, &mut fleets);
+                    routes.push(route);
+                }
+            }
+        }
+        routes.sort_unstable();
+        routes.dedup();
+        routes.shrink_to_fit();
+        (!fleets.is_empty()).then(|| Concerned {
+            fleets: fleets.into_iter().collect(),
+            routes: (!is_fleet_wide).then_some(routes),
+        })
+    }
+
+    fn add_fleets_of(self, route: &RouteId, fleets: &mut BTreeSet<Arc<str>>) {
+        for outcome in [self.before, self.after] {
+            let Some(fragment) = outcome.translation.routes.get(route) else {
+                continue;
+            };
+            for parent in &fragment.parents {
+                if let ParentOutcome::Ours { ir_key, .. } = &parent.outcome {
+                    fleets.insert(Arc::clone(ir_key));
+                }
+            }
+        }
+    }
+}

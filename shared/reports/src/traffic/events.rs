@@ -1,0 +1,181 @@
+//! The changes of the last hour: which concern a Route or a fleet, and how reports word them.
+
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_evidence::history::{EventDetail, HistoryEvent, TrafficHistory};
+use gateway_findings::report::{Fact, Finding};
+use gateway_findings::words::{count, list};
+use gateway_translate::engine::assembly::RouteId;
+
+use crate::facts::ExplainContext;
+
+/// How long before the onset of a problem a change may have caused it, in milliseconds.
+const SHORTLY_BEFORE: u64 = 10 * 60 * 1000;
+/// The most changes that a finding lists.
+const LISTED_CHANGES: usize = 3;
+
+fn history<'c>(context: &ExplainContext<'c>) -> Option<&'c TrafficHistory> {
+    context.live?.history.as_ref()
+}
+
+/// The changes that concerned the fleet `ir_key` or any of its queried Routes, the oldest first.
+pub fn for_fleet<'c>(context: &ExplainContext<'c>, ir_key: &str) -> Vec<&'c HistoryEvent> {
+    let events = history(context).into_iter().flat_map(|history| &history.events);
+    events
+        .filter(|event| event.fleets.iter().any(|fleet| **fleet == *ir_key))
+        .collect()
+}
+
+/// The changes that concerned `route` in the fleet `ir_key`, the oldest first.
+pub fn for_route<'c>(context: &ExplainContext<'c>, ir_key: &str, route: &RouteId) -> Vec<&'c HistoryEvent> {
+    let mut events = for_fleet(context, ir_key);
+    events.retain(|event| event.routes.as_ref().is_none_or(|routes| routes.contains(route)));
+    events
+}
+
+/// What happened, such as `Service shop/cart-v2 got 3 new endpoints`. For an object that the caller may not list, it has
+/// only the kind.
+pub fn describe(context: &ExplainContext<'_>, event: &HistoryEvent) -> String {
+    let is_visible = context.may_name_object(&event.object);
+    let kind = &event.object.kind;
+    let object = if is_visible {
+        event.object.to_string()
+    } else if kind.starts_with(['A', 'E', 'I', 'O']) || kind.starts_with("HTTP") {
+        format!("an {kind}")
+    } else {
+        format!("a {kind}")
+    };
+    let by = |manager: &Option<String>| match manager {
+        Some(manager) if is_visible => format!(" by {manager}"),
+        _ => String::new(),
+    };
+
+    match &event.detail {
+        EventDetail::Created { manager } => format!("{object} was created{}", by(manager)),
+        EventDetail::Changed { fields, manager } if is_visible && !fields.is_empty() => {
+            format!("{object} was changed{}: {}", by(manager), list(fields, "and"))
+        }
+        EventDetail::Changed { fields: _, manager } => format!("{object} was changed{}", by(manager)),
+        EventDetail::Deleted => format!("{object} was deleted"),
+        EventDetail::Endpoints { added, removed } => format!("{object} {}", endpoint_changes(*added, *removed)),
+        EventDetail::ProxyRestarted { proxy, reason } if is_visible => {
+            format!("proxy {proxy} of {object} restarted ({reason})")
+        }
+        EventDetail::ProxyRestarted { proxy: _, reason } => format!("a proxy of {object} restarted ({reason})"),
+    }
+}
+
+fn endpoint_changes(added: usize, removed: usize) -> String {
+    if added == 0 {
+        format!("lost {}", count(removed, "endpoint"))
+    } else if removed == 0 {
+        format!("got {}", count(added, "new endpoint"))
+    } else {
+        format!("got {} and lost {removed}", count(added, "new endpoint"))
+    }
+}
+
+/// `finding`, with the time when it began and the last few of `events` shortly before that. Both are in milliseconds
+/// since 1970.
+pub fn with_onset(
+    mut finding: Finding,
+    context: &ExplainContext<'_>,
+    events: &[&HistoryEvent],
+    onset_milliseconds: u64,
+) -> Finding {
+    let earliest = onset_milliseconds.saturating_sub(SHORTLY_BEFORE);
+    let latest = onset_milliseconds.saturating_add(uncertainty(context, onset_milliseconds));
+    let mut before = events.to_vec();
+    before.retain(|event| (earliest..=latest).contains(&event.at));
+    before.sort_by_key(|event| event.at);
+
+    for event in before.iter().skip(before.len().saturating_sub(LISTED_CHANGES)) {
+        finding.evidence.push(Fact {
+            at: timestamp(event.at),
+            ..Fact::new("changed", describe(context, event))
+        });
+    }
+    finding.since = timestamp(onset_milliseconds);
+    finding
+}
+
+/// How many milliseconds after `onset` the problem may really have begun. An onset from the history is the start of an
+/// interval, and the change that caused it is often within that interval.
+fn uncertainty(context: &ExplainContext<'_>, onset: u64) -> u64 {
+    history(context).map_or(0, |history| history.interval_starting_at(onset))
+}
+
+fn timestamp(milliseconds: u64) -> Option<Timestamp> {
+    Timestamp::from_unix_milliseconds(i64::try_from(milliseconds).ok()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use gateway_evidence::live::LiveEvidence;
+    use gateway_findings::catalogue::SLOWER;
+    use gateway_fixtures::checkout_route;
+    use gateway_pipeline::PipelineOutput;
+
+    use super::*;
+    use crate::facts::sources::Sources;
+    use crate::facts::visibility::VisibleObjects;
+
+    const NOW: u64 = 1_800_000_000_000;
+
+    fn change(at: u64, field: &str) -> HistoryEvent {
+        HistoryEvent {
+            at,
+            object: checkout_route(),
+            detail: EventDetail::Changed {
+                fields: vec![field.to_owned()],
+                manager: Some("helm".to_owned()),
+            },
+            fleets: vec!["infra/edge".into()],
+            routes: None,
+        }
+    }
+
+    #[test]
+    fn a_change_of_an_object_that_the_caller_may_not_list_shows_only_its_kind() {
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
+        let event = change(NOW, "spec.rules");
+        let context = ExplainContext::new(&outcome, &sources, None);
+        assert_eq!(
+            describe(&context, &event),
+            format!("{} was changed by helm: spec.rules", checkout_route())
+        );
+        let restricted = context.with_visibility(VisibleObjects::Only(BTreeSet::new()));
+        assert_eq!(describe(&restricted, &event), "an HTTPRoute was changed");
+    }
+
+    #[test]
+    fn a_finding_lists_the_changes_shortly_before_its_onset_or_within_its_first_interval() {
+        let onset = NOW - 20_000;
+        let events = vec![
+            change(onset - SHORTLY_BEFORE - 1, "old"),
+            change(onset - 60_000, "before"),
+            change(onset + 2_000, "within"),
+            change(onset + 12_000, "after"),
+        ];
+        let live = LiveEvidence {
+            history: Some(TrafficHistory {
+                now: NOW,
+                events,
+                ..TrafficHistory::default()
+            }),
+            ..LiveEvidence::default()
+        };
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, Some(&live));
+        assert!(for_fleet(&context, "infra/other").is_empty());
+
+        let slower = SLOWER.found(checkout_route(), "slow");
+        let finding = with_onset(slower, &context, &for_fleet(&context, "infra/edge"), onset);
+        let times: Vec<_> = finding.evidence.iter().map(|fact| fact.at).collect();
+        assert_eq!(times, [timestamp(onset - 60_000), timestamp(onset + 2_000)]);
+        assert_eq!(finding.since, timestamp(onset));
+    }
+}
