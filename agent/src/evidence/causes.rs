@@ -1,5 +1,4 @@
-//! Gathers what may explain failures, once there are any: probes of endpoints, recent changes, and the errors of
-//! scripts.
+//! Gathers what may explain failures, once there are any: probes of endpoints, and the errors of scripts.
 
 use std::sync::Arc;
 use std::time::SystemTime;
@@ -28,10 +27,9 @@ const MAX_MESSAGE_CHARS: usize = 200;
 impl EvidenceSources {
     /// `live`, with the evidence for the causes of its failures.
     pub(super) async fn with_causes(&self, outcome: &PipelineOutput, mut live: LiveEvidence) -> LiveEvidence {
-        let (Some(log), Some(requests)) = (&self.request_log, &live.requests) else {
+        if live.requests.is_none() {
             return live;
-        };
-        let mut has_failures = requests.values().any(|rule| !rule.others.is_empty());
+        }
 
         let endpoints = probes::endpoints_to_probe(&ExplainContext::new(outcome, &Sources::default(), Some(&live)));
         live.probes = probe::probe_endpoints(endpoints, self.host.is_some()).await;
@@ -43,7 +41,7 @@ impl EvidenceSources {
             let Some((node, counters)) = first_with_failing_script(proxies) else {
                 continue;
             };
-            has_failures = true;
+
             // The counters already show that the script fails. The log only adds the line and the message.
             match self.last_log_lines(outcome, ir_key, node).await {
                 Ok(lines) => counters.script_error = latest_script_error(&lines, SystemTime::now()),
@@ -51,9 +49,6 @@ impl EvidenceSources {
             }
         }
 
-        if has_failures {
-            live.changes = log.journal.recent_changes(SystemTime::now());
-        }
         live
     }
 

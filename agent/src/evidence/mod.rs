@@ -5,12 +5,14 @@ mod clusters;
 mod counters;
 mod endpoints;
 mod envoy;
+mod history;
 pub mod levels;
 pub mod live;
 pub mod logs;
 mod name_filter;
 pub mod peers;
 pub mod pods;
+mod processes;
 mod proxy;
 pub mod rate_limits;
 pub mod resources;
@@ -27,7 +29,7 @@ use gateway_shared::reports::facts::evidence::{
     AdminFacts, Delivery, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, PendingUpdate, ProxyFacts,
     ProxyRejection, RejectedResource, ResponseTiming, SnapshotFacts,
 };
-use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope};
+use gateway_shared::reports::facts::requests::RequestScope;
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{Semaphore, watch};
 
@@ -153,25 +155,6 @@ impl EvidenceSources {
         Self { request_log, ..self }
     }
 
-    /// The recent requests of `scope` at all agents, and a sentence for each agent whose requests are missing. Each
-    /// worker thread of a proxy may report to another agent.
-    async fn requests_and_gaps(&self, scope: &RequestScope) -> (Option<RecentRequests>, Vec<String>) {
-        let Some(log) = &self.request_log else {
-            return (None, Vec::new());
-        };
-        let query_peers = async {
-            match &self.peers {
-                Some(peers) if !scope.fleets.is_empty() => peers.query_all(Some(scope)).await,
-                _ => PeerResponses::default(),
-            }
-        };
-        let (mut requests, peer_responses) = tokio::join!(log.read_after_flush(scope), query_peers);
-        for (rule, peer_requests) in peer_responses.requests {
-            requests.entry(rule).or_default().merge(peer_requests);
-        }
-        (Some(requests), peer_responses.gaps)
-    }
-
     /// How many rate limit services are connected to us.
     pub fn rate_limit_services(&self) -> usize {
         self.rate_limits.as_ref().map_or(0, |status| status.connections.count())
@@ -219,23 +202,13 @@ impl EvidenceSources {
                 None => None,
             }
         };
-        let (fleets, rate_limits, (requests, request_gaps)) = tokio::join!(
-            self.fleets(outcome, concern),
-            rate_limits,
-            self.requests_and_gaps(scope)
-        );
-        // With a clock before 1970, the time is unknown.
-        let now = std::time::UNIX_EPOCH
-            .elapsed()
-            .ok()
-            .map(|time| time.as_secs().cast_signed());
+        let (fleets, rate_limits, traffic) =
+            tokio::join!(self.fleets(outcome, concern), rate_limits, self.traffic_only(scope));
         let live = LiveEvidence {
-            now,
+            now: history::unix_seconds(),
             fleets,
             rate_limits,
-            requests,
-            request_gaps,
-            ..LiveEvidence::default()
+            ..traffic
         };
         self.with_causes(outcome, live).await
     }
@@ -249,7 +222,11 @@ impl EvidenceSources {
                 None => ReadyPods::new(),
             }
         };
-        let ((proxies, gaps), ready_pods) = tokio::join!(self.proxies_and_gaps(concern), list_ready_pods);
+        let (containers, (proxies, gaps), ready_pods) = tokio::join!(
+            self.containers(outcome, concern),
+            self.proxies_and_gaps(concern),
+            list_ready_pods
+        );
         let inputs = FleetInputs {
             proxies,
             gaps,
@@ -263,7 +240,9 @@ impl EvidenceSources {
                 queries.push(self.fleet(outcome, key, snapshot, clusters, &inputs));
             }
         }
-        futures::future::join_all(queries).await.into_iter().collect()
+        let mut fleets = futures::future::join_all(queries).await.into_iter().collect();
+        self.add_processes(&mut fleets, &containers).await;
+        fleets
     }
 
     /// The evidence on the fleet `key`, with that key.
@@ -592,6 +571,8 @@ fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
         trouble,
         remedy: None,
         rollout: None,
+        processes: Vec::new(),
+        unread_processes: None,
     })
 }
 

@@ -1,6 +1,7 @@
 //! Queries the other agents of a control plane. Each proxy is connected to one agent, but any agent must be able to
 //! report on all proxies.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -16,6 +17,7 @@ use hyper_util::rt::TokioIo;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::ListParams;
 use kube::{Api, Client};
+use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -25,6 +27,7 @@ use tonic::transport::{Channel, Endpoint};
 use super::pods::is_ready;
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::generate::SERVICE;
+use crate::request_log::replica_history::ReplicaHistory;
 use crate::tls::client::{Trust, authorities, client};
 use crate::tls::server_config::TlsFiles;
 
@@ -37,6 +40,48 @@ const CACHE_TTL: Duration = Duration::from_secs(1);
 /// A fleet's key and one of its proxies.
 pub type FleetProxy = (Arc<str>, ProxyFacts);
 
+/// Which traffic another agent is asked for. An agent of an earlier release reads it as a [`RequestScope`].
+#[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct TrafficQuery {
+    fleets: BTreeSet<Arc<str>>,
+    routes: Option<BTreeSet<String>>,
+    /// Whether the history is wanted beside the recent requests.
+    #[serde(default)]
+    pub(super) with_history: bool,
+}
+
+impl TrafficQuery {
+    pub(super) fn new(RequestScope { fleets, routes }: RequestScope) -> Self {
+        Self {
+            fleets,
+            routes,
+            with_history: false,
+        }
+    }
+
+    pub(super) fn with_history(self) -> Self {
+        Self {
+            with_history: true,
+            ..self
+        }
+    }
+
+    /// `None` if `json` is empty, which asks for no traffic.
+    pub(super) fn decode(json: &[u8]) -> serde_json::Result<Option<Self>> {
+        if json.is_empty() {
+            return Ok(None);
+        }
+        serde_json::from_slice(json).map(Some)
+    }
+
+    pub(super) fn scope(&self) -> RequestScope {
+        RequestScope {
+            fleets: self.fleets.clone(),
+            routes: self.routes.clone(),
+        }
+    }
+}
+
 /// The merged responses of the other agents.
 #[derive(Clone, Debug, Default)]
 pub struct PeerResponses {
@@ -46,6 +91,10 @@ pub struct PeerResponses {
     pub rate_limit_services: usize,
     /// Their recent requests, if those were asked for.
     pub(super) requests: Vec<(RuleId, RuleRequests)>,
+    /// Their parts of the history, if that was asked for.
+    pub(super) histories: Vec<ReplicaHistory>,
+    /// A sentence for each that responded without a history.
+    pub(super) history_gaps: Vec<String>,
     /// Whether all of them answered.
     pub is_complete: bool,
     /// Why not, one sentence for each that didn't.
@@ -60,13 +109,21 @@ impl PeerResponses {
         }
     }
 
-    /// Decodes the response of one agent.
-    fn decode(response: ConnectedResponse) -> anyhow::Result<Self> {
+    /// Decodes the response of the agent `name`.
+    fn decode(name: &str, response: ConnectedResponse) -> anyhow::Result<Self> {
         let ConnectedResponse {
             proxies: encoded_proxies,
             rate_limit_services,
             requests,
+            history,
         } = response;
+        let history = ReplicaHistory::decode(&history);
+        let mut history_gaps = Vec::new();
+        if history.is_none() {
+            history_gaps.push(format!(
+                "agent replica {name} sent no history that this one can read: it may run another release"
+            ));
+        }
         let mut proxies = Vec::new();
         for proxy in encoded_proxies {
             proxies.push((proxy.ir_key.into(), serde_json::from_slice(&proxy.facts)?));
@@ -80,6 +137,8 @@ impl PeerResponses {
             } else {
                 serde_json::from_slice(&requests)?
             },
+            histories: Vec::from_iter(history),
+            history_gaps,
             is_complete: true,
             gaps: Vec::new(),
         })
@@ -90,12 +149,16 @@ impl PeerResponses {
             proxies,
             rate_limit_services,
             requests,
+            histories,
+            history_gaps,
             is_complete,
             gaps,
         } = other;
         self.proxies.extend(proxies);
         self.rate_limit_services += rate_limit_services;
         self.requests.extend(requests);
+        self.histories.extend(histories);
+        self.history_gaps.extend(history_gaps);
         self.is_complete &= is_complete;
         self.gaps.extend(gaps);
     }
@@ -158,9 +221,30 @@ impl Peers {
         found
     }
 
-    /// Like `responses`, and with the recent requests of `scope`. It isn't cached: a verdict has to see the last ACK
+    /// Tells the other agents which sampling rates this one needs. One that doesn't respond is logged.
+    pub async fn send_wanted_sampling(&self, json: Vec<u8>) {
+        let request = ConnectedRequest {
+            requests_of: Vec::new(),
+            wanted_sampling: json,
+        };
+        self.call_all(&request).await;
+    }
+
+    /// Like `responses`, and with the traffic that `query` asks for. It isn't cached: a verdict has to see the last ACK
     /// and the last request.
-    pub(super) async fn query_all(&self, scope: Option<&RequestScope>) -> PeerResponses {
+    pub(super) async fn query_all(&self, query: Option<&TrafficQuery>) -> PeerResponses {
+        let requests_of = match query.map(serde_json::to_vec).transpose() {
+            Ok(json) => json.unwrap_or_default(),
+            Err(error) => return PeerResponses::missing(format!("the agent can't query its other replicas: {error}")),
+        };
+        let request = ConnectedRequest {
+            requests_of,
+            wanted_sampling: Vec::new(),
+        };
+        self.call_all(&request).await
+    }
+
+    async fn call_all(&self, request: &ConnectedRequest) -> PeerResponses {
         let replicas = match self.replicas().await {
             Ok(replicas) => replicas,
             Err(why) => {
@@ -173,7 +257,7 @@ impl Peers {
             is_complete: true,
             ..PeerResponses::default()
         };
-        for response in join_all(replicas.iter().map(|replica| self.query_replica(replica, scope))).await {
+        for response in join_all(replicas.iter().map(|replica| self.query_replica(replica, request))).await {
             merged.merge(response);
         }
         merged
@@ -192,8 +276,9 @@ impl Peers {
         }
     }
 
-    async fn query_replica(&self, Replica { name, address }: &Replica, scope: Option<&RequestScope>) -> PeerResponses {
-        let why = match tokio::time::timeout(QUERY_TIMEOUT, self.connected(address, scope)).await {
+    async fn query_replica(&self, replica: &Replica, request: &ConnectedRequest) -> PeerResponses {
+        let Replica { name, address } = replica;
+        let why = match tokio::time::timeout(QUERY_TIMEOUT, self.connected(replica, request)).await {
             Ok(Ok(responses)) => return responses,
             Ok(Err(error)) => format!("can't be queried: {error:#}"),
             Err(_) => format!("did not respond within {} s", QUERY_TIMEOUT.as_secs()),
@@ -206,15 +291,11 @@ impl Peers {
         PeerResponses::missing(format!("agent replica {name} {why}"))
     }
 
-    /// Calls `Connected` on the agent at `address`, with our service account's token.
-    async fn connected(&self, address: &str, scope: Option<&RequestScope>) -> anyhow::Result<PeerResponses> {
-        let channel = self.open_channel(address).await?;
+    /// Calls `Connected` on `replica`, with our service account's token.
+    async fn connected(&self, replica: &Replica, request: &ConnectedRequest) -> anyhow::Result<PeerResponses> {
+        let channel = self.open_channel(&replica.address).await?;
 
-        let requests_of = match scope {
-            Some(scope) => serde_json::to_vec(scope)?,
-            None => Vec::new(),
-        };
-        let mut request = Request::new(ConnectedRequest { requests_of });
+        let mut request = Request::new(request.clone());
         let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await?;
         request
             .metadata_mut()
@@ -222,7 +303,7 @@ impl Peers {
 
         let mut agent = AgentClient::new(channel).max_decoding_message_size(64 << 20);
         let response = agent.connected(request).await?;
-        PeerResponses::decode(response.into_inner())
+        PeerResponses::decode(&replica.name, response.into_inner())
     }
 
     /// A gRPC channel to the agent at `address`, whose certificate has to be from our CA.
@@ -277,6 +358,31 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_traffic_query_and_the_scope_of_an_earlier_release_are_read_as_each_other() {
+        let scope = RequestScope {
+            fleets: ["shop/edge".into()].into(),
+            routes: None,
+        };
+        let query = serde_json::to_vec(&TrafficQuery::new(scope.clone()).with_history()).unwrap();
+        assert_eq!(serde_json::from_slice::<RequestScope>(&query).unwrap(), scope);
+        let earlier = serde_json::to_vec(&scope).unwrap();
+        assert_eq!(TrafficQuery::decode(&earlier).unwrap(), Some(TrafficQuery::new(scope)));
+    }
+
+    #[test]
+    fn an_unparsable_traffic_query_is_an_error_and_an_empty_one_asks_for_nothing() {
+        assert!(TrafficQuery::decode(br#"{"fleets": 1}"#).is_err());
+        assert_eq!(TrafficQuery::decode(b"").unwrap(), None);
+    }
+
+    #[test]
+    fn a_replica_without_a_history_is_a_gap_only_in_the_history() {
+        let responses = PeerResponses::decode("old", ConnectedResponse::default()).unwrap();
+        assert!(responses.is_complete && responses.gaps.is_empty());
+        assert!(responses.history_gaps[0].contains("replica old sent no history"));
+    }
 
     #[test]
     fn peer_list_has_each_other_ready_replica_once() {

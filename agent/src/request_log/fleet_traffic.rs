@@ -1,25 +1,22 @@
-//! The recent traffic of one fleet's rules and listeners. What an earlier configuration served is dropped.
+//! The traffic of one fleet's rules and listeners: which of them a log entry is counted for.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::Bound;
 use std::sync::Arc;
 
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::requests::{ListenerId, RecentRequests, RuleId, RuleRequests};
+use gateway_shared::reports::facts::history::RuleHistory;
+use gateway_shared::reports::facts::requests::{ListenerId, RecentRequests, RuleId};
 use gateway_shared::reports::traffic::cause::Cause;
-use gateway_shared::translate::decision::RouteFragment;
-use gateway_shared::translate::engine::assembly::RouteId;
-use gateway_shared::xds::request_log::{ConnectionLine, LogClass, RequestLogLine};
+use gateway_shared::translate::routes::rules::rule_of;
+use gateway_shared::xds::request_log::{ConnectionLine, RequestLogLine};
 use gateway_shared::xds::table::ResourceType;
-use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::moment::Moment;
 use super::proxy_clock::ProxyClock;
+use super::route_traffic::{CurrentTranslation, RouteTraffic};
 use super::sampling::Sampling;
-use super::tally::{FinishedRequest, Tally};
+use super::tally::FinishedRequest;
+use super::traffic::{IDLE_RETENTION, Traffic, time_spent};
 
-/// For how long a rule or a proxy without requests is kept, in milliseconds.
-pub(super) const IDLE_RETENTION: u64 = 10 * 60 * 1000;
 /// The most filter chains of a fleet that are counted, whatever names a proxy sends.
 const MAX_FILTER_CHAINS: usize = 10_000;
 /// A listener is counted only if its name is shorter than this, in bytes.
@@ -43,163 +40,95 @@ impl LogEntry<'_> {
         };
         (start_nanoseconds / 1_000_000).saturating_add(duration).cast_signed()
     }
-
-    fn class(&self) -> LogClass {
-        match self {
-            Self::Request(line) => LogClass::of_request(line),
-            Self::Connection(line) => LogClass::of_connection(line),
-        }
-    }
 }
 
-/// The latest translation of one fleet.
-#[derive(Clone, Copy)]
-pub(super) struct FleetTranslation<'t> {
-    pub(super) outcome: &'t PipelineOutput,
-    pub(super) ir_key: &'t Arc<str>,
-    pub(super) published: Moment,
-    pub(super) now: Moment,
-}
-
-impl<'t> FleetTranslation<'t> {
-    /// The versions of the fleet's listeners and of its resources of `kind`, as one string.
-    fn versions(&self, kind: ResourceType) -> String {
-        let Some(snapshot) = self.outcome.snapshots.get(self.ir_key) else {
-            return String::new();
-        };
-        let table = &snapshot.table;
-        table.of(ResourceType::Listener).version_info() + &table.of(kind).version_info()
-    }
-
-    /// The Route that has the rule named `rule`, if there is one.
-    fn route_with_rule(&self, rule: &str) -> Option<&'t Arc<RouteFragment>> {
-        let route = self.outcome.translation.routes.get(&RuleId::route(rule)?)?;
-        let has_rule = match RuleId::parse(rule) {
-            Some((_, index)) => route.parents.iter().any(|parent| index < parent.rules),
-            // A TCP or TLS route is counted as a whole.
-            None => !route.kind.is_http() && rule == RuleId::of_route(route.kind.kind(), &route.key),
-        };
-        has_rule.then_some(route)
-    }
-
-    fn rule_id(&self, rule: Arc<str>) -> RuleId {
-        RuleId {
-            ir_key: Arc::clone(self.ir_key),
-            rule,
-        }
-    }
-}
-
-/// A tally, and the configuration that it is about.
+/// The connections or the requests at one filter chain.
 #[derive(Debug)]
-struct TrackedTally {
-    /// The configuration that served these requests.
-    basis: ServedBy,
-    /// When `basis` was last compared with the latest translation.
+struct ListenerTraffic {
+    counts_connections: bool,
+    /// The versions of the resources that serve it.
+    versions: String,
+    /// When `versions` was last compared with the latest translation.
     compared: Moment,
-    /// Requests that began earlier were served by another configuration.
-    since: Moment,
-    /// When the translation that last restarted the count was published, at the latest.
-    restarted: Option<Moment>,
-    tally: Tally,
+    /// When the translation that last changed them was published, at the latest.
+    changed: Option<Moment>,
+    traffic: Traffic,
 }
 
-#[derive(Debug)]
-enum ServedBy {
-    Route(Arc<RouteFragment>),
-    /// The versions of the fleet's listeners, and of one more type: secrets for connections, and routes for requests.
-    Versions(ResourceType, String),
-}
-
-impl TrackedTally {
-    fn new(basis: ServedBy, now: Moment) -> Self {
+impl ListenerTraffic {
+    fn new(counts_connections: bool, ir_key: &str, current: CurrentTranslation<'_>) -> Self {
         Self {
-            basis,
-            compared: now,
-            since: Moment::default(),
-            restarted: None,
-            tally: Tally::default(),
+            counts_connections,
+            versions: versions(counts_connections, ir_key, current),
+            compared: current.now,
+            changed: None,
+            traffic: Traffic::default(),
         }
     }
 
-    /// Restarts the count if the configuration has changed. Returns whether its Route still exists.
-    fn sync_configuration(&mut self, current: FleetTranslation<'_>, sampling: &Sampling) -> bool {
+    /// Notes whether its configuration has changed.
+    fn sync(&mut self, ir_key: &str, current: CurrentTranslation<'_>) {
         if self.compared > current.published {
-            return true;
+            return;
         }
-
-        let has_changed = match &mut self.basis {
-            ServedBy::Route(known) => {
-                let id = RouteId {
-                    kind: known.kind,
-                    key: known.key.clone(),
-                };
-                let Some(route) = current.outcome.translation.routes.get(&id) else {
-                    return false;
-                };
-                let previous = std::mem::replace(known, Arc::clone(route));
-                !Arc::ptr_eq(&previous, route) && previous != *route
-            }
-            ServedBy::Versions(kind, known) => {
-                let previous = std::mem::replace(known, current.versions(*kind));
-                previous != *known
-            }
-        };
-
-        if has_changed {
-            self.tally.restart(sampling, current.now);
-            self.restarted = Some(current.published);
-            // A later, unrelated translation may have followed the change.
-            self.since = current.published.min(self.compared.plus(1000));
+        let latest = versions(self.counts_connections, ir_key, current);
+        if self.versions != latest {
+            self.versions = latest;
+            self.changed = Some(current.published);
         }
         self.compared = current.now;
-        true
-    }
-
-    /// Counts `event`, if the current configuration served it.
-    fn add(&mut self, current: FleetTranslation<'_>, sampling: &Sampling, event: &FinishedRequest<'_>) {
-        let began = event.at.minus(event.line.milliseconds);
-        if self.sync_configuration(current, sampling) && began >= self.since {
-            self.tally.add(event, sampling);
-        }
-    }
-
-    /// The requests under the current configuration; `None` if the Route is deleted.
-    fn read(&mut self, current: FleetTranslation<'_>, sampling: &Sampling) -> Option<RuleRequests> {
-        if !self.sync_configuration(current, sampling) {
-            return None;
-        }
-        Some(RuleRequests {
-            restarted: self.restarted.map(|restarted| restarted.age_at(current.now)),
-            ..self.tally.read(sampling, current.now)
-        })
-    }
-
-    fn is_idle(&self, now: Moment) -> bool {
-        self.tally.last.plus(IDLE_RETENTION) <= now
     }
 }
 
-/// The recent traffic of one fleet.
-#[derive(Debug, Default)]
+/// The versions of a fleet's listeners, and of its secrets for connections or its routes for requests.
+fn versions(counts_connections: bool, ir_key: &str, current: CurrentTranslation<'_>) -> String {
+    let Some(snapshot) = current.outcome.snapshots.get(ir_key) else {
+        return String::new();
+    };
+    let kind = if counts_connections {
+        ResourceType::Secret
+    } else {
+        ResourceType::Route
+    };
+    snapshot.table.of(ResourceType::Listener).version_info() + &snapshot.table.of(kind).version_info()
+}
+
+/// The traffic of one fleet.
+#[derive(Debug)]
 pub(super) struct FleetTraffic {
-    /// By [`RuleId::rule`].
-    rules: BTreeMap<Arc<str>, TrackedTally>,
+    ir_key: Arc<str>,
+    /// By [`RuleId::of_route`].
+    routes: BTreeMap<Arc<str>, RouteTraffic>,
     /// By [`ListenerId::name`], or by the empty name if Envoy doesn't log the listener.
-    listeners: BTreeMap<Arc<str>, TrackedTally>,
-    sampling: Sampling,
+    listeners: BTreeMap<Arc<str>, ListenerTraffic>,
+    request_sampling: Sampling,
+    connection_sampling: Sampling,
     /// By the proxy's node ID.
     clocks: HashMap<Arc<str>, ProxyClock>,
+    /// When the last entry without a listener arrived.
+    last_short_entry: Option<Moment>,
 }
 
 impl FleetTraffic {
+    pub(super) fn new(ir_key: Arc<str>) -> Self {
+        Self {
+            ir_key,
+            routes: BTreeMap::new(),
+            listeners: BTreeMap::new(),
+            request_sampling: Sampling::default(),
+            connection_sampling: Sampling::default(),
+            clocks: HashMap::new(),
+            last_short_entry: None,
+        }
+    }
+
     /// Counts a batch of the proxy `node_id`, as [`RequestLog::record`](super::store::RequestLog::record) describes.
     pub(super) fn record(
         &mut self,
-        current: FleetTranslation<'_>,
+        current: CurrentTranslation<'_>,
         node_id: &Arc<str>,
         entries: &[(u64, LogEntry<'_>)],
-        is_sample: bool,
+        weight: u32,
     ) {
         let Some(newest_end) = entries.iter().map(|(start, entry)| entry.end(*start)).max() else {
             return;
@@ -208,20 +137,11 @@ impl FleetTraffic {
 
         for (start, entry) in entries {
             let at = clock.convert(entry.end(*start));
-            let class = entry.class();
-            // It is the same for an entry of the log and its copy in the sample.
-            let fingerprint = xxh3_64_with_seed(node_id.as_bytes(), *start ^ class as u64);
-            if is_sample {
-                self.sampling.sampled(fingerprint, class, at, current.now);
-                continue;
-            }
-            self.sampling.logged(fingerprint, class, at);
             match entry {
-                LogEntry::Request(line) => self.add_request(current, *line, at),
-                LogEntry::Connection(line) => self.add_connection(current, line, at),
+                LogEntry::Request(line) => self.add_request(current, *line, weight, at),
+                LogEntry::Connection(line) => self.add_connection(current, line, weight, at),
             }
         }
-        self.sampling.settle(current.now);
     }
 
     fn update_clock(&mut self, node_id: &Arc<str>, newest_end: i64, now: Moment) -> ProxyClock {
@@ -231,13 +151,18 @@ impl FleetTraffic {
     }
 
     /// Counts a request for its rule, if it has one, and for its listener.
-    fn add_request(&mut self, current: FleetTranslation<'_>, line: RequestLogLine<'_>, at: Moment) {
+    fn add_request(&mut self, current: CurrentTranslation<'_>, line: RequestLogLine<'_>, weight: u32, at: Moment) {
+        let cause = Cause::of(&line);
         let event = FinishedRequest {
             line,
-            cause: Cause::of(&line),
-            class: LogClass::of_request(&line),
+            cause,
+            weight,
+            time: time_spent(&line, cause),
             at,
         };
+        if (1..400).contains(&line.status) && !cause.is_some_and(Cause::is_failure) {
+            self.request_sampling.note(weight, at);
+        }
         let listener = ListenerId {
             counts_connections: false,
             port: line.port,
@@ -245,27 +170,35 @@ impl FleetTraffic {
         };
 
         // The Envoy route for the Host of another listener has a name, but belongs to no Route.
-        let has_rule = !line.route.is_empty() && event.cause != Some(Cause::NoRoute);
+        let has_rule = !line.route.is_empty() && cause != Some(Cause::NoRoute);
         if has_rule {
-            self.add_to_rule(current, RuleId::prefix(line.route), &event);
+            if let Some(index) = rule_of(line.route) {
+                self.add_to_rule(current, index, &event);
+            }
             // For the listener, a request that reached a rule is a success, whatever its response.
             let success = FinishedRequest {
                 line: RequestLogLine {
-                    milliseconds: line.milliseconds,
+                    client: line.client,
                     ..RequestLogLine::default()
                 },
                 cause: None,
                 ..event
             };
             self.add_to_listener(current, listener, &success);
-        } else if !matches!(event.cause, None | Some(Cause::Cancelled)) {
+        } else if !matches!(cause, None | Some(Cause::Cancelled)) {
             // Without a cause, it is a health check that a filter answers.
             self.add_to_listener(current, listener, &event);
         }
     }
 
     /// Counts a connection for its listener, and for its TCP or TLS route if it got that far.
-    fn add_connection(&mut self, current: FleetTranslation<'_>, connection: &ConnectionLine<'_>, at: Moment) {
+    fn add_connection(
+        &mut self,
+        current: CurrentTranslation<'_>,
+        connection: &ConnectionLine<'_>,
+        weight: u32,
+        at: Moment,
+    ) {
         let line = RequestLogLine {
             flags: connection.flags,
             milliseconds: connection.milliseconds,
@@ -274,7 +207,9 @@ impl FleetTraffic {
             details: connection.details,
             ..RequestLogLine::default()
         };
-        let class = LogClass::of_connection(connection);
+        if connection.flags.is_empty() {
+            self.connection_sampling.note(weight, at);
+        }
 
         let listener = ListenerId {
             counts_connections: true,
@@ -287,14 +222,15 @@ impl FleetTraffic {
                 ..line
             },
             cause: Cause::at_listener(connection),
-            class,
+            weight,
+            time: None,
             at,
         };
         self.add_to_listener(current, listener, &at_listener);
 
-        let Some(route) = RuleId::route(connection.chain).filter(|route| !route.kind.is_http()) else {
+        if RuleId::route(connection.chain).is_none_or(|route| route.kind.is_http()) {
             return;
-        };
+        }
         let at_route = FinishedRequest {
             line: RequestLogLine {
                 cluster: connection.cluster,
@@ -303,35 +239,38 @@ impl FleetTraffic {
                 ..line
             },
             cause: Cause::at_route(connection),
-            class,
-            at,
+            ..at_listener
         };
         if at_listener.cause.is_none() || at_route.cause == Some(Cause::Denied) {
-            self.add_to_rule(current, &RuleId::of_route(route.kind.kind(), &route.key), &at_route);
+            self.add_to_rule(current, 0, &at_route);
         }
     }
 
-    /// Counts `event` for `rule`, if a Route has that rule.
-    fn add_to_rule(&mut self, current: FleetTranslation<'_>, rule: &str, event: &FinishedRequest<'_>) {
-        if !self.rules.contains_key(rule)
-            && let Some(route) = current.route_with_rule(rule)
+    /// Counts `event` for the rule with this `index`, if its Route is known.
+    fn add_to_rule(&mut self, current: CurrentTranslation<'_>, index: usize, event: &FinishedRequest<'_>) {
+        let Some(id) = RuleId::route(event.line.route) else {
+            return;
+        };
+        let name = RuleId::of_route(id.kind.kind(), &id.key);
+        if !self.routes.contains_key(name.as_str())
+            && let Some(route) = RouteTraffic::new(id, current)
         {
-            let basis = ServedBy::Route(Arc::clone(route));
-            self.rules.insert(rule.into(), TrackedTally::new(basis, current.now));
+            self.routes.insert(name.as_str().into(), route);
         }
-        if let Some(tracked) = self.rules.get_mut(rule) {
-            tracked.add(current, &self.sampling, event);
+        if let Some(route) = self.routes.get_mut(name.as_str()) {
+            route.add(current, index, event);
         }
     }
 
     /// Counts `event` for `listener`, within the limits on the number and the names of listeners.
     fn add_to_listener(
         &mut self,
-        current: FleetTranslation<'_>,
+        current: CurrentTranslation<'_>,
         listener: ListenerId<'_>,
         event: &FinishedRequest<'_>,
     ) {
         let name = if listener.port == 0 {
+            self.last_short_entry = Some(current.now);
             String::new()
         } else {
             listener.name()
@@ -339,82 +278,108 @@ impl FleetTraffic {
 
         let has_room = self.listeners.len() < MAX_FILTER_CHAINS && name.len() < LISTENER_NAME_LIMIT;
         if has_room && !self.listeners.contains_key(name.as_str()) {
-            let kind = if listener.counts_connections {
-                ResourceType::Secret
-            } else {
-                ResourceType::Route
-            };
-            let basis = ServedBy::Versions(kind, current.versions(kind));
-            self.listeners
-                .insert(name.as_str().into(), TrackedTally::new(basis, current.now));
+            let traffic = ListenerTraffic::new(listener.counts_connections, &self.ir_key, current);
+            self.listeners.insert(name.as_str().into(), traffic);
         }
 
-        if let Some(tracked) = self.listeners.get_mut(name.as_str()) {
-            tracked.add(current, &self.sampling, event);
+        if let Some(listener) = self.listeners.get_mut(name.as_str()) {
+            listener.sync(&self.ir_key, current);
+            listener.traffic.add(event, None, current.now);
         }
     }
 
-    /// Drops what has had no traffic for long, unless that ended with a failure, and the rules of deleted Routes.
-    pub(super) fn sweep(&mut self, current: FleetTranslation<'_>) {
+    /// Drops what has aged. Returns whether anything is left.
+    pub(super) fn sweep(&mut self, current: CurrentTranslation<'_>) -> bool {
         let now = current.now;
         self.clocks.retain(|_, clock| clock.updated.plus(IDLE_RETENTION) > now);
-        self.listeners.retain(|_, tracked| !tracked.is_idle(now));
-        self.rules.retain(|_, tracked| {
-            if tracked.is_idle(now) && !tracked.tally.ends_with_failure() {
-                return false;
-            }
-            tracked.sync_configuration(current, &self.sampling)
+        self.last_short_entry.take_if(|last| last.plus(IDLE_RETENTION) <= now);
+        self.listeners.retain(|_, listener| {
+            listener.traffic.sweep(false, now);
+            !listener.traffic.is_empty()
         });
+        self.routes.retain(|_, route| route.sweep(current));
+        !self.listeners.is_empty() || !self.routes.is_empty()
     }
 
-    /// Whether its proxies send the logs without token buckets. Only those have entries that name no listener.
-    pub(super) fn has_unlimited_log(&self) -> bool {
-        self.listeners.contains_key("")
+    /// Whether its proxies send the logs in the short format. Only those have entries that name no listener.
+    pub(super) const fn has_unlimited_log(&self) -> bool {
+        self.last_short_entry.is_some()
     }
 
-    /// Adds the traffic of all listeners and of `routes` (`None` for all) to `found`. Ages are as of `current.now`,
-    /// which may be earlier than `read_at`.
+    /// Adds the recent requests of all listeners and of `routes` (`None` for all) to `found`.
     pub(super) fn read(
         &mut self,
-        current: FleetTranslation<'_>,
+        current: CurrentTranslation<'_>,
         routes: Option<&BTreeSet<String>>,
-        read_at: Moment,
         found: &mut RecentRequests,
     ) {
-        self.sampling.settle(read_at);
-
-        for (name, tracked) in &mut self.listeners {
-            if let Some(requests) = tracked.read(current, &self.sampling) {
-                found.insert(current.rule_id(Arc::clone(name)), requests);
+        let sampling = |counts_connections: bool| {
+            if counts_connections {
+                &self.connection_sampling
+            } else {
+                &self.request_sampling
+            }
+        };
+        for (name, listener) in &mut self.listeners {
+            listener.sync(&self.ir_key, current);
+            let sampling = sampling(listener.counts_connections);
+            if let Some(requests) = listener.traffic.recent(sampling, listener.changed, current.now) {
+                found.insert(rule_id(&self.ir_key, name), requests);
             }
         }
-
-        match routes {
-            Some(routes) => {
-                for route in routes {
-                    self.read_rules(current, route, found);
-                }
+        for (name, route) in selected(&mut self.routes, routes) {
+            for (index, requests) in route.recent(current, sampling(!route.is_http())) {
+                found.insert(rule_id(&self.ir_key, &rule_name(name, route, index)), requests);
             }
-            None => self.read_rules(current, "", found),
         }
 
         // An entry shows that the fleet's proxies report their requests, even if none was for these Routes.
-        let whole_fleet = found.entry(current.rule_id(Arc::default())).or_default();
-        whole_fleet.sampling = self.sampling.factor(LogClass::Success, current.now, current.now);
+        let whole_fleet = found.entry(rule_id(&self.ir_key, "")).or_default();
+        whole_fleet.sampling = self.request_sampling.weight(current.now);
     }
 
-    /// Adds the traffic of the rules whose names begin with `prefix` to `found`.
-    fn read_rules(&mut self, current: FleetTranslation<'_>, prefix: &str, found: &mut RecentRequests) {
-        for (name, tracked) in self
-            .rules
-            .range_mut::<str, _>((Bound::Included(prefix), Bound::Unbounded))
-        {
-            if !name.starts_with(prefix) {
-                break;
-            }
-            if let Some(requests) = tracked.read(current, &self.sampling) {
-                found.insert(current.rule_id(Arc::clone(name)), requests);
+    /// Adds the history of all listeners and of `routes` (`None` for all) to `found`. A rule may be added several times.
+    pub(super) fn read_history(
+        &mut self,
+        current: CurrentTranslation<'_>,
+        routes: Option<&BTreeSet<String>>,
+        found: &mut Vec<(RuleId, RuleHistory)>,
+    ) {
+        for (name, listener) in &mut self.listeners {
+            if let Some(history) = listener.traffic.history(current.now) {
+                found.push((rule_id(&self.ir_key, name), history));
             }
         }
+        for (name, route) in selected(&mut self.routes, routes) {
+            for (index, history) in route.histories(current) {
+                found.push((rule_id(&self.ir_key, &rule_name(name, route, index)), history));
+            }
+        }
+    }
+}
+
+/// Those of `routes` that are `wanted`; all for `None`.
+fn selected<'r>(
+    routes: &'r mut BTreeMap<Arc<str>, RouteTraffic>,
+    wanted: Option<&'r BTreeSet<String>>,
+) -> impl Iterator<Item = (&'r Arc<str>, &'r mut RouteTraffic)> {
+    routes
+        .iter_mut()
+        .filter(move |(name, _)| wanted.is_none_or(|wanted| wanted.contains(&***name)))
+}
+
+/// The [`RuleId::rule`] of the rule with this `index`, where `name` is its Route's.
+fn rule_name(name: &str, route: &RouteTraffic, index: usize) -> String {
+    if route.is_http() {
+        format!("{name}rule/{index}")
+    } else {
+        name.to_owned()
+    }
+}
+
+fn rule_id(ir_key: &Arc<str>, rule: &str) -> RuleId {
+    RuleId {
+        ir_key: Arc::clone(ir_key),
+        rule: rule.into(),
     }
 }

@@ -1,11 +1,17 @@
-//! Receives the outcome of requests and connections from the proxies, and keeps counts for the last half minute.
+//! Receives the outcome of requests and connections from the proxies, and keeps their counts for an hour.
 
+mod backends;
 mod fleet_traffic;
 mod moment;
 pub mod probe;
 mod proxy_clock;
+pub mod rates;
+pub mod replica_history;
+mod route_traffic;
+mod rule_identity;
 mod sampling;
 pub mod service;
 pub mod store;
 mod tally;
+mod traffic;
 mod window;

@@ -1,8 +1,8 @@
 //! A point in time on the request log's clock.
 
-/// Milliseconds on the clock of this agent's request log.
+/// Milliseconds since 1970 on this agent's [`HistoryClock`](crate::translation::changes::clock::HistoryClock).
 ///
-/// It means nothing to another replica, so it can't be serialized. Query results have ages: see [`Self::age_at`].
+/// Another replica's clock may differ, so recent requests are reported with ages: see [`Self::age_at`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Moment(u64);
 

@@ -1,15 +1,18 @@
 //! The recent requests of one rule or listener, in constant space.
 //!
+//! Windows count each entry with its weight, and streaks count entries.
+//!
 //! The window ends with the last request, so that a verdict doesn't change while nothing arrives. The types here store
 //! times as [`Moment`]s. [`Tally::read`] converts them to [`RuleRequests`], which has ages and is sent to other replicas.
 
 use std::collections::VecDeque;
 
+use gateway_shared::reports::facts::history::TimeSpent;
 use gateway_shared::reports::facts::requests::{
     ClientSet, EndpointAttempts, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests, Streak, TrafficHealth,
 };
 use gateway_shared::reports::traffic::cause::{Cause, CauseEffect};
-use gateway_shared::xds::request_log::{LogClass, RequestLogLine};
+use gateway_shared::xds::request_log::RequestLogLine;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::moment::Moment;
@@ -33,7 +36,9 @@ pub(super) struct FinishedRequest<'l> {
     pub(super) line: RequestLogLine<'l>,
     /// Why it didn't succeed.
     pub(super) cause: Option<Cause>,
-    pub(super) class: LogClass,
+    /// How many it stands for.
+    pub(super) weight: u32,
+    pub(super) time: Option<TimeSpent>,
     pub(super) at: Moment,
 }
 
@@ -42,7 +47,6 @@ pub(super) struct FinishedRequest<'l> {
 struct OutcomeRecord {
     outcome: RequestOutcome,
     cause: Cause,
-    class: LogClass,
     /// The name of the Envoy route of the first one.
     route: String,
     /// The latest endpoints, the newest first.
@@ -59,7 +63,6 @@ impl OutcomeRecord {
         Self {
             outcome,
             cause,
-            class: event.class,
             route: truncated(event.line.route).to_owned(),
             endpoints: Vec::new(),
             clients: ClientSet::default(),
@@ -70,14 +73,14 @@ impl OutcomeRecord {
     }
 
     fn add(&mut self, event: &FinishedRequest<'_>) {
-        self.window.add(event.at);
+        self.window.add(event.at, event.weight);
         self.last = self.last.max(event.at);
         self.clients.0 |= client_bit(event.line.client);
 
         let endpoint = truncated(event.line.endpoint);
         if !endpoint.is_empty() && !self.endpoints.iter().any(|known| known == endpoint) {
+            self.endpoints.truncate(MAX_ENDPOINTS - 1);
             self.endpoints.insert(0, endpoint.to_owned());
-            self.endpoints.truncate(MAX_ENDPOINTS);
         }
     }
 
@@ -142,7 +145,7 @@ struct EndpointRecord {
 /// The requests of one rule or listener.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Tally {
-    succeeded: Vec<(LogClass, Window)>,
+    succeeded: Window,
     others: Vec<OutcomeRecord>,
     last_success: Option<Moment>,
     /// The latest first.
@@ -153,11 +156,9 @@ pub(super) struct Tally {
     clients: ClientSet,
     retried: Window,
     endpoints: Vec<EndpointRecord>,
-    /// This count and the next are in thousandths of a request, since a sampled entry stands for a fraction more.
     rejected: u64,
     failed_below_400: u64,
-    /// An outage under an earlier configuration, until a request succeeds.
-    earlier_outage: Option<OutcomeRecord>,
+    local_replies: u64,
     /// When the last request ended.
     pub(super) last: Moment,
 }
@@ -188,25 +189,13 @@ fn truncated_outcome(line: &RequestLogLine<'_>, cause: Cause) -> RequestOutcome 
 }
 
 impl Tally {
-    /// Forgets the requests that an earlier configuration served, apart from an outage.
-    pub(super) fn restart(&mut self, sampling: &Sampling, now: Moment) {
-        let earlier_outage = self.outage(sampling, now).cloned();
-        *self = Self {
-            rejected: self.rejected,
-            failed_below_400: self.failed_below_400,
-            last: self.last,
-            earlier_outage,
-            ..Self::default()
-        };
-    }
-
     /// Whether the last request failed, so that the tally has to be kept through any silence.
     pub(super) const fn ends_with_failure(&self) -> bool {
-        self.failures_since_success > 0 || self.earlier_outage.is_some()
+        self.failures_since_success > 0
     }
 
     /// Counts an event. The entries of different worker threads arrive out of order.
-    pub(super) fn add(&mut self, event: &FinishedRequest<'_>, sampling: &Sampling) {
+    pub(super) fn add(&mut self, event: &FinishedRequest<'_>) {
         if self.last.plus(WINDOW) < event.at {
             self.clients = ClientSet::default();
         }
@@ -222,12 +211,12 @@ impl Tally {
             self.streak.add(event.cause.is_none(), event.at);
         }
 
-        match event.cause {
-            None => self.count_success(event),
-            Some(cause) => {
-                self.count_missing_from_statistics(event, cause, sampling);
-                self.count_outcome(event, cause);
-            }
+        self.count_missing_from_statistics(event);
+        if let Some(cause) = event.cause {
+            self.count_outcome(event, cause);
+        } else {
+            self.clients.0 |= client_bit(event.line.client);
+            self.succeeded.add(event.at, event.weight);
         }
     }
 
@@ -240,17 +229,16 @@ impl Tally {
     fn note_response(&mut self, event: &FinishedRequest<'_>) {
         let at = event.at;
         self.last_success = self.last_success.max(Some(at));
-        self.earlier_outage = None;
         if self.is_after_failures(at) {
             self.successes_in_a_row += 1;
             self.failures_since_success = 0;
         }
         if event.line.attempts > 1 {
-            self.retried.add(at);
+            self.retried.add(at, event.weight);
         }
 
         if let Some(endpoint) = self.endpoint_record(event.line.endpoint) {
-            endpoint.succeeded.add(at);
+            endpoint.succeeded.add(at, event.weight);
             endpoint.successes_in_a_row += 1;
         }
         // An endpoint that has recovered is forgotten.
@@ -271,20 +259,23 @@ impl Tally {
         }
 
         let position = self.last_failures.partition_point(|other| *other > at);
-        self.last_failures.insert(position, at);
-        self.last_failures.truncate(MAX_FAILURES);
+        if position < MAX_FAILURES {
+            self.last_failures.truncate(MAX_FAILURES - 1);
+            self.last_failures.insert(position, at);
+        }
 
         // `UT` is Envoy's flag for an upstream request timeout.
         let is_fault_of_endpoint = event.cause.is_some_and(Cause::is_of_backend) || event.line.has_flag("UT");
         if is_fault_of_endpoint && !event.line.endpoint.is_empty() {
-            self.note_failed_attempt(truncated(event.line.endpoint), at);
+            self.note_failed_attempt(truncated(event.line.endpoint), event.weight, at);
         }
     }
 
     /// Counts the last attempt of a request at its endpoint. Envoy's counters show the endpoints of earlier ones.
-    fn note_failed_attempt(&mut self, address: &str, at: Moment) {
+    fn note_failed_attempt(&mut self, address: &str, weight: u32, at: Moment) {
         self.endpoints.retain(|endpoint| endpoint.failed.sum(self.last) > 0);
         if self.endpoints.len() < FAILING_ENDPOINTS && self.endpoint_record(address).is_none() {
+            self.endpoints.reserve_exact(1);
             self.endpoints.push(EndpointRecord {
                 address: address.to_owned(),
                 first: at,
@@ -292,7 +283,7 @@ impl Tally {
             });
         }
         if let Some(endpoint) = self.endpoint_record(address) {
-            endpoint.failed.add(at);
+            endpoint.failed.add(at, weight);
             endpoint.successes_in_a_row = 0;
         }
     }
@@ -301,28 +292,19 @@ impl Tally {
         self.endpoints.iter_mut().find(|endpoint| endpoint.address == address)
     }
 
-    fn count_success(&mut self, event: &FinishedRequest<'_>) {
-        self.clients.0 |= client_bit(event.line.client);
-        if let Some((_, window)) = self.succeeded.iter_mut().find(|(class, _)| *class == event.class) {
-            window.add(event.at);
-            return;
-        }
-        let mut window = Window::default();
-        window.add(event.at);
-        self.succeeded.reserve_exact(1);
-        self.succeeded.push((event.class, window));
-    }
-
     /// Counts a request that the statistics of Envoy's clusters leave out, or count as a success although it failed.
-    fn count_missing_from_statistics(&mut self, event: &FinishedRequest<'_>, cause: Cause, sampling: &Sampling) {
+    fn count_missing_from_statistics(&mut self, event: &FinishedRequest<'_>) {
         let line = &event.line;
+        let weight = u64::from(event.weight);
         let has_endpoint = !line.endpoint.is_empty();
         // The external authorization and global rate limit filters add their denials to the cluster's statistics.
         let is_counted = line.details.starts_with("ext_authz_denied") || line.details == "request_rate_limited";
         if (400..500).contains(&line.status) && !has_endpoint && !is_counted {
-            self.rejected += sampling.thousandths(event.class, event.at);
-        } else if (1..400).contains(&line.status) && cause.is_failure() && has_endpoint {
-            self.failed_below_400 += sampling.thousandths(event.class, event.at);
+            self.rejected += weight;
+        } else if (1..400).contains(&line.status) && !has_endpoint {
+            self.local_replies += weight;
+        } else if (1..400).contains(&line.status) && event.cause.is_some_and(Cause::is_failure) {
+            self.failed_below_400 += weight;
         }
     }
 
@@ -365,19 +347,17 @@ impl Tally {
             .rposition(|record| record.cause.effect() == cause.effect())
     }
 
-    /// The most frequent failure, if the last requests were an outage, or else the outage of an earlier configuration.
+    /// The most frequent failure, if the last requests were an outage.
     fn outage(&self, sampling: &Sampling, now: Moment) -> Option<&OutcomeRecord> {
         let counted = self.window_counts(sampling, now);
         // A sampled log may have left out the successes between a few failures.
         let is_conclusive = counted.sampling <= 1 || self.failures_since_success >= MIN_STREAK as u64;
         let as_complete_log = RuleRequests { sampling: 1, ..counted };
-        if is_conclusive && as_complete_log.health() == TrafficHealth::Failing {
-            let failures = self.others.iter().filter(|record| record.cause.is_failure());
-            if let Some(most_frequent) = failures.max_by_key(|record| record.window.sum(self.last)) {
-                return Some(most_frequent);
-            }
+        if !is_conclusive || as_complete_log.health() != TrafficHealth::Failing {
+            return None;
         }
-        self.earlier_outage.as_ref()
+        let failures = self.others.iter().filter(|record| record.cause.is_failure());
+        failures.max_by_key(|record| record.window.sum(self.last))
     }
 
     /// The requests as of `now`.
@@ -398,6 +378,7 @@ impl Tally {
             last_failures: counted.last_failures,
             rejected: counted.rejected,
             failed_below_400: counted.failed_below_400,
+            local_replies: counted.local_replies,
             sampling: counted.sampling,
             outage,
             ..RuleRequests::default()
@@ -407,16 +388,10 @@ impl Tally {
     /// The window that ends with the last request, with ages as of `now`.
     fn window_counts(&self, sampling: &Sampling, now: Moment) -> RuleRequests {
         let end = self.last;
-        let success_class = self.success_class();
-
-        let mut succeeded = 0;
-        for (class, window) in &self.succeeded {
-            succeeded += sampling.estimate(window, *class, end);
-        }
 
         let mut others = Vec::new();
         for record in &self.others {
-            let count = sampling.estimate(&record.window, record.class, end);
+            let count = record.window.sum(end);
             if count > 0 {
                 others.push(record.to_group(count, now));
             }
@@ -427,40 +402,56 @@ impl Tally {
             endpoints.push(EndpointAttempts {
                 address: record.address.clone(),
                 failed: record.failed.sum(end),
-                succeeded: sampling.estimate(&record.succeeded, success_class, end),
+                succeeded: record.succeeded.sum(end),
                 first: record.first.age_at(now),
             });
         }
 
         RuleRequests {
-            succeeded,
+            succeeded: self.succeeded.sum(end),
             others,
             last_success: self.last_success.map(|success| success.age_at(now)),
             last_failures: self.last_failures.iter().map(|failure| failure.age_at(now)).collect(),
             successes_in_a_row: self.successes_in_a_row,
-            rejected: self.rejected / 1000,
-            failed_below_400: self.failed_below_400 / 1000,
+            rejected: self.rejected,
+            failed_below_400: self.failed_below_400,
+            local_replies: self.local_replies,
             failures_since_success: self.failures_since_success,
             streak: self.streak.to_streak(now),
             clients: self.clients,
-            sampling: sampling.factor(success_class, end, now),
-            retried: sampling.estimate(&self.retried, success_class, end),
+            sampling: sampling.weight(end),
+            retried: self.retried.sum(end),
             endpoints,
             outage: None,
             restarted: None,
         }
     }
 
-    /// The class that successes are logged in, which depends on whether connections or requests are counted.
-    fn success_class(&self) -> LogClass {
-        let is_connection = |class: LogClass| matches!(class, LogClass::Connection | LogClass::FlaggedConnection);
-        let counts_connections = self.succeeded.iter().any(|(class, _)| is_connection(*class))
-            || self.others.iter().any(|record| is_connection(record.class));
-        if counts_connections {
-            LogClass::Connection
-        } else {
-            LogClass::Success
+    /// The bytes that it takes.
+    #[cfg(test)]
+    pub(super) fn bytes(&self) -> usize {
+        let mut bytes = size_of::<Self>()
+            + self.last_failures.capacity() * size_of::<Moment>()
+            + self.others.capacity() * size_of::<OutcomeRecord>()
+            + self.endpoints.capacity() * size_of::<EndpointRecord>();
+        for OutcomeRecord {
+            outcome,
+            route,
+            endpoints,
+            ..
+        } in &self.others
+        {
+            let fields = [
+                &outcome.flags,
+                &outcome.details,
+                &outcome.reason,
+                &outcome.cluster,
+                route,
+            ];
+            bytes += fields.into_iter().chain(endpoints).map(String::len).sum::<usize>();
+            bytes += endpoints.capacity() * size_of::<String>();
         }
+        bytes + self.endpoints.iter().map(|record| record.address.len()).sum::<usize>()
     }
 }
 
@@ -470,15 +461,13 @@ mod tests {
 
     fn add(tally: &mut Tally, text: &str, at: u64) {
         let line = RequestLogLine::parse(text).unwrap();
-        tally.add(
-            &FinishedRequest {
-                line,
-                cause: Cause::of(&line),
-                class: LogClass::of_request(&line),
-                at: Moment::from_milliseconds(at),
-            },
-            &Sampling::default(),
-        );
+        tally.add(&FinishedRequest {
+            line,
+            cause: Cause::of(&line),
+            weight: 1,
+            time: None,
+            at: Moment::from_milliseconds(at),
+        });
     }
 
     fn read(tally: &Tally, now: u64) -> RuleRequests {
@@ -489,7 +478,7 @@ mod tests {
     const BAD: &str = "500 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
 
     #[test]
-    fn an_outage_outlasts_the_window_and_a_new_configuration_until_a_request_succeeds() {
+    fn an_outage_outlasts_the_window_until_a_request_succeeds() {
         let mut tally = Tally::default();
         for index in 0..6 {
             add(&mut tally, BAD, 100_000 + index);
@@ -499,8 +488,6 @@ mod tests {
             [6, 6, 0]
         );
         assert_eq!(read(&tally, 900_005).outage.unwrap().last, 800_000);
-        tally.restart(&Sampling::default(), Moment::from_milliseconds(900_000));
-        assert!(read(&tally, 900_010).outage.is_some());
         add(&mut tally, GOOD, 900_020);
         assert_eq!([900_030, 990_000].map(|now| read(&tally, now).outage), [None, None]);
     }

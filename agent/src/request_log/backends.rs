@@ -1,0 +1,90 @@
+//! Finds the backend that a request was sent to. A log entry has only the cluster and the endpoint's address.
+
+use std::net::{IpAddr, SocketAddr};
+
+use gateway_shared::ir::destination::{DestinationEndpoint, DestinationSetting, RouteDestination};
+use gateway_shared::reports::report::ReportedObject;
+use gateway_shared::translate::decision::{ListenerDecision, RouteFragment};
+use gateway_shared::translate::routes::rules::rule_of;
+use gateway_shared::xds::request_log::RequestLogLine;
+
+/// The backends of one rule, each with the name of its cluster if it has its own.
+#[derive(Default)]
+pub(super) struct RuleBackends<'r>(Vec<(&'r str, &'r DestinationSetting)>);
+
+impl<'r> RuleBackends<'r> {
+    /// Those of the rule with this index. A TCP or TLS route has one rule.
+    pub(super) fn new(route: &'r RouteFragment, index: usize) -> Self {
+        let mut backends = Self::default();
+        for parent in &route.parents {
+            for (listener, _, routes) in parent.attachments() {
+                let of_rule = routes.iter().find(|route| rule_of(&route.name) == Some(index));
+                backends.add(listener, of_rule.and_then(|route| route.destination.as_deref()));
+            }
+            for (listener, route) in parent.layer4_routes() {
+                backends.add(listener, route.destination());
+            }
+        }
+        backends
+    }
+
+    fn add(&mut self, listener: &'r ListenerDecision, destination: Option<&'r RouteDestination>) {
+        let Some(destination) = destination else {
+            return;
+        };
+        for setting in &destination.settings {
+            self.0.push((&setting.name, setting));
+        }
+        for reference in &destination.backend_cluster_refs {
+            let shared = listener.clusters.iter().find(|shared| shared.name == reference.name);
+            if let Some(setting) = shared.and_then(|shared| shared.setting.as_ref()) {
+                self.0.push((&reference.name, setting));
+            }
+        }
+    }
+
+    /// The backend that has the endpoint of `line`, by its address or its DNS name.
+    pub(super) fn with_endpoint(&self, line: &RequestLogLine<'_>) -> Option<ReportedObject> {
+        let address: Option<SocketAddr> = line.endpoint.parse().ok();
+        let name = line.endpoint_name;
+        let name = name.rsplit_once(':').map_or(name, |(name, _port)| name);
+        let is_endpoint = |endpoint: &DestinationEndpoint| match address {
+            Some(address) if u32::from(address.port()) != endpoint.port => false,
+            Some(address) => endpoint.host == name || endpoint.host.parse::<IpAddr>() == Ok(address.ip()),
+            None => endpoint.path.as_deref() == Some(line.endpoint),
+        };
+        let has_endpoint = |setting: &DestinationSetting| setting.endpoints.iter().any(is_endpoint);
+
+        self.only(|cluster, setting| cluster == line.cluster && has_endpoint(setting))
+            .or_else(|| self.only(|_cluster, setting| has_endpoint(setting)))
+    }
+
+    /// The only backend that `line` can belong to, if none has its endpoint.
+    pub(super) fn by_elimination(&self, line: &RequestLogLine<'_>) -> Option<ReportedObject> {
+        let port = line.endpoint.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+        let has_port = |setting: &DestinationSetting| {
+            let mut endpoints = setting.endpoints.iter();
+            endpoints.any(|endpoint| Some(endpoint.port) == port)
+        };
+        self.only(|cluster, _setting| cluster == line.cluster)
+            .or_else(|| self.only(|_cluster, setting| setting.weight != Some(0)))
+            .or_else(|| self.only(|_cluster, setting| has_port(setting)))
+    }
+
+    /// The object of the backends that match; `None` if none does, or those of several objects do.
+    fn only(&self, matches: impl Fn(&str, &DestinationSetting) -> bool) -> Option<ReportedObject> {
+        let matching = self.0.iter().filter(|(cluster, setting)| matches(cluster, setting));
+        let mut objects = matching
+            .filter_map(|(_, setting)| setting.metadata.as_deref())
+            .map(|object| (&object.kind, &object.namespace, &object.name));
+        let first = objects.next()?;
+        let (kind, namespace, name) = first;
+        objects.all(|other| other == first).then(|| ReportedObject {
+            kind: kind.clone(),
+            namespace: namespace.clone(),
+            name: name.clone(),
+            generation: None,
+            origin: None,
+        })
+    }
+}

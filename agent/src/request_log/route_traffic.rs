@@ -1,0 +1,249 @@
+//! The traffic of the rules of one Route. A rule keeps its past when the Route changes, also under another index.
+
+use std::sync::Arc;
+
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::reports::facts::history::{REMOVED_RULES, RuleHistory};
+use gateway_shared::reports::facts::requests::RuleRequests;
+use gateway_shared::reports::report::ReportedObject;
+use gateway_shared::reports::traffic::cause::Cause;
+use gateway_shared::translate::decision::RouteFragment;
+use gateway_shared::translate::engine::assembly::RouteId;
+
+use super::backends::RuleBackends;
+use super::moment::Moment;
+use super::rule_identity::{RuleIdentity, follow, identities};
+use super::sampling::Sampling;
+use super::tally::FinishedRequest;
+use super::traffic::Traffic;
+
+/// For how long the previous version of a Route is kept for the requests that it still serves, in milliseconds.
+const PREVIOUS_RETENTION: u64 = 60 * 1000;
+/// The most removed rules that get their past back if they return.
+const MAX_REMOVED_RULES: usize = 16;
+
+/// The latest translation.
+#[derive(Clone, Copy)]
+pub(super) struct CurrentTranslation<'t> {
+    pub(super) outcome: &'t PipelineOutput,
+    pub(super) published: Moment,
+    pub(super) now: Moment,
+}
+
+#[derive(Debug)]
+struct Rule {
+    identity: RuleIdentity,
+    /// `None` if it was removed.
+    index: Option<usize>,
+    /// Its index before the rules last moved.
+    earlier_index: Option<usize>,
+    traffic: Option<Box<Traffic>>,
+}
+
+impl Rule {
+    const fn new(index: usize, identity: RuleIdentity) -> Self {
+        Self {
+            identity,
+            index: Some(index),
+            earlier_index: None,
+            traffic: None,
+        }
+    }
+}
+
+/// One Route that has had traffic.
+#[derive(Debug)]
+pub(super) struct RouteTraffic {
+    id: RouteId,
+    /// `None` if the Route is deleted.
+    fragment: Option<Arc<RouteFragment>>,
+    previous: Option<Arc<RouteFragment>>,
+    /// When `fragment` was last compared with the latest translation.
+    compared: Moment,
+    /// When the translation that last changed the Route or its endpoints was published, at the latest.
+    changed: Option<Moment>,
+    /// Requests that began earlier have the earlier indexes.
+    moved: Moment,
+    /// The present rules in order, and then the removed ones, the latest first.
+    rules: Vec<Rule>,
+}
+
+impl RouteTraffic {
+    /// `None` if there is no such Route.
+    pub(super) fn new(id: RouteId, current: CurrentTranslation<'_>) -> Option<Self> {
+        let fragment = current.outcome.translation.routes.get(&id)?;
+        let indexed = identities(fragment, &current.outcome.resources).into_iter().enumerate();
+        Some(Self {
+            id,
+            fragment: Some(Arc::clone(fragment)),
+            previous: None,
+            compared: current.now,
+            changed: None,
+            moved: Moment::default(),
+            rules: indexed.map(|(index, identity)| Rule::new(index, identity)).collect(),
+        })
+    }
+
+    /// Whether it counts requests, and not connections.
+    pub(super) const fn is_http(&self) -> bool {
+        self.id.kind.is_http()
+    }
+
+    /// Follows the changes of the Route.
+    fn sync(&mut self, current: CurrentTranslation<'_>) {
+        if self.compared > current.published {
+            return;
+        }
+        let latest = current.outcome.translation.routes.get(&self.id);
+        let is_same = match (&self.fragment, latest) {
+            (Some(known), Some(latest)) => Arc::ptr_eq(known, latest) || known == latest,
+            (known, latest) => known.is_none() && latest.is_none(),
+        };
+        let known = std::mem::replace(&mut self.fragment, latest.cloned());
+        if !is_same {
+            self.previous = known;
+            self.changed = Some(current.published);
+            if let Some(latest) = latest {
+                // A later, unrelated translation may have followed the change.
+                let at = current.published.min(self.compared.plus(1000));
+                self.follow_rules(&identities(latest, &current.outcome.resources), at);
+            }
+        }
+        self.compared = current.now;
+    }
+
+    /// Gives each rule its index among the `new` ones, which replaced the known ones `at` this time.
+    fn follow_rules(&mut self, new: &[RuleIdentity], at: Moment) {
+        let old: Vec<_> = self.rules.iter().map(|rule| (rule.index, rule.identity)).collect();
+        let targets = follow(&old, new);
+        let has_moved = old.iter().zip(&targets).any(|((index, _), target)| index != target);
+        if has_moved {
+            self.moved = at;
+        }
+
+        let indexed = new.iter().enumerate();
+        let mut rules: Vec<Rule> = indexed.map(|(index, identity)| Rule::new(index, *identity)).collect();
+        let mut removed: Vec<Rule> = Vec::new();
+        for (mut rule, target) in std::mem::take(&mut self.rules).into_iter().zip(targets) {
+            if has_moved {
+                rule.earlier_index = rule.index;
+            }
+            if let Some(successor) = target.and_then(|index| rules.get_mut(index)) {
+                successor.earlier_index = rule.earlier_index;
+                successor.traffic = rule.traffic;
+            } else if removed.len() < MAX_REMOVED_RULES {
+                removed.push(Rule { index: None, ..rule });
+            } else if let (Some(last), Some(traffic)) = (removed.last_mut(), rule.traffic) {
+                last.traffic.get_or_insert_default().absorb(*traffic);
+            }
+        }
+        rules.extend(removed);
+        self.rules = rules;
+    }
+
+    /// Counts `event`, whose Envoy route has this `index`, unless the Route has no such rule.
+    pub(super) fn add(&mut self, current: CurrentTranslation<'_>, index: usize, event: &FinishedRequest<'_>) {
+        self.sync(current);
+
+        let with_index = self.rules.iter().position(|rule| rule.index == Some(index));
+        let with_earlier_index = self.rules.iter().position(|rule| rule.earlier_index == Some(index));
+        let position = if event.at.minus(event.line.milliseconds) < self.moved {
+            with_earlier_index.or(with_index)
+        } else {
+            with_index.or(with_earlier_index)
+        };
+        let Some(position) = position else {
+            return;
+        };
+        let backend = self.rules.get(position).and_then(|rule| self.backend(rule, event));
+        if let Some(rule) = self.rules.get_mut(position) {
+            let traffic = rule.traffic.get_or_insert_default();
+            traffic.add(event, backend.as_ref(), current.now);
+        }
+    }
+
+    /// The backend that `event` was sent to. Its endpoint may be gone by the time that its entry arrives.
+    fn backend(&self, rule: &Rule, event: &FinishedRequest<'_>) -> Option<ReportedObject> {
+        let line = &event.line;
+        let present = match (&self.fragment, rule.index) {
+            (Some(fragment), Some(index)) => RuleBackends::new(fragment, index),
+            _ => RuleBackends::default(),
+        };
+        if line.endpoint.is_empty() {
+            let is_past_filters = event.cause.is_some_and(|cause| {
+                cause.is_of_backend() || matches!(cause, Cause::Overflow | Cause::RouteTimeout | Cause::PerTryTimeout)
+            });
+            return if is_past_filters {
+                present.by_elimination(line)
+            } else {
+                None
+            };
+        }
+
+        let in_previous = || {
+            let previous = self.previous.as_deref()?;
+            let mut indexes = rule.earlier_index.into_iter().chain(rule.index);
+            indexes.find_map(|index| RuleBackends::new(previous, index).with_endpoint(line))
+        };
+        present
+            .with_endpoint(line)
+            .or_else(in_previous)
+            .or_else(|| rule.traffic.as_ref()?.backend_of(line.endpoint))
+            .or_else(|| present.by_elimination(line))
+    }
+
+    /// The recent requests of each present rule, by index.
+    pub(super) fn recent(
+        &mut self,
+        current: CurrentTranslation<'_>,
+        sampling: &Sampling,
+    ) -> Vec<(usize, RuleRequests)> {
+        self.sync(current);
+        let mut found = Vec::new();
+        for rule in &self.rules {
+            if self.fragment.is_some()
+                && let (Some(index), Some(traffic)) = (rule.index, &rule.traffic)
+                && let Some(requests) = traffic.recent(sampling, self.changed, current.now)
+            {
+                found.push((index, requests));
+            }
+        }
+        found
+    }
+
+    /// The history of each rule, by index. Removed rules all have the index [`REMOVED_RULES`].
+    pub(super) fn histories(&mut self, current: CurrentTranslation<'_>) -> Vec<(usize, RuleHistory)> {
+        self.sync(current);
+        let mut found = Vec::new();
+        for rule in &mut self.rules {
+            if let Some(history) = rule.traffic.as_mut().and_then(|traffic| traffic.history(current.now)) {
+                found.push((rule.index.unwrap_or(REMOVED_RULES), history));
+            }
+        }
+        found
+    }
+
+    /// Drops what has aged. Returns whether anything is left.
+    pub(super) fn sweep(&mut self, current: CurrentTranslation<'_>) -> bool {
+        self.sync(current);
+        let is_settled = self
+            .changed
+            .is_some_and(|changed| changed.plus(PREVIOUS_RETENTION) < current.now);
+        if is_settled {
+            self.previous = None;
+        }
+        for rule in &mut self.rules {
+            let Some(traffic) = &mut rule.traffic else {
+                continue;
+            };
+            if is_settled && (self.fragment.is_none() || rule.index.is_none()) {
+                traffic.forget_recent();
+            }
+            traffic.sweep(true, current.now);
+            if traffic.is_empty() {
+                rule.traffic = None;
+            }
+        }
+        self.rules.iter().any(|rule| rule.traffic.is_some())
+    }
+}
