@@ -150,9 +150,11 @@ fn result(found: &PreviewFinding) -> SarifResult {
     let Finding {
         code,
         severity,
+        acknowledged: _,
         object,
         path: _,
         cause: _,
+        since: _,
         evidence: _,
         fix: _,
         docs: _,

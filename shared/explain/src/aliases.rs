@@ -406,6 +406,7 @@ pub mod reports {
     }
 
     pub mod traffic {
+        pub use crate::reports::traffic::*;
 
         pub mod cause {
             pub use crate::reports::traffic::cause::*;

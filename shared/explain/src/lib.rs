@@ -9,7 +9,8 @@ pub use gateway_redaction as redaction;
 /// Reports on proxies: their resources and their statistics.
 pub mod inspect {
     pub use gateway_evidence::admin;
-    pub use gateway_inspect::{levels, parts, representation, resources, stat_names};
+    pub use gateway_inspect::{access_log, trends};
+    pub use gateway_inspect::{levels, parts, representation, resources, stat_names, timeline};
 
     /// Traffic statistics.
     pub mod traffic {
@@ -27,14 +28,15 @@ pub mod preview {
 pub mod reports {
     pub use gateway_evidence::certificate;
     pub use gateway_findings::{
-        distribution, escape, extension_kind, fix, installation_check, query as question, report, shell, subject, words,
+        distribution, escape, extension_kind, fix, installation_check, query as question, report, shell, subject,
+        suppression, words,
     };
     pub use gateway_graph as graph;
-    pub use gateway_reports::{direct, explain, filter, layers, proxies, resolve, status};
+    pub use gateway_reports::{direct, explain, filter, headline, layers, proxies, resolve, status};
 
     /// All inputs to an answer.
     pub mod facts {
-        pub use gateway_evidence::{counters, live as evidence, requests};
+        pub use gateway_evidence::{counters, history, live as evidence, processes, requests};
         pub use gateway_reports::facts::{
             ExplainContext, NO_AGENT, evidence_scope as concern, localities, provenance, stale, visibility,
         };
@@ -54,7 +56,8 @@ pub mod reports {
 
     /// Why requests fail.
     pub mod traffic {
-        pub use gateway_evidence::cause;
+        pub use gateway_evidence::{cause, questions};
+        pub use gateway_reports::traffic::findings::rule_findings;
         pub use gateway_reports::traffic::probes;
     }
 }

@@ -34,9 +34,11 @@ impl FindingType {
         Finding {
             code: self.code(),
             severity: self.severity,
+            acknowledged: None,
             object,
             path: None,
             cause: cause.into(),
+            since: None,
             evidence: Vec::new(),
             fix: Vec::new(),
             docs: self.docs(),
@@ -431,11 +433,11 @@ catalogue! {
         "More requests or connections to the backend are open than `circuitBreaker` allows. Clients get status 503.",
         "Raise the limit that the finding names, or scale the backend.";
     TOO_LARGE = 5117, Error, "A body or header is over its limit",
-        "A request or response is larger than Envoy accepts. Clients get status 413, 431, 500 or 502.",
+        "A request or response is larger than Envoy or the backend accepts. Clients get status 413, 431, 500 or 502.",
         "Raise the limit that the finding names, or send less.";
-    ALL_DENIED = 5118, Warning, "A policy denies every request",
-        "Nearly all recent requests got status 401, 403 or 429 from a policy, or a redirect to its login page. That may \
-         be intended.",
+    ALL_DENIED = 5118, Warning, "A policy denies many requests",
+        "A large share of the recent requests got status 401, 403 or 429 from a policy, or a redirect to its login page, or \
+         a script refused them. That may be intended.",
         "Compare the clients' credentials, addresses and request rate with the policy.";
     ENVOY_ERROR = 5119, Error, "Envoy responds with an error",
         "A filter of Envoy responds with a status of 500 or more: fault injection, admission control, a script or a module.",
@@ -480,6 +482,43 @@ catalogue! {
         "The backend of a TCP or TLS route closes connections without sending data, or the port of a UDP route's backend \
          is closed.",
         "Check that the backend listens on that port, and that it speaks the clients' protocol.";
+    SLOWER = 5131, Warning, "Requests are slower than before",
+        "Responses of a rule, a backend or an endpoint take several times as long as they did within the last hour. The \
+         finding says where the time goes.",
+        "Undo the change that came before, or find out why the backend or the authorizer is slow.";
+    FEWER_SUCCEED = 5132, Warning, "Fewer requests succeed than before",
+        "The share of one outcome, such as status 404 or a cancellation, is far above its share within the last hour.",
+        "Undo the change that came before. `kubectl gateway logs --failed` shows the requests.";
+    TRAFFIC_STOPPED = 5133, Warning, "Steady traffic has stopped",
+        "Requests arrived steadily within the last hour, and now none or hardly any does.",
+        "Check DNS, the load balancer and the clients, and whether another Route takes the requests.";
+    NEAR_TIMEOUT = 5134, Warning, "Many requests come close to their timeout",
+        "A notable share of the requests takes nearly as long as the timeout allows.",
+        "Find out why those requests are slow, or raise the timeout.";
+    REQUESTS_HANG = 5135, Warning, "Requests hang",
+        "Requests wait for the backend's response far longer than any did before.",
+        "Restart the backend, and set a request timeout so that clients get an answer.";
+    REQUESTS_QUEUE = 5136, Warning, "Requests wait for a connection",
+        "All connections that `circuitBreaker` allows are busy, so requests wait in the proxy.",
+        "Raise `circuitBreaker.maxConnections`, or make the backend faster.";
+    STANDBY_SERVES = 5137, Warning, "A standby backend serves",
+        "The preferred backend is unhealthy, so requests go to a backend with `fallback`.",
+        "Fix the preferred backend.";
+    LOGIN_LOOP = 5138, Warning, "OIDC logins loop",
+        "Clients come back from the provider, and are sent to log in again. Browsers drop cookies above 4,096 bytes.",
+        "Enable the runtime flag `OIDCTokenCookieChunking`, or make the provider issue smaller tokens.";
+    NO_SOURCE_PORT = 5139, Error, "The proxy has no free source port",
+        "The proxy can't open another connection to the backend, because all of its source ports are in use.",
+        "Let connections be reused, widen `net.ipv4.ip_local_port_range`, or add proxies or endpoints.";
+    CERTIFICATE_EXPIRES = 5140, Warning, "A certificate expires soon",
+        "A certificate that is in use is near the end of its validity, and has not been renewed.",
+        "Renew the certificate, or find out why its issuer doesn't.";
+    PROXY_RESTARTS = 5141, Warning, "A proxy keeps restarting",
+        "Envoy has ended several times lately. Each time, its connections were lost.",
+        "Read the end of the proxy's previous log. If it was killed, raise its memory limit.";
+    PROXY_HANGS = 5142, Error, "A proxy hangs",
+        "Envoy's process exists, but it responds neither to the agent nor to clients.",
+        "Restart the proxy.";
     NOT_ENOUGH_PROXIES = 6101, Warning, "Not all proxies are ready",
         "Fewer proxies are ready than desired.",
         "Check the proxies' logs and pods.";

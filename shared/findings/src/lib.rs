@@ -31,4 +31,5 @@ pub mod query;
 pub mod report;
 pub mod shell;
 pub mod subject;
+pub mod suppression;
 pub mod words;

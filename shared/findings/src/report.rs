@@ -272,6 +272,9 @@ pub struct Fact {
     pub label: String,
     /// What was observed.
     pub text: String,
+    /// When it happened, if it is a change.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at: Option<Timestamp>,
 }
 
 impl Fact {
@@ -280,6 +283,7 @@ impl Fact {
         Self {
             label: label.into(),
             text: text.into(),
+            at: None,
         }
     }
 }
@@ -304,12 +308,17 @@ pub struct Finding {
     pub code: String,
     /// How bad it is.
     pub severity: Severity,
+    /// If the annotation `explain.kubectl-gateway.io/suppress` lists it: the severity that it would have. `severity` is
+    /// then `info`.
+    pub acknowledged: Option<Severity>,
     /// The object to change.
     pub object: ReportedObject,
     /// The field of that object.
     pub path: Option<String>,
     /// What is wrong, in one sentence.
     pub cause: String,
+    /// When it began, if traffic shows that.
+    pub since: Option<Timestamp>,
     /// The evidence for it.
     pub evidence: Vec<Fact>,
     /// Possible fixes, the most likely first.

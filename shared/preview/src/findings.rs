@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 use gateway_findings::catalogue::{FOREIGN_CLASS, LOSES_AUTHENTICATION};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Severity};
+use gateway_reports::facts::suppression::is_suppressed_on;
 use gateway_reports::facts::{ExplainContext, evidence_scope};
 use gateway_reports::filter::Filter;
 use gateway_reports::layers;
 
-use crate::report::{FindingState, PreviewFinding, RequestChange, SUPPRESS, Suppression, sort};
+use crate::report::{FindingState, PreviewFinding, RequestChange, Suppression, sort};
 use crate::same_mistake;
 
 /// What makes two findings the same.
@@ -40,18 +41,10 @@ pub fn compare_findings(
             Some(_) => FindingState::Unchanged,
             None => FindingState::New,
         };
-        compared.push(PreviewFinding {
-            state,
-            suppressed: annotation_suppression(proposed, &finding),
-            finding,
-        });
+        compared.push(preview_finding(proposed, finding, state));
     }
     for finding in before.into_values() {
-        compared.push(PreviewFinding {
-            state: FindingState::Fixed,
-            suppressed: annotation_suppression(current, &finding),
-            finding,
-        });
+        compared.push(preview_finding(current, finding, FindingState::Fixed));
     }
 
     sort(&mut compared);
@@ -70,7 +63,7 @@ fn lost_authentication(request: &RequestChange) -> Option<Finding> {
 
 /// The findings of every object that can be explained.
 fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
-    let mut findings = BTreeMap::new();
+    let mut findings: BTreeMap<FindingKey, Finding> = BTreeMap::new();
     for (kind, key) in evidence_scope::objects(context, &Filter::default()) {
         // Faults of a referenced object are found through the objects that use it.
         if matches!(kind, ExplainKind::Used(_)) {
@@ -78,8 +71,15 @@ fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
         }
         for finding in layers(context, kind, &key).into_iter().flat_map(|layer| layer.findings) {
             // As in `status`, an object of another controller is no error.
-            if finding.severity != Severity::Info && finding.code != FOREIGN_CLASS.code() {
-                findings.insert(finding_key(&finding), finding);
+            if finding.acknowledged.unwrap_or(finding.severity) == Severity::Info
+                || finding.code == FOREIGN_CLASS.code()
+            {
+                continue;
+            }
+            // A finding stays unless every object that reports it acknowledges it.
+            let key = finding_key(&finding);
+            if finding.acknowledged.is_none() || !findings.contains_key(&key) {
+                findings.insert(key, finding);
             }
         }
     }
@@ -115,9 +115,11 @@ fn finding_key(finding: &Finding) -> FindingKey {
     let Finding {
         code,
         severity: _,
+        acknowledged: _,
         object,
         path,
         cause,
+        since: _,
         evidence: _,
         fix: _,
         docs: _,
@@ -131,13 +133,15 @@ fn finding_key(finding: &Finding) -> FindingKey {
     }
 }
 
-/// Whether the object's annotation suppresses the finding.
-fn annotation_suppression(context: &ExplainContext<'_>, finding: &Finding) -> Option<Suppression> {
-    let key = finding.object.object_key();
-    let metadata = context.outcome.resources.metadata(&finding.object.kind, &key)?;
-    let codes = metadata.annotations.get(SUPPRESS)?;
-    let is_listed = codes
-        .split(',')
-        .any(|code| code.trim().eq_ignore_ascii_case(&finding.code));
-    is_listed.then_some(Suppression::Annotation)
+/// `finding` with its own severity, and whether an annotation suppresses it. A preview judges a change and not whether
+/// an object serves, so here the annotation applies to every error.
+fn preview_finding(context: &ExplainContext<'_>, mut finding: Finding, state: FindingState) -> PreviewFinding {
+    let acknowledged = finding.acknowledged.take();
+    finding.severity = acknowledged.unwrap_or(finding.severity);
+    let is_suppressed = acknowledged.is_some() || is_suppressed_on(context, &finding.object, &finding.code);
+    PreviewFinding {
+        state,
+        suppressed: is_suppressed.then_some(Suppression::Annotation),
+        finding,
+    }
 }

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_findings::installation_check::MigrationDifference;
 use gateway_findings::report::{API_VERSION, Fact, Finding, ReportSource, ReportedObject, Severity};
+pub use gateway_findings::suppression::SUPPRESS;
 use gateway_findings::words::list;
 use gateway_trace::request::Request;
 
@@ -160,9 +161,6 @@ pub enum Suppression {
     /// The object's annotation [`SUPPRESS`].
     Annotation,
 }
-
-/// The annotation that suppresses findings on its object: a comma-separated list of codes.
-pub const SUPPRESS: &str = "explain.kubectl-gateway.io/suppress";
 
 /// One status condition that would change.
 #[apply(serde_object!)]

@@ -1,5 +1,7 @@
 //! The `status` list: one row per object, worst first.
 
+use std::collections::BTreeSet;
+
 use gateway_api::kubernetes::metadata::{Object as _, ObjectMeta};
 use gateway_api::raw_object::RawKind;
 use gateway_findings::extension_kind::{EXTENSION, query_matches};
@@ -382,6 +384,10 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
     }
     match unknown {
         Some(layer) if layer.has_code(LayerCode::FilesOnly) => (ObjectState::Valid, unknown),
+        // The warning that says why it has no effect is acknowledged.
+        Some(layer) if layer.has_code(LayerCode::NoConfiguration) && acknowledged_note(layers).is_some() => {
+            (ObjectState::Unused, layers.first())
+        }
         Some(_) => (ObjectState::Unknown, unknown),
         None => (ObjectState::Serving, None),
     }
@@ -398,7 +404,7 @@ pub fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bo
     };
 
     let reason = layer.map_or("", Layer::reason);
-    let why = if state == ObjectState::Valid {
+    let mut why = if state == ObjectState::Valid {
         "based on files only".to_owned()
     } else if state == ObjectState::Warning
         && let Some(finding) = finding
@@ -411,6 +417,11 @@ pub fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bo
     } else {
         reason.to_owned()
     };
+    if finding.is_none()
+        && let Some(note) = acknowledged_note(layers)
+    {
+        why = if why.is_empty() { note } else { format!("{why}; {note}") };
+    }
 
     StatusRow {
         object,
@@ -420,6 +431,18 @@ pub fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bo
         why,
         code: finding.or(warning).map(|finding| finding.code.clone()),
     }
+}
+
+/// `EGX-5123 is acknowledged`; `None` if no finding of `layers` is.
+pub(crate) fn acknowledged_note(layers: &[Layer]) -> Option<String> {
+    let mut codes = BTreeSet::new();
+    for finding in layers.iter().flat_map(|layer| &layer.findings) {
+        if finding.acknowledged.is_some() {
+            codes.insert(finding.code.as_str());
+        }
+    }
+    let verb = if codes.len() == 1 { "is" } else { "are" };
+    (!codes.is_empty()).then(|| format!("{} {verb} acknowledged", words::list(&codes, "and")))
 }
 
 /// The layer's first error or warning.

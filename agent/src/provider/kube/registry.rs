@@ -4,6 +4,7 @@ use std::sync::{Arc, LazyLock};
 
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API, KindNames, ObjectKind};
+use gateway_shared::reports::suppression::SUPPRESS;
 use kube::core::{ApiResource, DynamicResourceScope};
 use kube::{Api, Client, Resource};
 use serde_json::Value;
@@ -210,10 +211,16 @@ fn trim_endpoint_slice(slice: &mut Value) {
     }
 }
 
-/// Removes all of a Secret's metadata except name and namespace: annotations can hold copies of whole Secrets.
+/// Removes all of a Secret's metadata except name, namespace and the suppressed findings: other annotations can hold
+/// copies of whole Secrets.
 fn trim_secret(secret: &mut Value) {
-    if let Some(metadata) = secret.get_mut("metadata").and_then(Value::as_object_mut) {
-        metadata.retain(|field, _| field == "name" || field == "namespace");
+    let Some(metadata) = secret.get_mut("metadata").and_then(Value::as_object_mut) else {
+        return;
+    };
+    let annotations = metadata.remove("annotations");
+    metadata.retain(|field, _| field == "name" || field == "namespace");
+    if let Some(codes) = annotations.as_ref().and_then(|annotations| annotations.get(SUPPRESS)) {
+        metadata.insert("annotations".to_owned(), serde_json::json!({SUPPRESS: codes}));
     }
 }
 
@@ -261,6 +268,17 @@ mod tests {
         assert_eq!(
             map,
             json!({"data": {"b": "", "a": large, "c": "small", "ca.crt": large}})
+        );
+    }
+
+    #[test]
+    fn secret_keeps_only_the_annotation_that_suppresses_findings() {
+        let annotations = json!({SUPPRESS: "EGX-5140", "copy": "a key"});
+        let mut secret = json!({"metadata": {"name": "s", "annotations": annotations}});
+        trim_secret(&mut secret);
+        assert_eq!(
+            secret["metadata"],
+            json!({"name": "s", "annotations": {SUPPRESS: "EGX-5140"}})
         );
     }
 

@@ -97,9 +97,7 @@ fn is_suppressed_by_annotation(finding: &Finding, cluster: &TreeCluster) -> bool
     let Some(codes) = annotations.and_then(|annotations| annotations.get(SUPPRESS)?.as_str()) else {
         return false;
     };
-    codes
-        .split(',')
-        .any(|code| code.trim().eq_ignore_ascii_case(&finding.code))
+    gateway_shared::reports::suppression::lists(codes, &finding.code)
 }
 
 /// `cluster` as one side of a comparison, and the findings about its files.

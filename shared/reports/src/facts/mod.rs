@@ -9,6 +9,7 @@ pub mod provenance;
 pub mod socket_address;
 pub mod sources;
 pub mod stale;
+pub mod suppression;
 pub mod traffic;
 pub mod usage;
 pub mod visibility;

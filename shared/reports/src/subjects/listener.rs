@@ -6,7 +6,7 @@ use gateway_translate::fleets::fleet::{GatewayContext, ListenerContext};
 
 use super::gateway::listener_problems;
 use crate::direct::reconcile;
-use crate::facts::{ExplainContext, provenance};
+use crate::facts::{ExplainContext, provenance, suppression};
 use crate::layers::attachment::conflict_finding;
 use crate::layers::{delivery, snapshot, traffic};
 
@@ -36,5 +36,6 @@ pub fn layers(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: 
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ];
-    reconcile::listener_layers(context, gateway, listener, layers)
+    let layers = reconcile::listener_layers(context, gateway, listener, layers);
+    suppression::acknowledged_layers(context, &subject, layers)
 }

@@ -24,7 +24,7 @@ use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::ignored_fields::{self, IgnoredField};
 
 use crate::direct::reconcile;
-use crate::facts::{ExplainContext, sources, stale};
+use crate::facts::{ExplainContext, sources, stale, suppression};
 
 /// The layers of an object that serves traffic or configures how others do; `None` if it doesn't exist.
 pub(crate) fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Option<Vec<Layer>> {
@@ -67,7 +67,7 @@ pub(crate) fn with_source_findings(
     for layer in &mut layers {
         layer.findings = merge_duplicates(std::mem::take(&mut layer.findings));
     }
-    layers
+    suppression::acknowledged_layers(context, subject, layers)
 }
 
 /// `findings` with those merged that differ only in their evidence, such as the proxy that shows them.

@@ -4,7 +4,7 @@ use gateway_findings::report::{Layer, LayerName, Verdict};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
 use crate::direct::reconcile;
-use crate::facts::{ExplainContext, provenance};
+use crate::facts::{ExplainContext, provenance, suppression};
 use crate::layers::parent_fault::other_controller;
 use crate::layers::{attachment, delivery, intermediate, snapshot, traffic};
 
@@ -67,5 +67,6 @@ pub(crate) fn layers(context: &ExplainContext<'_>, route: &RouteFragment, parent
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ];
-    reconcile::route_layers(context, route, parents, layers)
+    let layers = reconcile::route_layers(context, route, parents, layers);
+    suppression::acknowledged_layers(context, &subject, layers)
 }

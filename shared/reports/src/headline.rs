@@ -1,0 +1,218 @@
+//! The answer that a report begins with: the object's state in a few words, and the finding that decides it.
+
+use gateway_findings::catalogue::{self, CATALOGUE, FindingType, has_code};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Finding, Layer, LayerCode, LayerName, Report, ReportedObject, Severity, Verdict};
+
+use crate::status::{ObjectState, acknowledged_note, state_of};
+
+/// The parts of `HTTPRoute shop/cart is slow since 14:02: the median rose from 12 ms to 4.1 s`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Headline<'r> {
+    /// The object's state, as `status` has it.
+    pub state: ObjectState,
+    /// What follows the object's name: `is slow`.
+    pub predicate: &'static str,
+    /// Why; empty if there is nothing to add.
+    pub reason: String,
+    /// The layer that decides the state.
+    pub layer: Option<&'r Layer>,
+    /// The finding of that layer whose cause is the reason. It has the time, the changes before it, and the fixes.
+    pub finding: Option<&'r Finding>,
+}
+
+/// The predicates of the warnings that have one of their own.
+const WARNINGS: [(FindingType, &str); 12] = [
+    (catalogue::ROUTES_FAIL, "has Routes with a problem"),
+    (catalogue::CONNECTIONS_FAIL, "loses connections"),
+    (catalogue::ENDPOINT_FAILS, "has a failing endpoint"),
+    (catalogue::SLOWER, "is slow"),
+    (catalogue::FEWER_SUCCEED, "is worse than before"),
+    (catalogue::TRAFFIC_STOPPED, "has lost its traffic"),
+    (catalogue::NEAR_TIMEOUT, "is slow"),
+    (catalogue::REQUESTS_HANG, "is stuck"),
+    (catalogue::REQUESTS_QUEUE, "is slow"),
+    (catalogue::STANDBY_SERVES, "is served by a standby"),
+    (catalogue::CERTIFICATE_EXPIRES, "will break soon"),
+    (catalogue::PROXY_RESTARTS, "is unstable"),
+];
+
+/// The findings that mean that Envoy has nothing to serve an object with.
+const NOT_SERVING: [FindingType; 7] = [
+    catalogue::NO_PROXY,
+    catalogue::PORT_TAKEN,
+    catalogue::LISTENER_WARMING,
+    catalogue::CLUSTER_WARMING,
+    catalogue::NO_HEALTHY_ENDPOINT,
+    catalogue::NOT_LOADED,
+    catalogue::PROXY_HANGS,
+];
+
+impl<'r> Headline<'r> {
+    /// The headline of `report`.
+    pub fn of(report: &'r Report) -> Self {
+        let is_live = !report.layers.iter().any(|layer| layer.has_code(LayerCode::FilesOnly));
+        let (state, layer) = state_of(&report.layers, is_live);
+        let finding = match state {
+            ObjectState::Broken | ObjectState::Warning | ObjectState::Foreign => layer.and_then(worst_problem),
+            ObjectState::Unknown | ObjectState::Valid | ObjectState::Serving | ObjectState::Unused => None,
+        };
+
+        let reason = match (finding, layer) {
+            (Some(finding), _) => finding.cause.clone(),
+            (None, Some(layer)) if state == ObjectState::Unknown => {
+                format!("{} is unknown, because {}", layer.name.label(), layer.reason())
+            }
+            (None, Some(layer)) if state != ObjectState::Valid => layer.reason().to_owned(),
+            (None, _) => acknowledged_note(&report.layers).unwrap_or_default(),
+        };
+        Self {
+            state,
+            predicate: predicate(&report.object, state, layer, finding),
+            reason,
+            layer,
+            finding,
+        }
+    }
+}
+
+/// The layer's first error, or else its first warning.
+fn worst_problem(layer: &Layer) -> Option<&Finding> {
+    let worst = layer.findings.iter().min_by_key(|finding| finding.severity)?;
+    // A warning doesn't explain a broken layer.
+    let least = if layer.verdict == Verdict::No {
+        Severity::Error
+    } else {
+        Severity::Warning
+    };
+    (worst.severity <= least).then_some(worst)
+}
+
+fn predicate(
+    object: &ReportedObject,
+    state: ObjectState,
+    layer: Option<&Layer>,
+    finding: Option<&Finding>,
+) -> &'static str {
+    let is_policy = matches!(ExplainKind::parse(&object.kind), Some(ExplainKind::Raw(_)));
+    match state {
+        ObjectState::Broken => layer.map_or("is broken", |layer| broken_predicate(object, layer, finding)),
+        ObjectState::Warning => finding.map_or("has a warning", |finding| warning_predicate(object, finding)),
+        ObjectState::Unknown if is_policy => "may not be in effect",
+        ObjectState::Unknown => "may not be serving",
+        ObjectState::Valid => "is valid, based on files only",
+        ObjectState::Serving if is_policy => "is in effect",
+        ObjectState::Serving => "is serving",
+        ObjectState::Unused => "is unused",
+        ObjectState::Foreign => "is not served by this controller",
+    }
+}
+
+fn broken_predicate(object: &ReportedObject, layer: &Layer, finding: Option<&Finding>) -> &'static str {
+    let is_one_of = |types: &[FindingType]| finding.is_some_and(|finding| has_code(finding, types));
+    if is_one_of(&[catalogue::NO_SUCH_OBJECT]) {
+        return "was not found";
+    }
+    if is_one_of(&NOT_SERVING) {
+        return "is not serving";
+    }
+    if is_one_of(&[catalogue::REQUESTS_HANG]) {
+        return "is stuck";
+    }
+
+    let is_route = ExplainKind::parse(&object.kind).is_some_and(|kind| kind.route().is_some());
+    // An agent keeps serving the last valid version of a broken file.
+    let is_unattached = is_route && !is_one_of(&[catalogue::FILE_BROKEN]);
+    match layer.name {
+        LayerName::Attachment if layer.has_code(LayerCode::PartlyAttached) => "is only partly attached",
+        LayerName::Attachment if is_unattached => "is not attached",
+        // Other rules or listeners may serve.
+        LayerName::Attachment | LayerName::Ir => "is broken",
+        LayerName::Snapshot => "is not published",
+        LayerName::Delivery => "has not reached all proxies",
+        LayerName::Warming if is_layer4_route(object) => "fails traffic",
+        LayerName::Warming => "fails requests",
+    }
+}
+
+fn warning_predicate(object: &ReportedObject, finding: &Finding) -> &'static str {
+    for (definition, predicate) in WARNINGS {
+        if has_code(finding, &[definition]) {
+            return predicate;
+        }
+    }
+    // A failure of the traffic layer is a warning while other requests succeed.
+    let is_failure = CATALOGUE.iter().any(|definition| {
+        definition.severity == Severity::Error && definition.number / 1000 == 5 && has_code(finding, &[*definition])
+    });
+    if is_failure && !is_layer4_route(object) {
+        "fails some requests"
+    } else {
+        "has a warning"
+    }
+}
+
+fn is_layer4_route(object: &ReportedObject) -> bool {
+    let kind = ExplainKind::parse(&object.kind).and_then(ExplainKind::route);
+    kind.is_some_and(|kind| !kind.is_http())
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_fixtures::checkout_route;
+
+    use super::*;
+    use crate::facts::files_only_layer;
+
+    fn sentence(layers: Vec<Layer>) -> String {
+        let report = Report::new(checkout_route(), layers, false);
+        let headline = Headline::of(&report);
+        format!("{}: {}", headline.predicate, headline.reason)
+    }
+
+    fn with_warning(name: LayerName, definition: FindingType) -> Layer {
+        let warning = Finding {
+            severity: Severity::Warning,
+            ..definition.found(checkout_route(), "the cause")
+        };
+        Layer {
+            findings: vec![warning],
+            ..Layer::yes(name, "a summary")
+        }
+    }
+
+    #[test]
+    fn headline_takes_its_predicate_from_the_leading_finding() {
+        let traffic = |definition| sentence(vec![with_warning(LayerName::Warming, definition)]);
+        assert_eq!(traffic(catalogue::SLOWER), "is slow: the cause");
+        assert_eq!(traffic(catalogue::BACKEND_ERROR), "fails some requests: the cause");
+        assert_eq!(traffic(catalogue::NO_SUCCESS), "has a warning: the cause");
+
+        let error = catalogue::BACKEND_ERROR.found(checkout_route(), "the error");
+        let layers = vec![
+            with_warning(LayerName::Ir, catalogue::SHADOWED),
+            Layer::no(LayerName::Warming, "a summary", vec![error]),
+        ];
+        assert_eq!(sentence(layers), "fails requests: the error");
+    }
+
+    #[test]
+    fn unknown_layer_leads_before_a_warning_unless_only_files_were_read() {
+        let warned = || with_warning(LayerName::Ir, catalogue::SHADOWED);
+        assert_eq!(
+            sentence(vec![warned(), Layer::unknown(LayerName::Delivery, "a replica is down")]),
+            "may not be serving: delivery is unknown, because a replica is down"
+        );
+        assert_eq!(
+            sentence(vec![warned(), files_only_layer(LayerName::Delivery)]),
+            "has a warning: the cause"
+        );
+    }
+
+    #[test]
+    fn acknowledged_finding_is_named_and_does_not_lead() {
+        let mut layer = with_warning(LayerName::Warming, catalogue::NO_SUCCESS);
+        layer.findings[0].acknowledge();
+        assert_eq!(sentence(vec![layer]), "is serving: EGX-5123 is acknowledged");
+    }
+}
