@@ -9,6 +9,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 
 fn main() -> ExitCode {
     drop_empty_entries_of_no_proxy();
+    kubectl_gateway::render::use_local_time_zone();
     kubectl_gateway::main().into()
 }
 

@@ -154,8 +154,9 @@ fn explain_shows_every_layer_of_a_valid_route() {
         .unwrap()
         .to_owned();
     let want = "\
-HTTPRoute shop/checkout (stdin:18)
+✓ HTTPRoute shop/checkout is valid, based on files only
 
+HTTPRoute shop/checkout (stdin:18)
 ✓ attachment   infra/edge, listener http (80): shop.example.com
 ✓ IR           infra/edge: 1 route to 1 destination with 1 endpoint
 ✓ snapshot     VERSION: route configuration infra/edge/http, cluster
@@ -164,6 +165,42 @@ HTTPRoute shop/checkout (stdin:18)
 ? traffic      unknown, because only files were read
 ";
     assert_eq!(text.replace(&version, "VERSION"), want);
+}
+
+/// `manifests` with an annotation on the Route that suppresses `code`.
+fn suppressing(code: &str, manifests: &str) -> String {
+    let annotated = format!("{{name: checkout, annotations: {{explain.kubectl-gateway.io/suppress: {code}}},");
+    with_replacements(manifests, &[("{name: checkout,", &annotated)])
+}
+
+#[test]
+fn suppressed_warning_stays_visible_and_fails_no_command() {
+    let warned = with_replacements(GOOD, &[("value: /cart", "value: '/cart/*'")]);
+    let acknowledged = suppressing("EGX-2213", &warned);
+    for command in ["explain", "status"] {
+        let words = [command, "httproute/checkout", "-n", "shop", "--fail-on", "warning"];
+        assert_eq!(run(&words, &warned).0, Exit::Problem);
+        let (exit, text, _) = run(&words, &acknowledged);
+        assert_eq!(exit, Exit::Success, "{text}");
+        assert!(text.contains("EGX-2213 is acknowledged"), "{text}");
+    }
+
+    assert!(run(&["graph", "-A"], &warned).1.contains('‼'));
+    assert!(!run(&["graph", "-A"], &acknowledged).1.contains('‼'));
+    let (_, text, _) = run(&["analyze"], &acknowledged);
+    assert!(text.contains("suppressed: 1 of EGX-2213"), "{text}");
+}
+
+#[test]
+fn route_that_is_not_served_stays_broken_when_its_error_is_suppressed() {
+    let broken = with_replacements(GOOD, &[("[shop.example.com]", "[shop.example.org]")]);
+    let words = ["explain", "httproute/checkout", "-n", "shop"];
+    let (exit, text, _) = run(&words, &suppressing("EGX-1203", &broken));
+    assert_eq!(exit, Exit::Problem, "{text}");
+    assert!(
+        text.starts_with("✗ HTTPRoute shop/checkout is not attached: "),
+        "{text}"
+    );
 }
 
 #[test]

@@ -18,5 +18,8 @@ pub mod streamed;
 pub mod style;
 mod table;
 pub mod text;
+mod time;
 pub mod trace;
 pub mod yaml;
+
+pub use self::time::{time_of_day, time_with_seconds, use_local_time_zone};

@@ -1,21 +1,27 @@
-//! Renders one report: five layers, with the cause and the fix under a broken one.
+//! Renders one report: the verdict with its cause and its fixes, and then the five layers.
 
 use gateway_shared::inspect::resources::leaves;
+use gateway_shared::reports::headline::Headline;
 use gateway_shared::reports::report::{
     EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
+use gateway_shared::reports::status::ObjectState;
 use gateway_shared::reports::words::list;
 use serde_json::Value;
 
-use super::escape;
 use super::style::{Mark, Style, Tone};
 use super::text::{width, wrap};
+use super::time::time_of_day;
+use super::{escape, status};
 
 /// The column where the text of layers and their details begins.
 const TEXT: usize = 15;
 
 /// The column where the labels of evidence begin.
 const LABEL: usize = 4;
+
+/// The longest summary that a layer repeats after the headline: one line of a narrow terminal.
+const MAX_REPEATED: usize = 65;
 
 /// The report as text.
 pub fn report(report: &Report, style: &Style, wide: bool) -> String {
@@ -29,13 +35,19 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
         policies,
         source: _,
     } = report;
+    let headline = Headline::of(report);
     let mut page = Page {
-        text: title(object, style) + "\n\n",
+        text: String::new(),
         style,
         wide,
     };
+    page.answer(&headline, object);
+    page.text.push('\n');
+    if let Some(title) = title(object) {
+        page.push_line(&title);
+    }
     for layer in layers {
-        page.layer(layer, object);
+        page.layer(layer, &headline, object);
     }
     for policy in policies {
         page.policy(policy);
@@ -48,19 +60,40 @@ pub fn report(report: &Report, style: &Style, wide: bool) -> String {
     page.text
 }
 
-/// `HTTPRoute shop/cart (generation 7, cart.yaml:1)`.
-fn title(object: &ReportedObject, style: &Style) -> String {
+/// `HTTPRoute shop/cart (generation 7, cart.yaml:1)`; `None` if it would add nothing to the headline.
+fn title(object: &ReportedObject) -> Option<String> {
     let mut details = Vec::new();
     if let Some(generation) = object.generation {
         details.push(format!("generation {generation}"));
     }
     details.extend(object.origin.clone());
+    (!details.is_empty()).then(|| format!("{object} ({})", details.join(", ")))
+}
 
-    let mut title = style.paint(Tone::Strong, &object.to_string());
-    if !details.is_empty() {
-        title.push_str(&escape::line(&format!(" ({})", details.join(", "))));
+/// `HTTPRoute shop/cart is slow since 14:02: the median rose from 12 ms to 4.1 s (EGX-5131)`.
+fn headline_text(headline: &Headline<'_>, subject: &ReportedObject) -> String {
+    let mut text = format!("{subject} {}", headline.predicate);
+    if let Some(since) = headline.finding.and_then(|finding| finding.since) {
+        text = format!("{text} since {}", time_of_day(since));
     }
-    title
+    if !headline.reason.is_empty() {
+        text = format!("{text}: {}", headline.reason);
+    }
+    match headline.finding {
+        Some(finding) => format!("{text} ({})", finding.code),
+        None => text,
+    }
+}
+
+/// The summary of `layer`, unless it is long and the `headline` says it.
+fn layer_summary<'l>(layer: &'l Layer, headline: &Headline<'_>) -> &'l str {
+    if width(&layer.summary) <= MAX_REPEATED || !headline.reason.ends_with(layer.reason()) {
+        &layer.summary
+    } else if headline.state == ObjectState::Unknown {
+        "unknown, see above"
+    } else {
+        "see above"
+    }
 }
 
 /// The sign of a layer.
@@ -130,18 +163,39 @@ impl Page<'_> {
         }
     }
 
+    /// The first lines: the verdict and its cause, the changes before it, and the fixes.
+    fn answer(&mut self, headline: &Headline<'_>, subject: &ReportedObject) {
+        // A script gets the whole verdict in the first line.
+        let columns = if self.wide || self.style.table_width.is_none() {
+            usize::MAX
+        } else {
+            self.style.width.saturating_sub(2)
+        };
+        let mut head = self.style.painted_sign(status::mark(headline.state));
+        for line in wrap(&headline_text(headline, subject), columns) {
+            self.push_line(&format!("{head} {}", self.style.paint(Tone::Strong, &line)));
+            head = String::from(" ");
+        }
+
+        let Some(finding) = headline.finding else { return };
+        for change in finding.evidence.iter().filter(|fact| fact.at.is_some()) {
+            self.fact(change);
+        }
+        self.place_and_fixes(finding, subject);
+    }
+
     /// One layer of the report about `subject`: its summary line, followed by any evidence and findings.
-    fn layer(&mut self, layer: &Layer, subject: &ReportedObject) {
+    fn layer(&mut self, layer: &Layer, headline: &Headline<'_>, subject: &ReportedObject) {
         let Layer {
             name,
             verdict: _,
-            summary,
+            summary: _,
             evidence,
             findings,
             stages,
             code: _,
         } = layer;
-        self.summary(mark(layer), name.label(), summary);
+        self.summary(mark(layer), name.label(), layer_summary(layer, headline));
 
         for stage in stages {
             match stage.listener.as_str() {
@@ -150,10 +204,27 @@ impl Page<'_> {
             }
         }
         self.evidence(evidence);
-        for finding in findings {
-            if self.wide || finding.severity != Severity::Info {
+
+        let mut shown: Vec<&Finding> = findings.iter().collect();
+        shown.retain(|finding| self.wide || finding.severity != Severity::Info || finding.acknowledged.is_some());
+        for finding in &shown {
+            if headline.finding == Some(*finding) {
+                self.leading_finding(finding, shown.len() > 1);
+            } else if finding.acknowledged.is_some() && !self.wide {
+                self.cause(&format!("acknowledged: {}", finding.cause), &finding.code);
+            } else {
                 self.finding(finding, subject);
             }
+        }
+    }
+
+    /// What the first lines don't say of their finding. If the layer `has_others`, a line marks its end.
+    fn leading_finding(&mut self, finding: &Finding, has_others: bool) {
+        for fact in finding.evidence.iter().filter(|fact| fact.at.is_none()) {
+            self.fact(fact);
+        }
+        if has_others {
+            self.cause("see above", &finding.code);
         }
     }
 
@@ -171,8 +242,16 @@ impl Page<'_> {
     }
 
     fn evidence(&mut self, evidence: &[Fact]) {
-        for Fact { label, text } in evidence {
-            self.labelled(label, text);
+        for fact in evidence {
+            self.fact(fact);
+        }
+    }
+
+    /// One line of evidence. A change has its time as its label.
+    fn fact(&mut self, Fact { label, text, at }: &Fact) {
+        match at {
+            Some(at) => self.labelled(&time_of_day(*at), text),
+            None => self.labelled(label, text),
         }
     }
 
@@ -181,18 +260,32 @@ impl Page<'_> {
         let Finding {
             code,
             severity: _,
+            acknowledged,
             object: _,
             path: _,
             cause,
+            since,
             evidence,
-            fix: fixes,
+            fix: _,
             docs: _,
         } = finding;
         self.evidence(evidence);
-        self.cause(cause, code);
+        match acknowledged {
+            Some(_) => self.cause(&format!("acknowledged: {cause}"), code),
+            None => self.cause(cause, code),
+        }
+        if let Some(since) = since {
+            self.labelled("since", &time_of_day(*since));
+        }
+        self.place_and_fixes(finding, subject);
+    }
+
+    fn place_and_fixes(&mut self, finding: &Finding, subject: &ReportedObject) {
         self.labelled_unless_empty("where", &finding_place(finding, subject));
-        for (index, fix) in fixes.iter().enumerate() {
-            self.labelled(if index == 0 { "fix" } else { "or" }, &fix.text);
+        let acknowledging = finding.how_to_acknowledge(subject);
+        let fixes = finding.fix.iter().map(|fix| &fix.text).chain(&acknowledging);
+        for (index, fix) in fixes.enumerate() {
+            self.labelled(if index == 0 { "fix" } else { "or" }, fix);
         }
     }
 
@@ -352,10 +445,13 @@ mod tests {
     };
 
     #[test]
-    fn report_renders_layers_with_evidence_cause_and_fix() {
+    fn report_begins_with_verdict_cause_and_fix_and_then_has_the_layers() {
         let want = "\
-HTTPRoute shop/checkout (generation 7)
+✗ HTTPRoute shop/checkout has not reached all proxies: spec.rules[1].matches[0].path.value (proven) (EGX-4102)
+    fix        correct the regular expression; then
+               `kubectl gateway status httproute/checkout -n shop`
 
+HTTPRoute shop/checkout (generation 7)
 ✓ attachment   infra/edge, listener https (443): shop.example.com
 ✓ IR           infra/edge: 2 routes to 1 destination with 3 endpoints
 ✓ snapshot     8c1f02ab: route configuration infra/edge/https, cluster
@@ -363,12 +459,60 @@ HTTPRoute shop/checkout (generation 7)
 ✗ delivery     1 of 3 proxies rejected the route configuration
     proxy      envoy-infra-edge-5d9c7-x2k, 14 s ago; it keeps what it had
     Envoy      missing closing ): a(
-    cause      spec.rules[1].matches[0].path.value (proven)             EGX-4102
-    fix        correct the regular expression; then
-               `kubectl gateway status httproute/checkout -n shop`
 · traffic      not reached (use --all)
 ";
         assert_eq!(report(&rejected(), &STYLE, false), want);
+    }
+
+    fn with_traffic_finding(finding: Finding) -> String {
+        let traffic = Layer {
+            findings: vec![finding],
+            ..Layer::yes(LayerName::Warming, "1 proxy serves")
+        };
+        report(&Report::new(subject(), vec![traffic], false), &STYLE, false)
+    }
+
+    #[test]
+    fn answer_has_the_onset_and_the_changes_before_it() {
+        let mut finding = findings::SLOWER.found(subject(), "the median rose").fix("undo it");
+        finding.since = "2026-01-31T14:02:10Z".parse().ok();
+        finding.evidence.push(Fact {
+            at: "2026-01-31T14:01:50Z".parse().ok(),
+            ..Fact::new("changed", "Service shop/cart-v2 got 3 new endpoints")
+        });
+        let want = "\
+‼ HTTPRoute shop/checkout is slow since 14:02 UTC: the median rose (EGX-5131)
+    14:01 UTC  Service shop/cart-v2 got 3 new endpoints
+    fix        undo it
+
+HTTPRoute shop/checkout (generation 7)
+‼ traffic      1 proxy serves
+";
+        assert_eq!(with_traffic_finding(finding), want);
+    }
+
+    #[test]
+    fn intended_outcome_says_how_to_acknowledge_it_and_then_stays_visible() {
+        let mut finding = findings::NO_SUCCESS.found(subject(), "all get 302");
+        let text = with_traffic_finding(finding.clone());
+        assert!(
+            text.contains("`explain.kubectl-gateway.io/suppress=EGX-5123`"),
+            "{text}"
+        );
+
+        finding.acknowledge();
+        let text = with_traffic_finding(finding);
+        assert!(text.starts_with("✓ HTTPRoute shop/checkout is serving"), "{text}");
+        assert!(text.contains("acknowledged: all get 302"), "{text}");
+    }
+
+    #[test]
+    fn long_cause_is_said_once() {
+        let cause = "Service shop/cart refuses connections at 10.0.0.1:8080, and all 20 requests got 503";
+        let finding = findings::NO_CONNECTION.found(subject(), cause);
+        let layers = vec![Layer::no(LayerName::Warming, cause, vec![finding])];
+        let text = report(&Report::new(subject(), layers, false), &STYLE, true);
+        assert_eq!(text.matches(cause).count(), 1, "{text}");
     }
 
     #[test]

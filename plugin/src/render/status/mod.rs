@@ -1,14 +1,27 @@
 //! Renders the status of many objects: one line each, and a summary line.
 
+mod causes;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
+use gateway_shared::reports::escape::one_line;
 use gateway_shared::reports::report::{LayerName, ReportedObject};
 use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
 
+use self::causes::SharedCauses;
 use super::style::{Mark, Style, Tone};
 use super::table::{state as state_cell, table as rows};
-use super::text::object_count;
+use super::text::{object_count, width, wrap};
+
+/// The fewest columns in which a cause is wrapped beside its row. With fewer, it goes below the row.
+const MIN_WHY_COLUMNS: usize = 40;
+/// The indentation of a cause below its row.
+const WHY_INDENT: usize = 2;
+/// The fewest characters that a name is cut to.
+const MIN_NAME_WIDTH: usize = 9;
+/// The header of the states, as wide as the widest of them.
+const WIDEST_STATE: &str = "STATE       ";
 
 /// The rows as a table, and the summary line.
 pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
@@ -22,19 +35,19 @@ pub fn table(list: &StatusList, style: &Style, wide: bool) -> String {
     if items.is_empty() {
         return String::new();
     }
-    let lines = items.iter().map(|row| cells(row, style, wide));
-    rows(header("STATE", wide), lines, style, wide) + &summary_line(items, style)
+    let all: Vec<&StatusRow> = items.iter().collect();
+    header_and_rows(&all, list, "STATE", style, wide).concat() + &summary_line(items, style)
 }
 
 /// The table header, and the rows of `list` that are already final.
 pub fn early_rows(list: &StatusList, style: &Style, wide: bool) -> String {
     let final_rows: Vec<&StatusRow> = list.items.iter().filter(|row| row.is_final()).collect();
-    header_and_rows(&final_rows, list, style, wide).concat()
+    header_and_rows(&final_rows, list, WIDEST_STATE, style, wide).concat()
 }
 
 /// The rows that weren't `shown` yet, and the summary line.
 pub fn remaining_rows(shown: &[StatusRow], list: &StatusList, style: &Style, wide: bool) -> String {
-    let lines = header_and_rows(&changed_rows(shown, list), list, style, wide);
+    let lines = header_and_rows(&changed_rows(shown, list), list, WIDEST_STATE, style, wide);
     let without_header: String = lines.into_iter().skip(1).collect();
     without_header + &summary_line(&list.items, style)
 }
@@ -78,18 +91,93 @@ impl ComparedRow {
     }
 }
 
-/// The lines of the header and the `selected` rows, in columns wide enough for all of `list` in any state.
-fn header_and_rows(selected: &[&StatusRow], list: &StatusList, style: &Style, wide: bool) -> Vec<String> {
+/// The text of the header and of each `selected` row, in columns wide enough for all of `list`.
+fn header_and_rows(selected: &[&StatusRow], list: &StatusList, state: &str, style: &Style, wide: bool) -> Vec<String> {
     // The other rows are laid out too, so that they set the widths, and are then cut off.
     let mut laid_out = selected.to_vec();
     if selected.len() < list.items.len() {
         laid_out.extend(&list.items);
     }
-    let lines = laid_out.iter().map(|row| cells(row, style, wide));
-    let table = rows(header("STATE       ", wide), lines, style, wide);
+    let terminal = if wide { None } else { style.table_width };
+    let name_width = terminal.map_or(usize::MAX, |terminal| name_width(&list.items, terminal));
+    let cells = laid_out.iter().map(|row| cells(row, name_width, style, wide));
+    let table = rows(header(state, wide), cells, style, true);
 
-    let lines = table.split_inclusive('\n');
-    lines.take(1 + selected.len()).map(str::to_owned).collect()
+    let mut lines = table.lines();
+    let header = lines.next().unwrap_or_default();
+    let why_column = width(header).saturating_sub("WHY".len());
+    let causes = if wide {
+        SharedCauses::default()
+    } else {
+        SharedCauses::of(&list.items)
+    };
+
+    let mut texts = vec![format!("{header}\n")];
+    for (row, line) in selected.iter().zip(lines) {
+        texts.push(with_why(line, &why(row, &causes), why_column, terminal));
+    }
+    texts
+}
+
+/// The cause of `row` and its code, or which row has that cause.
+fn why<'l>(row: &'l StatusRow, causes: &SharedCauses<'l>) -> String {
+    match (&row.code, causes.said_by(row)) {
+        (Some(code), Some(other)) => format!("same as {other} ({code})"),
+        (Some(code), None) => format!("{} ({code})", row.why),
+        (None, _) => row.why.clone(),
+    }
+}
+
+/// `line`, with `why` at `column`. On a `terminal` of so many columns it is wrapped, below `line` if there is no room.
+fn with_why(line: &str, why: &str, column: usize, terminal: Option<usize>) -> String {
+    if why.is_empty() {
+        return format!("{line}\n");
+    }
+    let padding = " ".repeat(column.saturating_sub(width(line)));
+    let why = one_line(why);
+    let Some(terminal) = terminal.filter(|terminal| column + width(&why) > *terminal) else {
+        return format!("{line}{padding}{why}\n");
+    };
+
+    let (mut text, indent) = if column + MIN_WHY_COLUMNS <= terminal {
+        (format!("{line}{padding}"), column)
+    } else {
+        (format!("{line}\n{:WHY_INDENT$}", ""), WHY_INDENT)
+    };
+    let lines = wrap(&why, terminal.saturating_sub(indent));
+    text.push_str(&lines.join(&format!("\n{:indent$}", "")));
+    text + "\n"
+}
+
+/// The most characters of a namespace, name or parent with which the columns fit a `terminal` of so many.
+fn name_width(items: &[StatusRow], terminal: usize) -> usize {
+    let column = |header: &str, cell: fn(&StatusRow) -> &str| {
+        let widths = items.iter().map(|row| width(cell(row)));
+        widths.fold(header.len(), usize::max)
+    };
+    let names = [
+        column("NAMESPACE", |row| &row.object.namespace),
+        column("NAME", |row| &row.object.name),
+        column("PARENT", |row| &row.parent),
+    ];
+    let gaps = 5 * 2;
+    let others = column("KIND", |row| &row.object.kind) + WIDEST_STATE.len() + "WHY".len() + gaps;
+
+    let fits = |limit: &usize| others + names.iter().map(|name| name.min(limit)).sum::<usize>() <= terminal;
+    (MIN_NAME_WIDTH..=terminal).rev().find(fits).unwrap_or(MIN_NAME_WIDTH)
+}
+
+/// `name` in at most `limit` characters. Its middle is left out, since names often differ only at their ends.
+fn shortened(name: &str, limit: usize, style: &Style) -> String {
+    let length = name.chars().count();
+    if length <= limit {
+        return name.to_owned();
+    }
+    let gap = if style.unicode { "…" } else { "..." };
+    let kept = limit.saturating_sub(width(gap));
+    let start: String = name.chars().take(kept.div_ceil(2)).collect();
+    let end: String = name.chars().skip(length - kept / 2).collect();
+    format!("{start}{gap}{end}")
 }
 
 fn header(state: &str, wide: bool) -> Vec<&str> {
@@ -100,15 +188,15 @@ fn header(state: &str, wide: bool) -> Vec<&str> {
     header
 }
 
-/// The cells of one row.
-fn cells(row: &StatusRow, style: &Style, wide: bool) -> Vec<Cell> {
+/// The cells of one row, without its cause.
+fn cells(row: &StatusRow, name_width: usize, style: &Style, wide: bool) -> Vec<Cell> {
     let StatusRow {
         object,
         parent,
         state,
         layer,
-        why,
-        code,
+        why: _,
+        code: _,
     } = row;
     let ReportedObject {
         kind,
@@ -118,18 +206,15 @@ fn cells(row: &StatusRow, style: &Style, wide: bool) -> Vec<Cell> {
         origin,
     } = object;
     let state = state_cell(mark(*state), state.word(*layer), style);
-    let why = match code {
-        Some(code) => format!("{why} ({code})"),
-        None => why.clone(),
-    };
-    let mut cells = vec![Cell::new(kind), Cell::new(namespace), Cell::new(name)];
+    let name_cell = |name: &str| Cell::new(shortened(name, name_width, style));
+    let mut cells = vec![Cell::new(kind), name_cell(namespace), name_cell(name)];
     if wide {
         cells.push(Cell::new(
             generation.map(|generation| generation.to_string()).unwrap_or_default(),
         ));
         cells.push(Cell::new(origin.clone().unwrap_or_default()));
     }
-    cells.extend([Cell::new(parent), state, Cell::new(why)]);
+    cells.extend([name_cell(parent), state, Cell::new("")]);
     cells
 }
 
@@ -253,18 +338,54 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     }
 
     #[test]
-    fn status_rows_are_truncated_to_terminal_width() {
-        let text = table(
-            &list(),
-            &Style {
-                table_width: Some(80),
+    fn status_fits_every_terminal_and_keeps_the_whole_cause() {
+        let mut list = list();
+        list.items[1].object.name = "a-route-with-a-name-that-is-longer-than-most".to_owned();
+        for columns in [64, 80, 110, 150] {
+            let style = Style {
+                table_width: Some(columns),
                 ..STYLE
-            },
-            false,
+            };
+            let text = table(&list, &style, false);
+            assert!(text.lines().all(|line| width(line) <= columns), "{text}");
+            let words: Vec<&str> = text.split_whitespace().collect();
+            let cause = "no hostname in common with *.example.com (EGX-1203)";
+            assert!(words.join(" ").contains(cause), "{text}");
+        }
+    }
+
+    /// The causes in the table of objects of these `kinds` that have the same cause in `layer`.
+    fn causes_of(kinds: &[&str], layer: LayerName, wide: bool) -> Vec<String> {
+        let mut list = list();
+        list.items.clear();
+        for (index, kind) in kinds.iter().enumerate() {
+            let name = index.to_string();
+            let mut row = row(&name, "", ObjectState::Broken, Some(layer), "it is down", Some("EGX-1"));
+            (*kind).clone_into(&mut row.object.kind);
+            list.items.push(row);
+        }
+        let text = table(&list, &STYLE, wide);
+        let lines = text.lines().filter_map(|line| line.strip_suffix(" (EGX-1)"));
+        lines.map(|line| line.rsplit("  ").next().unwrap().to_owned()).collect()
+    }
+
+    #[test]
+    fn shared_cause_is_said_on_its_only_route_or_on_what_routes_share() {
+        assert_eq!(
+            causes_of(&["Backend", "HTTPRoute"], LayerName::Warming, false),
+            ["same as HTTPRoute shop/1", "it is down"]
         );
-        assert_eq!(text.lines().count(), 5, "{text}");
-        assert!(text.lines().all(|line| line.chars().count() <= 80), "{text}");
-        assert!(text.contains('…'), "{text}");
+        assert_eq!(
+            causes_of(&["Gateway", "HTTPRoute", "HTTPRoute"], LayerName::Delivery, false),
+            ["it is down", "same as Gateway shop/0", "same as Gateway shop/0"]
+        );
+    }
+
+    #[test]
+    fn cause_is_repeated_in_wide_output_and_for_separate_mistakes() {
+        let twice = ["it is down", "it is down"];
+        assert_eq!(causes_of(&["Backend", "HTTPRoute"], LayerName::Warming, true), twice);
+        assert_eq!(causes_of(&["HTTPRoute", "HTTPRoute"], LayerName::Ir, false), twice);
     }
 
     #[test]
