@@ -285,3 +285,40 @@ tests:
         summary: The certificate in Secret infra/shop, used by infra/edge, expires within 14 days.
         description: Renew the certificate. The agent stops serving it when it expires.
   - {alertname: GatewayListenerCertificateExpiring, eval_time: 23m, exp_alerts: []}
+
+- name: a Route fails while its cause changes, and another fails briefly
+  interval: 1m
+  input_series:
+  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/cart", level="error", code="EGX-5108"}'
+    values: 1x1 stale
+  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/cart", level="error", code="EGX-5105"}'
+    values: _x2 1x5 stale
+  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/home", level="error", code="EGX-5108"}'
+    values: 1x1 stale
+  alert_rule_test:
+  - {alertname: GatewayRouteFailing, eval_time: 2m, exp_alerts: []}
+  - alertname: GatewayRouteFailing
+    eval_time: 4m
+    exp_alerts:
+    - exp_labels: {severity: critical, namespace: eg, kind: HTTPRoute, route: shop/cart}
+      exp_annotations:
+        summary: Nearly all traffic of HTTPRoute shop/cart fails.
+        description: "The Route's Events have the cause. Run: kubectl gateway status -A"
+  - {alertname: GatewayRouteDegraded, eval_time: 6m, exp_alerts: []}
+  - {alertname: GatewayRouteFailing, eval_time: 9m, exp_alerts: []}
+
+- name: a Route is slow
+  interval: 1m
+  input_series:
+  - series: 'gateway_route_traffic_problem{namespace="eg", kind="HTTPRoute", route="shop/cart", level="warning", code="EGX-5131"}'
+    values: 1x10
+  alert_rule_test:
+  - {alertname: GatewayRouteDegraded, eval_time: 4m, exp_alerts: []}
+  - {alertname: GatewayRouteFailing, eval_time: 6m, exp_alerts: []}
+  - alertname: GatewayRouteDegraded
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {severity: warning, namespace: eg, kind: HTTPRoute, route: shop/cart}
+      exp_annotations:
+        summary: The traffic of HTTPRoute shop/cart partly fails, or is worse than before.
+        description: "The Route's Events have the cause. Run: kubectl gateway status -A"

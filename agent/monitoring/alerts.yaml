@@ -126,3 +126,20 @@ groups:
     annotations:
       summary: A listener of {{ $labels.fleet }} refers to an expired, missing or malformed certificate.
       description: "A listener without a valid certificate serves no traffic. Run: kubectl gateway status -A"
+
+  # The agent keeps a problem for a minute after it ends, so `for` must be longer.
+  - alert: GatewayRouteFailing
+    expr: max by (namespace, kind, route) (gateway_route_traffic_problem{level="error"}) > 0
+    for: 3m
+    labels: {severity: critical}
+    annotations:
+      summary: Nearly all traffic of {{ $labels.kind }} {{ $labels.route }} fails.
+      description: "The Route's Events have the cause. Run: kubectl gateway status -A"
+
+  - alert: GatewayRouteDegraded
+    expr: max by (namespace, kind, route) (gateway_route_traffic_problem{level="warning"}) > 0
+    for: 5m
+    labels: {severity: warning}
+    annotations:
+      summary: The traffic of {{ $labels.kind }} {{ $labels.route }} partly fails, or is worse than before.
+      description: "The Route's Events have the cause. Run: kubectl gateway status -A"

@@ -13,6 +13,7 @@ pub mod infra;
 pub mod leader;
 pub mod lifecycle;
 pub mod metrics;
+mod paging;
 pub mod program;
 pub mod provider;
 pub mod query_service;

@@ -73,6 +73,11 @@ fn tests() -> Vec<Test> {
             environments::existing_service_account_and_kube_root_ca_can_be_referenced
         ),
         cluster_test!("monitoring", monitoring::dashboards_have_data).long(),
+        cluster_test!(
+            "traffic_events",
+            monitoring::route_gets_an_event_when_it_starts_and_stops_failing
+        )
+        .long(),
         cluster_test!("night", transcript::troubleshooting_transcript_matches_real_output),
         Test::of_cases("mistakes", mistakes::marked_cases, |cluster, case| {
             Box::pin(mistakes::mistake_is_diagnosed_and_fixed(cluster, case))

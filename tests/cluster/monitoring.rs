@@ -1,7 +1,9 @@
-//! A real Prometheus scrapes the agents, and has data for our dashboard and for Envoy Gateway's.
+//! A real Prometheus scrapes the agents, and has data for our dashboard and for Envoy Gateway's. Failing traffic
+//! causes Events.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use gateway_tests::certificates::{TestCa, secret};
@@ -10,7 +12,7 @@ use gateway_tests::prometheus::{NAMESPACE, Prometheus, dashboard_queries};
 use gateway_tests::{ports, wait};
 use tokio::process::Child;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
+use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class, home_request};
 
 /// The metrics that Envoy Gateway's control plane dashboard reads, with the labels that it selects or groups by.
 const UPSTREAM_DASHBOARD: &[(&str, &[&str])] = &[
@@ -100,6 +102,38 @@ spec:
         Ok(())
     })
     .await?;
+    cluster.delete_namespace(namespace).await
+}
+
+/// The Service's `targetPort` becomes a closed port, and is corrected.
+pub(crate) async fn route_gets_an_event_when_it_starts_and_stops_failing(cluster: Arc<Cluster>) -> anyhow::Result<()> {
+    let namespace = "traffic-events";
+    let address = cluster.deploy_serving_route(namespace).await?;
+    let route = cluster.kubectl.get(&["httproute", "home", "-n", namespace]).await?;
+
+    for (port, reason, event_type) in [
+        (3999, "TrafficFailing", "Warning"),
+        (3000, "TrafficRecovered", "Normal"),
+    ] {
+        let patch = format!(r#"[{{"op": "replace", "path": "/spec/ports/0/targetPort", "value": {port}}}]"#);
+        let words = ["patch", "service", "echo", "-n", namespace, "--type=json", "-p", &patch];
+        cluster.kubectl.run(&words).await?;
+
+        let selector = format!("--field-selector=reason={reason}");
+        wait::within(Duration::from_mins(5), reason, async || {
+            home_request(namespace).send_to(address).await?;
+            let events = cluster.kubectl.list(&["events", "-n", namespace, &selector]).await?;
+            let [event] = events.as_slice() else {
+                anyhow::bail!("{events:?}")
+            };
+            ensure!(
+                event["type"] == event_type && event["involvedObject"]["uid"] == route["metadata"]["uid"],
+                "{event}"
+            );
+            Ok(())
+        })
+        .await?;
+    }
     cluster.delete_namespace(namespace).await
 }
 

@@ -2,9 +2,13 @@
 
 use std::time::{Duration, SystemTime};
 
+use anyhow::ensure;
+use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
-use gateway_tests::manifests::{GATEWAY, http_route};
+use gateway_tests::envoy;
+use gateway_tests::host::StandaloneAgent;
+use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::prometheus::{Prometheus, Series, dashboard_queries, promtool, shipped};
 use gateway_tests::wait;
@@ -138,4 +142,62 @@ async fn a_listener_certificate_alerts_before_and_after_it_expires() {
     );
     series(&prometheus, &format!("{query} > {}", expiry.as_secs())).await;
     expect_alerts(&prometheus, &[]).await;
+}
+
+#[tokio::test]
+async fn failing_route_gets_a_metric_and_a_log_line_and_can_be_acknowledged() {
+    let gateway = GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP));
+    let route = http_route("checkout", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let backend = EchoBackend::start("cart").await;
+    let cart = service("shop", "cart", &[("127.0.0.1", backend.port)]);
+    let policy = |annotations: &str| {
+        format!(
+            "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: BackendTrafficPolicy
+metadata: {{name: maintenance, namespace: shop, annotations: {{{annotations}}}}}
+spec:
+  targetRefs: [{{group: gateway.networking.k8s.io, kind: HTTPRoute, name: checkout}}]
+  faultInjection: {{abort: {{httpStatus: 503}}}}"
+        )
+    };
+    let program = env!("CARGO_BIN_EXE_agent_under_test");
+    let host = StandaloneAgent::start(program, &envoy::binary(), &[&gateway, &route, &cart]);
+    host.write("policy.yaml", &[&policy("")]);
+    let request = get("x/");
+    request
+        .send_until(ports::HTTP, |response| response.status == 503, || host.log())
+        .await;
+
+    let log = host.log();
+    let (_, after) = log.split_once("admin=127.0.0.1:").unwrap();
+    let admin: u16 = after.split_whitespace().next().unwrap().parse().unwrap();
+    let series =
+        r#"gateway_route_traffic_problem{kind="HTTPRoute",route="shop/checkout",level="error",code="EGX-5119"} 1"#;
+    wait::within(Duration::from_mins(1), series, async || {
+        request.send(ports::HTTP).await?;
+        let metrics = get("localhost/metrics").send(admin).await?.body;
+        ensure!(metrics.contains(series), "{metrics}");
+        ensure!(host.log().contains("TrafficFailing"), "{}", host.log());
+        Ok(())
+    })
+    .await
+    .unwrap();
+
+    host.write(
+        "policy.yaml",
+        &[&policy("explain.kubectl-gateway.io/suppress: EGX-5119")],
+    );
+    wait::until("the error to be acknowledged", async || {
+        request.send(ports::HTTP).await?;
+        let report = host.explain("HTTPRoute", "shop", "checkout").await?;
+        let finding = &report["layers"][4]["findings"][0];
+        ensure!(
+            report["verdict"] == "yes" && finding["acknowledged"] == "error",
+            "{report}"
+        );
+        let report = host.explain("Gateway", "infra", "edge").await?;
+        ensure!(!report.to_string().contains("EGX-5120"), "{report}");
+        Ok(())
+    })
+    .await;
 }

@@ -16,6 +16,7 @@ use gateway_shared::reports::facts::provenance::configures_global_rate_limit;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::layers::nack::culprit;
 use gateway_shared::status::live::LiveFleets;
+use gateway_shared::translate::engine::assembly::RouteId;
 use gateway_shared::translate::status::places::PolicyAncestors;
 use gateway_shared::translate::status::unenforced::unenforced_policies;
 use gateway_shared::xds::table::ResourceType;
@@ -166,11 +167,15 @@ impl PendingEvent {
     /// The Event on a route that stopped requiring authentication.
     pub(super) fn unprotected(route: &UnprotectedRoute) -> Self {
         let UnprotectedRoute { id, uid, message } = route;
-        let regarding = reference(id.kind.object_kind().names(), &id.key, uid.as_deref());
+        Self::on_route(id, uid.as_deref(), "AuthenticationRemoved", message.clone())
+    }
+
+    /// An Event on the route `id`.
+    pub(super) fn on_route(id: &RouteId, uid: Option<&str>, reason: &'static str, note: String) -> Self {
         Self {
-            regarding,
-            reason: "AuthenticationRemoved",
-            note: truncate_note(message.clone()),
+            regarding: reference(id.kind.object_kind().names(), &id.key, uid),
+            reason,
+            note: truncate_note(note),
         }
     }
 }

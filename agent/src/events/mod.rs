@@ -1,5 +1,6 @@
 //! Emits Events, as shown by `kubectl describe`, on objects whose configuration a proxy rejects or that can't be
-//! served, and on routes that stop requiring authentication. Each replica reports on the proxies connected to it.
+//! served, and on routes that stop requiring authentication or whose traffic fails. Each replica reports on the
+//! proxies connected to it.
 
 mod causes;
 
@@ -7,8 +8,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::evidence::{MaybeKnown, RateLimitFacts};
 use gateway_shared::status::live::LiveFleets;
+use gateway_shared::translate::engine::assembly::RouteId;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::sync::watch::Receiver;
@@ -31,8 +34,10 @@ const UNPROTECTED_PER_PERIOD: usize = 20;
 const STANDBY_RETENTION: Duration = Duration::from_mins(1);
 /// How long the Event on an unprotected route is retried.
 const RETRY_LIMIT: Duration = Duration::from_mins(10);
-/// The `action` of our Events: sending configuration to proxies.
-const ACTION: &str = "Configure";
+/// The `action` of the Events on configuration: sending it to proxies.
+const CONFIGURE: &str = "Configure";
+/// The `action` of the Events on traffic.
+const SERVE: &str = "Serve";
 
 /// The Event writer and its inputs.
 pub struct EventWriter {
@@ -70,14 +75,7 @@ impl EventWriter {
             rate_limits,
             unprotected,
         } = self;
-        let reporter = Reporter {
-            controller,
-            instance: Some(pod),
-        };
-        let mut publisher = Publisher {
-            recorder: Recorder::new(client, reporter),
-            is_failing: false,
-        };
+        let mut publisher = Publisher::new(client, controller, pod);
         let mut throttle = EventThrottle::default();
         let mut leader_checks = LeaderChecks::new(rate_limits, live);
 
@@ -170,14 +168,48 @@ impl LeaderChecks {
     }
 }
 
+/// An Event on the traffic of a Route.
+pub(crate) struct RouteEvent {
+    pub(crate) route: RouteId,
+    pub(crate) event_type: EventType,
+    pub(crate) reason: &'static str,
+    pub(crate) note: String,
+}
+
 /// Writes Events to the API server and the log.
-struct Publisher {
+pub(crate) struct Publisher {
     recorder: Recorder,
     /// Whether the last write failed.
     is_failing: bool,
 }
 
 impl Publisher {
+    /// The publisher of the agent in `pod`.
+    pub(crate) fn new(client: Client, controller: String, pod: String) -> Self {
+        let reporter = Reporter {
+            controller,
+            instance: Some(pod),
+        };
+        Self {
+            recorder: Recorder::new(client, reporter),
+            is_failing: false,
+        }
+    }
+
+    /// Writes `event` on its Route in `outcome`.
+    pub(crate) async fn report_traffic(&mut self, event: RouteEvent, outcome: &PipelineOutput) {
+        let RouteEvent {
+            route,
+            event_type,
+            reason,
+            note,
+        } = event;
+        let metadata = outcome.resources.metadata(route.kind.kind(), &route.key);
+        let uid = metadata.and_then(|metadata| metadata.uid.as_deref());
+        let event = PendingEvent::on_route(&route, uid, reason, note);
+        // `publish_as` logs the Event and a failure to write it.
+        drop(self.publish_as(event, event_type, SERVE).await);
+    }
     /// Writes the Events for `problem`.
     async fn report(&mut self, problem: EventCause, translated: &PublishedTranslation) {
         let outcome = Arc::clone(&translated.outcome);
@@ -210,8 +242,13 @@ impl Publisher {
         }
     }
 
-    /// Writes one Event. Of consecutive failures, only the first is logged.
+    /// Writes one warning on configuration.
     async fn publish(&mut self, event: PendingEvent) -> kube::Result<()> {
+        self.publish_as(event, EventType::Warning, CONFIGURE).await
+    }
+
+    /// Writes one Event. Of consecutive failures, only the first is logged.
+    async fn publish_as(&mut self, event: PendingEvent, event_type: EventType, action: &str) -> kube::Result<()> {
         let PendingEvent {
             regarding,
             reason,
@@ -226,10 +263,10 @@ impl Publisher {
         );
 
         let event = Event {
-            type_: EventType::Warning,
+            type_: event_type,
             reason: reason.to_owned(),
             note: Some(note),
-            action: ACTION.to_owned(),
+            action: action.to_owned(),
             secondary: None,
         };
         let written = self.recorder.publish(&event, &regarding).await;

@@ -19,6 +19,7 @@ use super::older_proxies;
 use crate::access::Access;
 use crate::admin::{self, AdminState};
 use crate::cluster::{ClusterHandles, ClusterInputs, ClusterSettings};
+use crate::events::Publisher;
 use crate::evidence::EvidenceSources;
 use crate::evidence::peers::Peers;
 use crate::evidence::pods::ProxyPods;
@@ -30,6 +31,7 @@ use crate::infra::remote;
 use crate::infra::remote::status::{RemoteResults, RemoteStatus};
 use crate::infra::topology_webhook::TopologyWebhook;
 use crate::metrics::Metrics;
+use crate::paging::Pager;
 use crate::program::logging::LogLevel;
 use crate::program::private_files;
 use crate::program::settings::Settings;
@@ -40,6 +42,7 @@ use crate::query_service::explain_service::ExplainService;
 use crate::query_service::freshness::FreshnessCheck;
 use crate::query_service::preview::Previewer;
 use crate::rate_limit::start::start as start_rate_limit;
+use crate::request_log::rates;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::Journal;
 use crate::translation::quarantine_store::QuarantineStore;
@@ -102,6 +105,10 @@ impl<'s> Components<'s> {
 
         this.serve_xds(xds, &outputs.xds_metrics)?;
         let peers = this.peers();
+        if let Some(log) = &this.request_log {
+            let sampling = rates::task::run(log.rates.clone(), peers.clone());
+            this.tasks.spawn_endless("request log sampling", sampling);
+        }
         let rate_limits = this.serve_rate_limits(rate_limit, guard_program, peers.clone())?;
         this.serve_admin(admin, metrics, health, log_level);
         if let Some(host) = host {
@@ -118,6 +125,7 @@ impl<'s> Components<'s> {
             .evidence_sources(cluster.as_ref(), host, remote_status, peers)
             .with_rate_limits(rate_limits)
             .with_request_log(this.request_log.clone());
+        this.start_paging(&evidence, cluster.as_ref());
         this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
         this.serve_topology_webhook();
         this.start_translation(modules, cluster.as_ref(), outputs)?;
@@ -379,6 +387,26 @@ impl<'s> Components<'s> {
         let shared_namespace = (!self.config.gateway_namespace_mode).then(|| self.config.controller_namespace.clone());
         let pods = ProxyPods::new(cluster.client.clone(), cluster.live.clone(), shared_namespace);
         evidence.in_cluster(settings.pod.clone(), pods, peers)
+    }
+
+    /// Starts judging the traffic of Routes, if proxies report it.
+    fn start_paging(&self, evidence: &EvidenceSources, cluster: Option<&ClusterHandles>) {
+        if self.request_log.is_none() {
+            return;
+        }
+        let mut pager = Pager {
+            latest: self.latest.clone(),
+            evidence: evidence.clone(),
+            // Without a cluster there is no election.
+            is_leader: watch::channel(true).1,
+            events: None,
+        };
+        if let (Some(cluster), Some(settings)) = (cluster, &self.settings.cluster) {
+            let controller = self.config.controller_name.clone();
+            pager.is_leader = cluster.is_leader.clone();
+            pager.events = Some(Publisher::new(cluster.client.clone(), controller, settings.pod.clone()));
+        }
+        self.tasks.spawn_endless("traffic monitor", pager.start(&self.metrics));
     }
 
     /// Starts the API for the plugin on `listener`, or else on its Unix socket.

@@ -78,7 +78,10 @@ pub(super) fn desired(
     for (key, infra) in outcome.translation.infra() {
         match &infra.proxy {
             Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps_current_config(key) => {
-                let (proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
+                let (mut proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
+                if outcome.config.request_log {
+                    proxy.add_log_layer();
+                }
                 for message in left_out {
                     warn!(ir_key = %key, "{message}");
                 }

@@ -1,0 +1,191 @@
+//! Judges the traffic of all Routes in rounds, and reports problems as gauges, Events and log lines. Only the leader
+//! does, for all replicas. It reads the request log, and queries no Envoy.
+
+mod gauges;
+mod problems;
+mod state;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::pin::pin;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use gateway_shared::pipeline::PipelineOutput;
+use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::facts::requests::RequestScope;
+use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::facts::visibility::VisibleObjects;
+use gateway_shared::reports::report::Severity;
+use gateway_shared::reports::shell::ShellCommand;
+use kube::runtime::events::EventType;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tracing::{error, info, warn};
+
+use self::gauges::GaugeValues;
+use self::problems::{Problem, Round};
+use self::state::{Announcement, PagingState};
+use crate::events::{Publisher, RouteEvent};
+use crate::evidence::EvidenceSources;
+use crate::metrics::Metrics;
+use crate::translation::LatestTranslation;
+
+/// The pause between two rounds that cost little.
+const MIN_PAUSE: Duration = Duration::from_secs(10);
+const MAX_PAUSE: Duration = Duration::from_mins(2);
+/// How many times longer than a round's work the pause after it is.
+const PAUSE_PER_WORK: u32 = 40;
+
+/// The task and its inputs.
+pub(crate) struct Pager {
+    pub(crate) latest: LatestTranslation,
+    pub(crate) evidence: EvidenceSources,
+    pub(crate) is_leader: watch::Receiver<bool>,
+    /// Writes Events; `None` outside a cluster.
+    pub(crate) events: Option<Publisher>,
+}
+
+impl Pager {
+    /// Registers the gauges, and returns the task.
+    pub(crate) fn start(self, metrics: &Metrics) -> impl Future<Output = ()> + Send + use<> {
+        self.run(gauges::register(metrics))
+    }
+
+    async fn run(mut self, gauges: watch::Sender<GaugeValues>) {
+        let mut is_leader = self.is_leader.clone();
+        while is_leader.wait_for(|leads| *leads).await.is_ok() {
+            let lost_lead = async {
+                // Without an election, the channel is closed and the lead is never lost.
+                if is_leader.wait_for(|leads| !*leads).await.is_err() {
+                    std::future::pending::<()>().await;
+                }
+            };
+            tokio::select! {
+                () = self.lead(&gauges) => {}
+                () = lost_lead => {}
+            }
+            gauges.send_replace(GaugeValues::default());
+        }
+        // The election ends when the agent stops.
+        std::future::pending::<()>().await;
+    }
+
+    /// Runs rounds for ever.
+    async fn lead(&mut self, gauges: &watch::Sender<GaugeValues>) {
+        let mut state = PagingState::default();
+        let mut pause = MIN_PAUSE;
+        loop {
+            tokio::time::sleep(pause).await;
+            let Some(translated) = self.latest.borrow().clone() else {
+                continue;
+            };
+            let outcome = &translated.outcome;
+            let (round, work) = self.round(outcome).await;
+            pause = work.saturating_mul(PAUSE_PER_WORK).clamp(MIN_PAUSE, MAX_PAUSE);
+
+            let now = Instant::now();
+            state.update(&round, |route| outcome.translation.routes.contains_key(route), now);
+            gauges.send_replace(GaugeValues::of(&state));
+            for announcement in state.take_announcements(now) {
+                self.announce(announcement, outcome).await;
+            }
+        }
+    }
+
+    /// Runs [`judge`] on a thread for blocking work. Returns for how long it was busy, too.
+    async fn round(&self, outcome: &Arc<PipelineOutput>) -> (Round, Duration) {
+        if outcome.translation.routes.is_empty() {
+            return (Round::default(), Duration::ZERO);
+        }
+        let evidence = self.evidence.clone();
+        let outcome = Arc::clone(outcome);
+        let runtime = Handle::current();
+        let judging = tokio::task::spawn_blocking(move || runtime.block_on(timed(judge(&evidence, &outcome))));
+        judging.await.unwrap_or_else(|error| {
+            error!(%error, "can't judge the traffic of Routes; their metrics keep their values");
+            let round = Round {
+                problems: BTreeMap::new(),
+                has_gaps: true,
+            };
+            (round, Duration::ZERO)
+        })
+    }
+
+    async fn announce(&mut self, announcement: Announcement, outcome: &PipelineOutput) {
+        let event = route_event(announcement);
+        if let Some(events) = &mut self.events {
+            events.report_traffic(event, outcome).await;
+            return;
+        }
+        let RouteEvent {
+            route,
+            event_type,
+            reason,
+            note,
+        } = event;
+        let kind = route.kind.kind();
+        match event_type {
+            EventType::Warning => warn!(kind, route = %route.key, reason, "{note}"),
+            EventType::Normal => info!(kind, route = %route.key, reason, "{note}"),
+        }
+    }
+}
+
+/// Gathers the traffic of all fleets from all replicas, and finds its problems.
+async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
+    let scope = RequestScope {
+        fleets: outcome.translation.fleets.keys().cloned().collect(),
+        routes: None,
+    };
+    let live = evidence.traffic_only(&scope).await;
+    // Those who read a Route's Events may not be allowed to list other objects.
+    let visible = VisibleObjects::Only(BTreeSet::new());
+    let sources = Sources::default();
+    let context = ExplainContext::new(outcome, &sources, Some(&live)).with_visibility(visible);
+    Round {
+        problems: problems::find(&context),
+        has_gaps: !live.request_gaps.is_empty(),
+    }
+}
+
+/// The output of `future`, and the time that it took without its waits.
+async fn timed<T>(future: impl Future<Output = T>) -> (T, Duration) {
+    let mut future = pin!(future);
+    let mut busy = Duration::ZERO;
+    let polling = std::future::poll_fn(|context| {
+        let started = Instant::now();
+        let poll = future.as_mut().poll(context);
+        busy += started.elapsed();
+        poll
+    });
+    let output = polling.await;
+    (output, busy)
+}
+
+fn route_event(Announcement { route, problem }: Announcement) -> RouteEvent {
+    let Some(Problem {
+        severity,
+        code,
+        cause,
+        fleets: _,
+    }) = problem
+    else {
+        return RouteEvent {
+            route,
+            event_type: EventType::Normal,
+            reason: "TrafficRecovered",
+            note: "the Route's traffic has had no error or warning for a minute".to_owned(),
+        };
+    };
+    let reason = match severity {
+        Severity::Error => "TrafficFailing",
+        Severity::Warning | Severity::Info => "TrafficDegraded",
+    };
+    let explain = ShellCommand::explain(route.kind.kind(), &route.key.namespace, &route.key.name);
+    RouteEvent {
+        route,
+        event_type: EventType::Warning,
+        reason,
+        note: format!("{cause} ({code}). Run: {explain}"),
+    }
+}

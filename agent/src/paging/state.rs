@@ -1,0 +1,229 @@
+//! Decides when a Route starts and stops having a problem, and which changes to announce. Callers pass in the time.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+use gateway_shared::reports::report::Severity;
+use gateway_shared::translate::engine::assembly::RouteId;
+
+use super::problems::{Problem, Round};
+
+/// How long a Route must be better before that counts. A problem that comes and goes is therefore one problem.
+const RECOVERY: Duration = Duration::from_mins(1);
+/// How often a problem that lasts is announced again. Events are kept for an hour.
+const REPEAT_INTERVAL: Duration = Duration::from_mins(50);
+/// The most announcements in one [`WINDOW`]. The others wait.
+const ANNOUNCEMENTS_PER_WINDOW: usize = 20;
+const WINDOW: Duration = Duration::from_mins(1);
+
+/// A change of one Route.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) struct Announcement {
+    pub(super) route: RouteId,
+    /// `None` if it has recovered.
+    pub(super) problem: Option<Problem>,
+}
+
+/// The Routes that have a problem, or had one lately.
+#[derive(Debug, Default)]
+pub(super) struct PagingState {
+    routes: BTreeMap<RouteId, RouteState>,
+    /// When the announcements of the last [`WINDOW`] were made.
+    announced_at: Vec<Instant>,
+}
+
+#[derive(Debug, Default)]
+struct RouteState {
+    /// The problem that counts.
+    problem: Option<Problem>,
+    /// Whether the previous round found a problem.
+    was_found: bool,
+    /// Since when every round has found less than `problem`.
+    better_since: Option<Instant>,
+    /// The severity that was last announced, and when; `None` after a recovery.
+    announced: Option<(Severity, Instant)>,
+}
+
+impl RouteState {
+    /// An error counts at once, a warning in the second round in a row, and an improvement after [`RECOVERY`].
+    fn update(&mut self, found: Option<&Problem>, has_gaps: bool, now: Instant) {
+        let was_found = std::mem::replace(&mut self.was_found, found.is_some());
+        let Some(current) = &self.problem else {
+            self.problem = found
+                .filter(|found| was_found || found.severity == Severity::Error)
+                .cloned();
+            return;
+        };
+
+        if found.is_some_and(|found| found.severity <= current.severity) {
+            self.problem = found.cloned();
+            self.better_since = None;
+        } else if has_gaps {
+            self.better_since = None;
+        } else if now.saturating_duration_since(*self.better_since.get_or_insert(now)) >= RECOVERY {
+            self.problem = found.cloned();
+            self.better_since = None;
+        }
+    }
+
+    fn severity(&self) -> Option<Severity> {
+        self.problem.as_ref().map(|problem| problem.severity)
+    }
+
+    fn has_changed(&self) -> bool {
+        self.severity() != self.announced.map(|(severity, _)| severity)
+    }
+
+    fn is_due_again(&self, now: Instant) -> bool {
+        self.announced
+            .is_some_and(|(_, at)| now.saturating_duration_since(at) >= REPEAT_INTERVAL)
+    }
+}
+
+impl PagingState {
+    /// Takes in a round. Routes for which `exists` is false are forgotten.
+    pub(super) fn update(&mut self, round: &Round, exists: impl Fn(&RouteId) -> bool, now: Instant) {
+        for route in round.problems.keys() {
+            self.routes.entry(route.clone()).or_default();
+        }
+        self.routes.retain(|route, state| {
+            state.update(round.problems.get(route), round.has_gaps, now);
+            exists(route) && (state.was_found || state.problem.is_some() || state.announced.is_some())
+        });
+    }
+
+    /// The problems that count.
+    pub(super) fn problems(&self) -> impl Iterator<Item = (&RouteId, &Problem)> {
+        self.routes
+            .iter()
+            .filter_map(|(route, state)| Some((route, state.problem.as_ref()?)))
+    }
+
+    /// What to announce now, as far as the limit allows: changes before repetitions, and errors before warnings.
+    pub(super) fn take_announcements(&mut self, now: Instant) -> Vec<Announcement> {
+        self.announced_at
+            .retain(|at| now.saturating_duration_since(*at) < WINDOW);
+        let mut due: Vec<(&RouteId, &mut RouteState)> = self.routes.iter_mut().collect();
+        due.retain(|(_, state)| state.has_changed() || state.is_due_again(now));
+        due.sort_by_key(|(_, state)| (!state.has_changed(), state.severity().unwrap_or(Severity::Info)));
+        due.truncate(ANNOUNCEMENTS_PER_WINDOW.saturating_sub(self.announced_at.len()));
+
+        let mut announcements = Vec::new();
+        for (route, state) in due {
+            state.announced = state.severity().map(|severity| (severity, now));
+            self.announced_at.push(now);
+            announcements.push(Announcement {
+                route: route.clone(),
+                problem: state.problem.clone(),
+            });
+        }
+        announcements
+    }
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use gateway_shared::api::kubernetes::metadata::ObjectKey;
+    use gateway_shared::translate::decision::RouteKind;
+
+    use super::*;
+
+    const ERROR: Option<Severity> = Some(Severity::Error);
+    const WARNING: Option<Severity> = Some(Severity::Warning);
+
+    /// A round in which `count` Routes have a problem of this `severity`.
+    pub(in crate::paging) fn round(count: usize, severity: Option<Severity>) -> Round {
+        let mut round = Round::default();
+        let Some(severity) = severity else { return round };
+        for index in 0..count {
+            let route = RouteId {
+                kind: RouteKind::Http,
+                key: ObjectKey::new("shop", &format!("route-{index}")),
+            };
+            let problem = Problem {
+                severity,
+                code: "EGX-5108".to_owned(),
+                cause: "the backend responds with 500".to_owned(),
+                fleets: ["shop/edge".into()].into(),
+            };
+            round.problems.insert(route, problem);
+        }
+        round
+    }
+
+    /// The second and the severity of each announcement, for `rounds` that are 10 s apart.
+    fn announced(rounds: impl IntoIterator<Item = Round>) -> Vec<(u64, Option<Severity>)> {
+        let start = Instant::now();
+        let mut state = PagingState::default();
+        let mut announced = Vec::new();
+        for (second, round) in (0..).step_by(10).zip(rounds) {
+            let now = start + Duration::from_secs(second);
+            state.update(&round, |_route| true, now);
+            for announcement in state.take_announcements(now) {
+                announced.push((second, announcement.problem.map(|problem| problem.severity)));
+            }
+        }
+        announced
+    }
+
+    /// The rounds of one Route: each severity, as often as the number beside it.
+    fn phases(phases: &[(usize, Option<Severity>)]) -> Vec<Round> {
+        let mut rounds = Vec::new();
+        for (length, severity) in phases {
+            rounds.extend((0..*length).map(|_| round(1, *severity)));
+        }
+        rounds
+    }
+
+    #[test]
+    fn outage_is_announced_at_once_and_its_end_after_a_good_minute() {
+        assert_eq!(announced(phases(&[(3, ERROR), (20, None)])), [(0, ERROR), (90, None)]);
+    }
+
+    #[test]
+    fn warning_is_announced_only_if_two_rounds_in_a_row_find_it() {
+        assert_eq!(announced(phases(&[(1, WARNING), (1, None), (1, WARNING)])), []);
+        assert_eq!(
+            announced(phases(&[(2, WARNING), (1, ERROR)])),
+            [(10, WARNING), (20, ERROR)]
+        );
+    }
+
+    #[test]
+    fn problem_that_comes_and_goes_is_announced_once() {
+        let flapping = [(1, ERROR), (2, WARNING), (3, None)].repeat(20);
+        assert_eq!(announced(phases(&flapping)), [(0, ERROR)]);
+    }
+
+    #[test]
+    fn lasting_problem_is_announced_again_before_its_event_expires() {
+        assert_eq!(announced(phases(&[(360, ERROR)])), [(0, ERROR), (3000, ERROR)]);
+    }
+
+    #[test]
+    fn route_does_not_recover_while_a_replica_is_missing() {
+        let mut rounds = phases(&[(1, ERROR), (20, None)]);
+        for round in &mut rounds {
+            round.has_gaps = true;
+        }
+        assert_eq!(announced(rounds), [(0, ERROR)]);
+    }
+
+    #[test]
+    fn outage_of_many_routes_is_announced_at_twenty_routes_a_minute() {
+        let announced = announced((0..20).map(|_| round(50, ERROR)));
+        let at = |second| announced.iter().filter(|(at, _)| *at == second).count();
+        assert_eq!([at(0), at(60), at(120), announced.len()], [20, 20, 10, 50]);
+    }
+
+    #[test]
+    fn deleted_route_is_forgotten_without_an_announcement() {
+        let now = Instant::now();
+        let mut state = PagingState::default();
+        state.update(&round(1, ERROR), |_route| true, now);
+        assert_eq!(state.take_announcements(now).len(), 1);
+        state.update(&round(1, ERROR), |_route| false, now);
+        assert_eq!(state.problems().count(), 0);
+        assert_eq!(state.take_announcements(now + 2 * RECOVERY), []);
+    }
+}
