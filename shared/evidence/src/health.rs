@@ -1,30 +1,15 @@
-//! The verdict on recent requests. It comes from counts alone, and every command judges traffic by it.
+//! What the recent requests of a rule show without its history. `questions` has the statistics.
 
 use crate::cause::CauseEffect;
+use crate::questions::judge_failures;
+use crate::questions::shares::{LONG_RUN, UNLIKELY, chance_of_run};
+pub use crate::questions::shares::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
 use crate::requests::{MIN_STREAK, OutcomeGroup, RuleRequests, TrafficHealth};
-
-/// The share of requests, in percent, that is nearly all of them.
-pub const NEARLY_ALL_PERCENT: u64 = 80;
-
-/// The share of requests, in percent, from which failures are reported.
-pub const NOTABLE_PERCENT: u64 = 2;
-
-/// The number of failures in a row that are an outage, however many requests succeeded before. A shorter run
-/// has to outnumber those, since it may be one client that repeats one bad request.
-const OUTAGE_STREAK: u64 = 20;
-
-/// Whether `part` is at least `percent` of `whole`.
-pub const fn is_at_least_percent(part: u64, whole: u64, percent: u64) -> bool {
-    part.saturating_mul(100) >= whole.saturating_mul(percent)
-}
 
 /// Whether a `run` of equal results is very unlikely after the results before it. `alike` is the number of all such
 /// results, including the run, and `others` the number of the opposite ones.
 fn is_significant_streak(run: u64, alike: u64, others: u64) -> bool {
-    // The chance of one such result, estimated from the earlier ones by Laplace's rule of succession.
-    let before = alike.saturating_sub(run) as f64;
-    let chance = (before + 1.0) / (before + others as f64 + 2.0);
-    run >= MIN_STREAK as u64 && chance.powf(run as f64) < 0.001
+    run >= MIN_STREAK as u64 && chance_of_run(run, alike.saturating_sub(run), others) < UNLIKELY
 }
 
 impl RuleRequests {
@@ -50,41 +35,10 @@ impl RuleRequests {
         count.saturating_mul(self.sampling.max(1))
     }
 
-    /// The verdict on failures of the gateway or the backend. A run of equal results outweighs the requests before it
-    /// if those make it very unlikely, so the verdict follows an outage or a recovery, and stays steady while a share
-    /// of the requests fails.
+    /// The verdict on failures of the gateway or the backend, from the recent requests alone. The history never changes
+    /// whether they are [`TrafficHealth::Failing`].
     pub fn health(&self) -> TrafficHealth {
-        let failed = self.failed();
-        let answered = self.answered();
-        if failed == 0 || is_significant_streak(self.successes_in_a_row, answered, failed) {
-            return TrafficHealth::Fine;
-        }
-        // A sampled log has too few of the successes to show what share a few failures are.
-        let is_sampled = self.sampling > 1;
-        if is_sampled && failed < MIN_STREAK as u64 {
-            let has_success = answered > 0 || self.successes_in_a_row > 0;
-            return if has_success {
-                TrafficHealth::Fine
-            } else {
-                TrafficHealth::Unknown
-            };
-        }
-
-        let run = self.failures_in_a_row();
-        let is_sudden = run >= self.scaled(MIN_STREAK as u64) && is_significant_streak(run, failed, answered);
-        let is_sudden_outage = is_sudden && run >= self.scaled(OUTAGE_STREAK).min(answered);
-        let is_nearly_all =
-            is_at_least_percent(failed, failed + answered, NEARLY_ALL_PERCENT) && self.successes_in_a_row == 0;
-        // A sample may have missed the successes among the failures, unless those are many.
-        let is_sure = !is_sampled || failed >= self.scaled(2 * MIN_STREAK as u64);
-
-        if is_sure && (is_nearly_all || is_sudden_outage) {
-            TrafficHealth::Failing
-        } else if is_sudden || is_at_least_percent(failed, failed + answered, NOTABLE_PERCENT) {
-            TrafficHealth::Degraded
-        } else {
-            TrafficHealth::Fine
-        }
+        judge_failures(self, None).health
     }
 
     /// Whether the failures are known to be enough for a warning or an error.
@@ -102,7 +56,7 @@ impl RuleRequests {
         let unserved = self.unserved();
         let streak = self.streak;
         let has_stopped = !streak.succeeded
-            && streak.length >= self.scaled(OUTAGE_STREAK)
+            && streak.length >= self.scaled(LONG_RUN)
             && is_significant_streak(streak.length, unserved, self.succeeded);
         unserved >= self.scaled(MIN_STREAK as u64)
             && !self.has_recovered()
@@ -167,7 +121,9 @@ mod tests {
             ("xxxxxx.....", TrafficHealth::Fine),
             ("x...x...x..x......", TrafficHealth::Degraded),
             ("x.x.xx.x..x.xxxxx", TrafficHealth::Degraded),
-            ("444444444x", TrafficHealth::Degraded),
+            ("444444444x", TrafficHealth::Fine),
+            ("....x....x", TrafficHealth::Fine),
+            ("xxxx.xxxxxxxxx.", TrafficHealth::Failing),
         ] {
             assert_eq!(requests(history).health(), health, "{history}");
         }

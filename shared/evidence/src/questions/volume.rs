@@ -1,0 +1,102 @@
+//! Has steady traffic stopped, or nearly so?
+
+use super::series::Series;
+use super::shares::{surprise, weight};
+use crate::history::{Count, Interval};
+
+/// For how long traffic must have been steady, in seconds. A person or a test sends a short burst, and then asks.
+const STEADY_SECONDS: u64 = 45;
+/// For how long it must have been low, in seconds.
+const MIN_LOW_SECONDS: u64 = 15;
+/// After this many seconds, the lower rate is the usual one.
+const MAX_LOW_SECONDS: u64 = 15 * 60;
+/// The factor by which the rate has to fall.
+const MIN_FACTOR: f64 = 6.0;
+/// The evidence that a drop needs.
+const DROP_EVIDENCE: f64 = 11.0;
+
+/// Traffic that has stopped, or has fallen to a small part.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct RateDrop {
+    /// When, in milliseconds since 1970.
+    pub onset: u64,
+    /// The requests a second until then.
+    pub before: f64,
+    /// The requests a second since; 0 if there were none.
+    pub after: f64,
+}
+
+/// The drop of the rate of `series`, whose last request ended at `last_request`, in milliseconds since 1970.
+pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
+    let began = series.intervals.first()?.start;
+    let totals: Vec<Count> = series
+        .intervals
+        .iter()
+        .map(|interval| interval.counts.total())
+        .collect();
+    let all: u64 = totals.iter().map(|total| total.estimated).sum();
+
+    let mut best: Option<(f64, RateDrop)> = None;
+    let mut before = Count::default();
+    for (index, (interval, total)) in series.intervals.iter().zip(&totals).enumerate() {
+        before.add(*total);
+        let split = interval.end().min(last_request / 1000);
+        let low_seconds = series.now.saturating_sub(split);
+        if split < began + STEADY_SECONDS || !(MIN_LOW_SECONDS..=MAX_LOW_SECONDS).contains(&low_seconds) {
+            continue;
+        }
+        let drop = RateDrop {
+            onset: split * 1000,
+            before: before.estimated as f64 / (split - began) as f64,
+            after: (all - before.estimated) as f64 / low_seconds as f64,
+        };
+        if drop.after * MIN_FACTOR > drop.before {
+            continue;
+        }
+
+        // The log of a busy proxy may have no entry of a quiet rule for a long time.
+        let entries = low_seconds as f64 / weight(before).max(series.sampling as f64);
+        let evidence = surprise(drop.after * entries, drop.before * entries);
+        let (earlier, later) = series.intervals.split_at(index + 1);
+        if evidence >= DROP_EVIDENCE
+            && best.is_none_or(|(highest, _)| evidence > highest)
+            && was_steady(earlier, drop, low_seconds)
+            && !has_returned(later, drop)
+        {
+            best = Some((evidence, drop));
+        }
+    }
+    best.map(|(_, drop)| drop)
+}
+
+/// Whether `interval` has more requests than the rate after `drop` could explain.
+fn is_busy(interval: &Interval, drop: RateDrop, factor: f64) -> bool {
+    interval.counts.total().estimated as f64 * factor > drop.before * interval.seconds as f64
+}
+
+/// Whether the `earlier` traffic lasted long enough, and never paused for nearly as long as `low_seconds`.
+fn was_steady(earlier: &[Interval], drop: RateDrop, low_seconds: u64) -> bool {
+    // A rate that falls back to an earlier level is the end of a peak, however long it stays there.
+    let tolerated_pause = if drop.after > 0.0 { MIN_LOW_SECONDS } else { low_seconds } / 2;
+    let mut busy_seconds = 0;
+    let mut requests = 0;
+    let mut pause_start = earlier.first().map_or(0, |first| first.start);
+    for interval in earlier {
+        if is_busy(interval, drop, MIN_FACTOR) {
+            // A few requests that try the Route out before its traffic begins are no pause.
+            if interval.start - pause_start > tolerated_pause && requests >= 10 {
+                return false;
+            }
+            busy_seconds += interval.seconds;
+            pause_start = interval.end();
+        }
+        requests += interval.counts.total().estimated;
+    }
+    busy_seconds >= STEADY_SECONDS
+}
+
+/// Whether the traffic is back in the last of the `later` intervals.
+fn has_returned(later: &[Interval], drop: RateDrop) -> bool {
+    let mut latest = later.iter().rev().take(2);
+    latest.any(|interval| is_busy(interval, drop, 2.0) && interval.counts.total().logged >= 4)
+}
