@@ -30,6 +30,20 @@ pub struct RuleFinding {
     pub finding: Finding,
 }
 
+impl RuleFinding {
+    /// `finding` as one that has no response status and doesn't stop its rule.
+    pub(crate) fn new(ir_key: &Arc<str>, rule: usize, finding: Finding, backend: Option<ReportedObject>) -> Self {
+        Self {
+            ir_key: Arc::clone(ir_key),
+            rule,
+            backend,
+            status: None,
+            stops_rule: false,
+            finding,
+        }
+    }
+}
+
 /// What arrived at one listener, or at several whose traffic Envoy can't tell apart.
 #[derive(Clone, Debug)]
 pub(crate) struct ListenerTraffic {

@@ -3,7 +3,8 @@
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::live::{AdminFacts, EndpointFailure};
-use gateway_evidence::requests::{EndpointAttempts, MIN_STREAK, OutcomeGroup, RuleRequests};
+use gateway_evidence::questions::Failures;
+use gateway_evidence::requests::{EndpointAttempts, MIN_STREAK, OutcomeGroup, RuleRequests, WINDOW_SECONDS};
 use gateway_findings::catalogue::ENDPOINT_FAILS;
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{Finding, ReportedObject};
@@ -11,21 +12,27 @@ use gateway_findings::words::list;
 use serde_json::json;
 
 use super::backends::pods;
+use super::questions::past::RuleTraffic;
 use super::rule::{RuleBackend, ServedRule};
 use crate::facts::provenance::clusters;
 use crate::layers::endpoints::failing_endpoints;
 
 /// The share of requests, in percent, that may need a retry before that is reported without an endpoint to blame.
-const NOTABLE_RETRY_PERCENT: u64 = 30;
+const NOTABLE_RETRY_PERCENT: u64 = 15;
 
 /// Fewer failures in a row than this may be chance.
 const MIN_FAILURES: u64 = 3;
 
 /// The endpoints of `rule` that fail nearly all attempts, each with how many failed.
-fn failing(rule: &ServedRule<'_>, requests: &RuleRequests, admins: &[&AdminFacts]) -> Vec<(String, u64)> {
+fn failing(
+    rule: &ServedRule<'_>,
+    requests: &RuleRequests,
+    failures: Failures,
+    admins: &[&AdminFacts],
+) -> Vec<(String, u64)> {
     let mut logged = Vec::new();
     for attempts in &requests.endpoints {
-        if fails_while_others_work(attempts, requests) {
+        if failures.are_notable() && fails_while_others_work(attempts, requests) {
             logged.push((attempts.address.clone(), attempts.failed));
         }
     }
@@ -84,10 +91,14 @@ fn endpoint_count(rule: &ServedRule<'_>, admin: &AdminFacts) -> usize {
 /// The finding, with the backend that it is about.
 pub(super) fn finding<'f>(
     rule: &ServedRule<'f>,
-    requests: &RuleRequests,
+    traffic: &RuleTraffic<'_>,
+    failures: Failures,
     admins: &[&AdminFacts],
 ) -> Option<(Finding, Option<RuleBackend<'f>>)> {
-    let (addresses, failed_attempts): (Vec<String>, Vec<u64>) = failing(rule, requests, admins).into_iter().unzip();
+    let requests = traffic.requests;
+    let mut failing = failing(rule, requests, failures, admins);
+    failing.retain(|(address, _)| traffic.has_endpoint(address));
+    let (addresses, failed_attempts): (Vec<String>, Vec<u64>) = failing.into_iter().unzip();
     let backend = rule.backend(&OutcomeGroup {
         endpoints: addresses.clone(),
         ..OutcomeGroup::default()
@@ -120,6 +131,9 @@ pub(super) fn finding<'f>(
     if !pods.is_empty() {
         finding = finding.fact("pods", list(&pods, "and"));
     }
+    if let Some(onset) = failures.onset {
+        finding = traffic.with_onset(finding, onset * 1000);
+    }
     Some((finding, backend))
 }
 
@@ -127,7 +141,9 @@ pub(super) fn finding<'f>(
 fn frequent_retries_finding(object: ReportedObject, requests: &RuleRequests) -> Option<Finding> {
     let is_notable = requests.retried >= MIN_STREAK as u64
         && is_at_least_percent(requests.retried, requests.answered(), NOTABLE_RETRY_PERCENT);
-    if !is_notable {
+    // The count doesn't say whether the retries came before a change that may have ended them.
+    let is_changed = requests.restarted.is_some_and(|age| age < WINDOW_SECONDS * 1000);
+    if !is_notable || is_changed {
         return None;
     }
     let cause = format!("retries hide failed attempts: {}", describe_retries(requests));

@@ -1,21 +1,68 @@
-//! What came before the recent requests: the last configuration change, an outage, and successes that weren't logged.
+//! What came before the recent requests: an earlier share, a change, an outage, and successes that weren't logged.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::counters::LastIncrease;
 use gateway_evidence::live::AdminFacts;
-use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleRequests};
+use gateway_evidence::questions::{Concern, Symptom, describe_percent, is_same_outcome};
+use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleId, RuleRequests};
 use gateway_findings::catalogue::NOT_RECOVERED;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::age;
+use gateway_translate::engine::assembly::RouteId;
 
 use super::rule::ServedRule;
 use super::stages;
 use crate::facts::ExplainContext;
 use crate::facts::provenance::clusters;
 
-/// Adds the last change of one of `objects`, by kind, before `responses` began.
+/// The entries that `map` has for the rules of a Route in one fleet.
+pub(crate) fn rules_of<'m, T>(
+    map: Option<&'m BTreeMap<RuleId, T>>,
+    ir_key: &Arc<str>,
+    route: &RouteId,
+) -> impl Iterator<Item = (&'m RuleId, &'m T)> + use<'m, T> {
+    // The IDs of a Route's rules have a common prefix, so they are adjacent in the map.
+    let prefix = RuleId {
+        ir_key: Arc::clone(ir_key),
+        rule: RuleId::of_route(route.kind.kind(), &route.key).into(),
+    };
+    let from_prefix = map.map(|map| map.range(&prefix..)).unwrap_or_default();
+    from_prefix.take_while(move |(id, _)| id.ir_key == prefix.ir_key && id.rule.starts_with(&*prefix.rule))
+}
+
+/// When `responses` began to be a problem, in milliseconds since 1970; `None` without a history. `interval` is the
+/// second at which the interval with their onset starts, if that is known.
+pub(super) fn onset_of(context: &ExplainContext<'_>, responses: &OutcomeGroup, interval: Option<u64>) -> Option<u64> {
+    let history = context.live?.history.as_ref()?;
+    let first = history.now.saturating_sub(responses.first);
+    let Some(start) = interval.map(|start| start * 1000) else {
+        return Some(first);
+    };
+    let is_within = (start..start + history.interval_starting_at(start)).contains(&first);
+    Some(if is_within { first } else { start })
+}
+
+/// Adds the share that `responses` had before they rose, if they did.
+pub(super) fn with_earlier_share(mut finding: Finding, responses: &OutcomeGroup, concern: &Concern) -> Finding {
+    let Symptom::Rose(rise) = &concern.symptom else {
+        return finding;
+    };
+    let mut earlier = 0;
+    for (key, count) in &rise.before.others {
+        if is_same_outcome(*key, responses.key()) {
+            earlier += count.estimated;
+        }
+    }
+    let percent = describe_percent(earlier, rise.before.total().estimated);
+    finding.cause = format!("{}, up from {percent}", finding.cause);
+    finding
+}
+
+/// Adds the last change of one of `objects`, by kind, before `responses` began, unless the history has the changes.
 pub(super) fn with_last_change(
     finding: Finding,
     context: &ExplainContext<'_>,
@@ -41,7 +88,8 @@ fn last_change_before<'f>(
     objects: impl Fn() -> Vec<(String, ObjectKey)>,
 ) -> Option<&'f ObjectChange> {
     let mut earlier = context
-        .live?
+        .live
+        .filter(|live| live.history.is_none())?
         .changes
         .iter()
         .filter(|change| change.age >= min_age)

@@ -1,17 +1,23 @@
-//! Judges recent traffic by its counts, and explains it: one finding for each cause, on the object and field to change.
+//! Judges traffic by its counts and its past, and explains it: one finding for each cause, on the object and field to
+//! change.
 
 mod backend_tls;
 mod backends;
+mod causes;
+mod down;
 mod endpoints;
+pub mod events;
 pub mod findings;
-mod history;
+pub(crate) mod history;
 pub(crate) mod layer4;
 mod limits;
 pub mod listeners;
 pub mod probes;
+mod questions;
 pub(crate) mod refusals;
 pub mod rule;
 mod scripts;
 pub mod services;
-pub(crate) mod stages;
+pub mod stages;
+mod stuck;
 pub(crate) mod waiting;

@@ -2,6 +2,7 @@
 
 use gateway_evidence::cause::{Cause, CauseEffect};
 use gateway_evidence::grpc_status;
+use gateway_evidence::history::OutcomeKey;
 use gateway_evidence::requests::{OutcomeGroup, RequestOutcome, RuleRequests};
 use gateway_findings::distribution::{Distribution, Stage, Stop};
 use gateway_findings::report::Finding;
@@ -24,7 +25,12 @@ pub(super) fn describe_response(responses: &OutcomeGroup) -> String {
     let outcome = &responses.outcome;
     if outcome.status == 0 {
         "no response".to_owned()
-    } else if responses.failed && outcome.is_cut() && responses.cause() != Cause::Fault {
+    } else if responses.cause() == Cause::GrpcError && outcome.grpc_status.is_none() {
+        // The history doesn't keep the status.
+        "a gRPC error".to_owned()
+    } else if (responses.failed && outcome.is_cut() && responses.cause() != Cause::Fault)
+        || responses.cause() == Cause::StalledStream
+    {
         "a response that was cut off".to_owned()
     } else if outcome.flags.contains("URX") {
         format!("{} after all retries", status(outcome))
@@ -54,6 +60,8 @@ const fn stage_and_label(cause: Cause) -> (Stage, &'static str) {
         Cause::NoRoute => (Stage::Route, "no Route matches"),
         Cause::DirectResponse => (Stage::Route, "direct response"),
         Cause::Anonymous => (Stage::Filter, "no credentials"),
+        Cause::Login => (Stage::Filter, "login completed"),
+        Cause::SessionRedirect => (Stage::Filter, "logout or repeated login"),
         Cause::Denied => (Stage::Filter, "denied"),
         Cause::RateLimited => (Stage::Filter, "rate limit"),
         Cause::RequestBody => (Stage::Filter, "body too large"),
@@ -70,6 +78,8 @@ const fn stage_and_label(cause: Cause) -> (Stage, &'static str) {
         Cause::Connect => (Stage::Upstream, "no connection to the backend"),
         Cause::Tls => (Stage::Upstream, "TLS to the backend failed"),
         Cause::NoHealthyUpstream => (Stage::Upstream, "no healthy endpoint"),
+        Cause::ProxyExhausted => (Stage::Upstream, "the proxy is out of ports or files"),
+        Cause::StalledStream => (Stage::Response, "idle or unread stream"),
         Cause::Overflow => (Stage::Upstream, "circuit breaker"),
         Cause::Reset => (Stage::Upstream, "reset by the backend"),
         Cause::RouteTimeout | Cause::PerTryTimeout | Cause::IdleTimeout | Cause::StreamDuration => {
@@ -86,6 +96,16 @@ const fn stage_and_label(cause: Cause) -> (Stage, &'static str) {
             (Stage::Response, "from the backend")
         }
     }
+}
+
+/// A few words for `cause`, such as `no healthy endpoint`.
+pub const fn cause_label(cause: Cause) -> &'static str {
+    stage_and_label(cause).1
+}
+
+/// What happened to requests with an `outcome` of the history: `got 503 (no healthy endpoint)`.
+pub fn describe_outcome(outcome: OutcomeKey) -> String {
+    stop(&OutcomeGroup::from_key(outcome)).outcome
 }
 
 /// Where `responses` stopped, and what they got.
@@ -145,6 +165,8 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
         passed,
         stops,
         estimated: requests.sampling > 1,
+        in_flight: 0,
+        queued: 0,
     })
 }
 
@@ -152,6 +174,10 @@ pub(crate) fn distribution(listener: &str, unit: &str, requests: &RuleRequests) 
 pub(super) fn describe_share(unit: &str, requests: &RuleRequests, responses: &OutcomeGroup) -> String {
     let number = responses.count;
     let total = requests.total();
+    // A group from the history counts no recent request.
+    if number == 0 {
+        return format!("earlier {unit}s");
+    }
     if number == total {
         return if total == 1 {
             format!("the only recent {unit}")

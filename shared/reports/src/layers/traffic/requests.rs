@@ -3,21 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gateway_evidence::cause::CauseEffect;
 use gateway_evidence::counters::CounterPeriod;
 use gateway_evidence::health::{NOTABLE_PERCENT, is_at_least_percent};
+use gateway_evidence::history::{HISTORY_SECONDS, Interval, TrafficHistory, add_intervals};
+use gateway_evidence::questions::{Series, describe_rate};
 use gateway_evidence::requests::{RuleId, RuleRequests};
 use gateway_findings::catalogue;
 use gateway_findings::distribution::Distribution;
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
-use gateway_findings::words::{count, list};
+use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::{age, count, list};
 use gateway_translate::decision::{ParentDecision, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::facts::ExplainContext;
 use crate::facts::provenance::{GeneratedResources, Provenance};
 use crate::facts::traffic::{ListenerTraffic, RuleFinding};
-use crate::traffic::findings::{requests_of, rule_findings, rules_with_unknown_health};
+use crate::traffic::findings::{has_unknown_health, requests_of, rule_findings};
+use crate::traffic::history::rules_of;
 use crate::traffic::layer4::{tcp, udp};
 use crate::traffic::{listeners, stages};
 
@@ -152,31 +157,52 @@ fn route_findings(context: &ExplainContext<'_>, route: &RouteId, provenance: &Pr
     findings
 }
 
-/// The finding that counts the Routes of `parent` whose traffic has a problem.
+/// The finding that names the Routes of `parent` whose traffic has a problem.
 fn failing_routes_finding(
     context: &ExplainContext<'_>,
     parent: &ReportedObject,
     provenance: &Provenance,
 ) -> Option<Finding> {
-    let mut failing = 0;
+    let mut failing: Vec<(&RouteId, &Finding)> = Vec::new();
     for (route, findings) in rule_findings(context) {
-        let has_problem = findings
-            .iter()
-            .any(|found| provenance.contains_key(&found.ir_key) && found.finding.severity != Severity::Info);
-        // Merged Gateways share their proxies.
-        if has_problem && (parent.kind != "Gateway" || names_gateway(context, route, parent)) {
-            failing += 1;
+        let in_fleet = findings.iter().filter(|found| provenance.contains_key(&found.ir_key));
+        let worst = in_fleet
+            .map(|found| &found.finding)
+            .min_by_key(|finding| finding.severity);
+        if let Some(worst) = worst
+            && worst.severity != Severity::Info
+            && is_route_of(context, route, parent)
+        {
+            failing.push((route, worst));
         }
     }
-    if failing == 0 {
+    if failing.is_empty() {
         return None;
     }
-    let cause = format!("the traffic of {} has a problem", count(failing, "Route"));
-    Some(
-        catalogue::ROUTES_FAIL
-            .found(parent.clone(), cause)
-            .fix(catalogue::ROUTES_FAIL.fix),
-    )
+    failing.sort_by_key(|(_, worst)| worst.severity);
+
+    let mut cause = format!("the traffic of {} has a problem", count(failing.len(), "Route"));
+    failing.retain(|(route, _)| context.may_name(route.kind.object_kind(), &route.key));
+    let routes: Vec<ReportedObject> = failing
+        .iter()
+        .map(|(route, _)| context.subject(route.kind.kind(), &route.key))
+        .collect();
+    let Some(first) = routes.first() else {
+        return Some(
+            catalogue::ROUTES_FAIL
+                .found(parent.clone(), cause)
+                .fix(catalogue::ROUTES_FAIL.fix),
+        );
+    };
+    cause = format!("{cause}: {}", list(routes.iter().map(ReportedObject::to_string), "and"));
+    let command = ShellCommand::explain(&first.kind, &first.namespace, &first.name);
+    let finding = catalogue::ROUTES_FAIL.found(parent.clone(), cause);
+    Some(finding.fix(format!("run `{command}`")).fix(catalogue::ROUTES_FAIL.fix))
+}
+
+/// Whether the traffic of `route` concerns `parent`, whose proxies serve it. Merged Gateways share their proxies.
+fn is_route_of(context: &ExplainContext<'_>, route: &RouteId, parent: &ReportedObject) -> bool {
+    parent.kind != "Gateway" || names_gateway(context, route, parent)
 }
 
 /// Whether one of the parents of `route` is `gateway`, or a ListenerSet of it.
@@ -296,25 +322,168 @@ fn recently_dropped(entries: CounterPeriod) -> u64 {
     }
 }
 
-/// Why the traffic of the Route `subject` can't be judged, if a sampled log shows too little of one of its rules.
+/// Why the traffic of `subject` can't be judged, if a sampled log shows too little of a rule that it has or is used by.
 pub(super) fn why_inconclusive(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     provenance: &Provenance,
 ) -> Option<String> {
-    let route = route_id(subject)?;
-    let mut rules = BTreeSet::new();
+    let mut unknown = BTreeSet::new();
     for (ir_key, generated) in provenance {
-        let unknown = rules_with_unknown_health(context, ir_key, &route);
-        rules.extend(unknown.into_iter().filter(|rule| includes_rule(generated, *rule)));
+        for route in routes_to_judge(context, subject, ir_key, generated) {
+            for (id, requests) in requests_of(context, ir_key, &route) {
+                // A TCP or TLS Route has a single rule.
+                let index = RuleId::parse(&id.rule).map_or(0, |(_, index)| index);
+                if has_unknown_health(context, id, requests) && is_rule_of(subject, generated, id, index) {
+                    unknown.insert(describe_rule(context, subject, &route, index));
+                }
+            }
+        }
     }
-    if rules.is_empty() {
+    if unknown.is_empty() {
         return None;
     }
-    let paths = list(rules.iter().map(|rule| format!("spec.rules[{rule}]")), "and");
+    let rules = list(unknown, "and");
     Some(format!(
-        "a sample of the busy proxies' traffic has a few failures and no success for {paths}"
+        "a sample of the busy proxies' traffic has a few failures and no success for {rules}"
     ))
+}
+
+/// Whether `subject` is a Gateway, GatewayClass or ListenerSet.
+fn is_parent(subject: &ReportedObject) -> bool {
+    has_listeners(subject) || subject.kind == "GatewayClass"
+}
+
+/// The Routes in the fleet `ir_key` that `subject` is, has, or is used by.
+fn routes_to_judge(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    ir_key: &Arc<str>,
+    generated: &GeneratedResources,
+) -> BTreeSet<RouteId> {
+    if let Some(route) = route_id(subject) {
+        return BTreeSet::from([route]);
+    }
+    if !is_parent(subject) {
+        let names = generated.routes.iter().chain(&generated.clusters);
+        return names.filter_map(|name| RuleId::route(name)).collect();
+    }
+    let recent = context.live.and_then(|live| live.requests.as_ref());
+    let mut routes = BTreeSet::new();
+    for (id, requests) in recent.into_iter().flatten() {
+        if id.ir_key == *ir_key && requests.sampling > 1 {
+            routes.extend(RuleId::route(&id.rule).filter(|route| is_route_of(context, route, subject)));
+        }
+    }
+    routes
+}
+
+/// Whether the rule `id`, which has this `index`, is among what was `generated` from `subject`.
+fn is_rule_of(subject: &ReportedObject, generated: &GeneratedResources, id: &RuleId, index: usize) -> bool {
+    if route_id(subject).is_some() {
+        return includes_rule(generated, index);
+    }
+    let mut names = generated.routes.iter().chain(&generated.clusters);
+    let is_layer4 = RuleId::parse(&id.rule).is_none();
+    is_parent(subject) || is_layer4 || names.any(|name| RuleId::prefix(name) == &*id.rule)
+}
+
+/// The rule of `route` with this `index`, as a report on `subject` names it.
+fn describe_rule(context: &ExplainContext<'_>, subject: &ReportedObject, route: &RouteId, index: usize) -> String {
+    if route_id(subject).is_some() {
+        format!("spec.rules[{index}]")
+    } else if context.may_name(route.kind.object_kind(), &route.key) {
+        context.subject(route.kind.kind(), &route.key).to_string()
+    } else {
+        "a Route".to_owned()
+    }
+}
+
+/// The past of a Route in all its fleets.
+struct RoutePast<'h> {
+    history: &'h TrafficHistory,
+    intervals: Vec<Interval>,
+    /// When its last request ended, in milliseconds since 1970.
+    last_request: Option<u64>,
+}
+
+impl<'h> RoutePast<'h> {
+    fn new(context: &ExplainContext<'h>, route: &RouteId, provenance: &Provenance) -> Option<Self> {
+        let history = context.live?.history.as_ref()?;
+        let mut intervals = Vec::new();
+        let mut last_request = None;
+        for ir_key in provenance.keys() {
+            for (_, recorded) in rules_of(Some(&history.rules), ir_key, route) {
+                intervals.extend(recorded.intervals());
+                last_request = last_request.max(recorded.last_request());
+            }
+        }
+        Some(Self {
+            history,
+            intervals: add_intervals(&intervals),
+            last_request,
+        })
+    }
+
+    fn age_of(&self, milliseconds: u64) -> String {
+        age(self.history.now.saturating_sub(milliseconds) / 1000)
+    }
+
+    /// `the last was 4 min ago, after 12 a second`.
+    fn describe_last_traffic(&self) -> Option<String> {
+        let last_request = self.last_request?;
+        let end = last_request / 1000 + 1;
+        let start = self.intervals.iter().find(|interval| interval.end() + 60 > end)?.start;
+        let series = Series {
+            intervals: &self.intervals,
+            now: end,
+            sampling: 1,
+        };
+        let total = series.between(start, u64::MAX).total();
+        let last = format!("the last was {} ago", self.age_of(last_request));
+        if total.logged < 5 {
+            return Some(last);
+        }
+        let rate = total.estimated as f64 / end.saturating_sub(start).max(1) as f64;
+        Some(format!("{last}, after {}", describe_rate(rate)))
+    }
+}
+
+/// What to add to the summary of the Route `subject` about its past: failures that have ended, and a short history.
+pub(super) fn past_notes(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    provenance: &Provenance,
+    findings: &[Finding],
+) -> Vec<String> {
+    const LATELY_SECONDS: u64 = 30 * 60;
+    let Some(past) = route_id(subject).and_then(|route| RoutePast::new(context, &route, provenance)) else {
+        return Vec::new();
+    };
+    let now = past.history.now / 1000;
+    let mut failed = 0;
+    let mut total = 0;
+    for interval in past
+        .intervals
+        .iter()
+        .filter(|interval| interval.end() + LATELY_SECONDS > now)
+    {
+        failed += interval.counts.with_effect(CauseEffect::Failure).estimated;
+        total += interval.counts.total().estimated;
+    }
+
+    let mut notes = Vec::new();
+    let is_fine = findings.iter().all(|finding| finding.severity == Severity::Info);
+    if is_fine && failed >= 3 && failed * 1000 > total {
+        let command = ShellCommand::explain(&subject.kind, &subject.namespace, &subject.name).option("--since", "30m");
+        notes.push(format!("{failed} failed earlier, see `{command}`"));
+    }
+    // The oldest minute of a full history is dropped as a whole.
+    let seen_seconds = now.saturating_sub(past.history.since / 1000);
+    if seen_seconds + 60 < HISTORY_SECONDS {
+        notes.push(format!("the history goes back {}", age(seen_seconds)));
+    }
+    notes
 }
 
 /// What to add to the summary of a Route that serves and has no counts of its own.
@@ -336,7 +505,10 @@ pub(super) fn idle_note(
     if route.kind != RouteKind::Udp && provenance.keys().any(|ir_key| is_log_sampled(context, ir_key)) {
         return Some(format!("{note}, in a sample of the busy proxies' traffic"));
     }
-    Some(note.to_owned())
+    match RoutePast::new(context, &route, provenance).and_then(|past| past.describe_last_traffic()) {
+        Some(last) => Some(format!("{note}: {last}")),
+        None => Some(note.to_owned()),
+    }
 }
 
 /// Whether the proxies of a fleet log only a part of their successes.

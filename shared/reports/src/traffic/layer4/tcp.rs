@@ -1,11 +1,11 @@
 //! Findings for the connections of TCP and TLS Routes.
 
 use std::borrow::Cow;
-use std::sync::Arc;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::cause::Cause;
-use gateway_evidence::requests::{OutcomeGroup, RuleRequests, TrafficHealth};
+use gateway_evidence::questions::is_fixed;
+use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::{self, FindingType};
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_translate::decision::RouteFragment;
@@ -14,8 +14,10 @@ use super::backends::{Destination, only_rule_finding};
 use crate::facts::ExplainContext;
 use crate::facts::traffic::RuleFinding;
 use crate::layers::endpoints::failing_endpoints;
+use crate::traffic::questions::past::RuleTraffic;
+use crate::traffic::questions::volume;
 use crate::traffic::rule::{RuleBackend, addresses};
-use crate::traffic::{backends, history, stages};
+use crate::traffic::{backends, causes, causes, history, stages};
 
 /// What is counted.
 const UNIT: &str = "connection";
@@ -59,9 +61,10 @@ pub(in crate::traffic) fn endpoint_to_probe(
 pub(in crate::traffic) fn rule_findings(
     context: &ExplainContext<'_>,
     route: &RouteFragment,
-    ir_key: &Arc<str>,
+    id: &RuleId,
     connections: &RuleRequests,
 ) -> Vec<RuleFinding> {
+    let ir_key = &id.ir_key;
     let connections = with_probes(context, connections);
     let destination = Destination::in_fleet(route, ir_key);
     let subject = context.subject(route.kind.kind(), &route.key);
@@ -70,26 +73,58 @@ pub(in crate::traffic) fn rule_findings(
     let counters_agree = may_refuse_connections(context, ir_key, &destination);
     let is_current = |group: &OutcomeGroup| counters_agree || group.cause() != Cause::Connect;
 
+    let traffic = RuleTraffic::new(context, id, &connections, destination.settings.clone());
+    let failures = traffic.failures();
+    let complete = |finding: Finding, group: &OutcomeGroup, onset: Option<u64>| {
+        let backend = destination.backend(context, &group.endpoints);
+        let finding = traffic.with_onset_of(stages::with_evidence(finding, group), group, onset);
+        let finding =
+            history::with_last_change(finding, context, group, || involved_objects(&subject, backend.as_ref()));
+        only_rule_finding(ir_key, finding, backend)
+    };
+
     let mut findings = Vec::new();
-    if let Some(outage) = &connections.outage
-        && is_current(outage)
+    if let Some(outage) = traffic.unresolved_outage(failures)
+        && is_current(&outage)
     {
-        let finding = history::not_recovered(subject.clone(), UNIT, outage);
+        let finding = history::not_recovered(subject.clone(), UNIT, &outage);
         findings.push(only_rule_finding(ir_key, finding, None));
     }
 
-    for (rank, group) in connections.judged_outcomes().enumerate() {
+    for group in traffic.failed_groups(failures) {
         let backend = destination.backend(context, &group.endpoints);
-        let proof = plain_backend_finding(context, &subject, backend.as_ref(), group);
-        let Some(severity) = severity(&connections, group, rank, proof.is_some(), is_current(group)) else {
-            continue;
+        let mut finding = finding_for_outcome(context, &subject, backend.as_ref(), &group);
+        finding.severity = if failures.health == TrafficHealth::Failing && is_current(&group) {
+            Severity::Error
+        } else {
+            Severity::Warning
         };
-        let finding = proof.unwrap_or_else(|| finding_for_outcome(context, &subject, backend.as_ref(), group));
-        let finding = with_counts(Finding { severity, ..finding }, &connections, group);
-        let finding =
-            history::with_last_change(finding, context, group, || involved_objects(&subject, backend.as_ref()));
-        findings.push(only_rule_finding(ir_key, finding, backend));
+        let finding = traffic.with_all_failures(with_share(finding, &connections, &group), UNIT, failures);
+        findings.push(complete(finding, &group, failures.onset));
     }
+
+    let others = connections
+        .judged_outcomes()
+        .filter(|group| !group.failed && !is_fixed(group, &connections));
+    for group in others.filter_map(|group| traffic.current(group)) {
+        let backend = destination.backend(context, &group.endpoints);
+        if let Some(mut finding) = plain_backend_finding(context, &subject, backend.as_ref(), &group) {
+            if connections.succeeded > 0 {
+                finding.severity = Severity::Warning;
+            }
+            findings.push(complete(with_share(finding, &connections, &group), &group, None));
+        } else if let Some(concern) = traffic.concern(&group)
+            && !concern.spares_usual_clients
+        {
+            let mut finding = finding_for_outcome(context, &subject, backend.as_ref(), &group);
+            finding.severity = Severity::Warning;
+            let finding = history::with_earlier_share(with_share(finding, &connections, &group), &group, &concern);
+            findings.push(complete(finding, &group, concern.onset()));
+        }
+    }
+
+    let stopped = volume::finding(subject.clone(), "connections", &traffic);
+    findings.extend(stopped.map(|finding| only_rule_finding(ir_key, finding, None)));
     findings
 }
 
@@ -106,31 +141,12 @@ fn may_refuse_connections(context: &ExplainContext<'_>, ir_key: &str, destinatio
     admins.is_empty()
 }
 
-/// How severe `group` is, the outcome with this `rank` by frequency; `None` if it needs no finding. `is_proven` means
-/// that a probe shows that no client can succeed, and `is_current` that no open connection disproves it.
-fn severity(
-    connections: &RuleRequests,
-    group: &OutcomeGroup,
-    rank: usize,
-    is_proven: bool,
-    is_current: bool,
-) -> Option<Severity> {
-    let health = connections.health();
-    let is_outage = group.failed && health == TrafficHealth::Failing && is_current;
-    if is_outage || (is_proven && connections.succeeded == 0) {
-        return Some(Severity::Error);
-    }
-    let is_notable_failure = group.failed && connections.has_notable_failures();
-    let is_main_outcome = rank == 0 && connections.serves_none();
-    (is_notable_failure || is_main_outcome || is_proven).then_some(Severity::Warning)
-}
-
-/// Adds how many of `connections` are in `group`, and the evidence.
-fn with_counts(mut finding: Finding, connections: &RuleRequests, group: &OutcomeGroup) -> Finding {
+/// Adds how many of `connections` are in `group`.
+fn with_share(mut finding: Finding, connections: &RuleRequests, group: &OutcomeGroup) -> Finding {
     let share = stages::describe_share(UNIT, connections, group);
     let verb = if group.failed { "failed" } else { "ended that way" };
     finding.cause = format!("{}; {share} {verb}", finding.cause);
-    stages::with_evidence(finding, group)
+    finding
 }
 
 /// The Route and its backend, each with its kind.
@@ -186,6 +202,7 @@ fn finding_for_outcome(
             .fix("this is intended if the protocol has no replies")
             .fix(catalogue::NO_REPLY.fix),
         Cause::Connect => backends::unreachable(context, route.clone(), "spec.rules[0].backendRefs", backend, group),
+        Cause::ProxyExhausted => causes::proxy_exhausted(route.clone(), group),
         Cause::Tls => {
             let cause = format!("the TLS handshake with {name} fails");
             with_standard_fix(catalogue::BACKEND_TLS_FAILS, object, cause)

@@ -78,6 +78,8 @@ pub(crate) fn distribution(context: &ExplainContext<'_>, route: &RouteFragment, 
         passed,
         stops,
         estimated: false,
+        in_flight: 0,
+        queued: 0,
     })
 }
 

@@ -9,57 +9,70 @@ use std::sync::Arc;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::cause::Cause;
-use gateway_evidence::health::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
+use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
+use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_intervals};
+use gateway_evidence::questions::{Concern, Series, Symptom, judge_outcome};
 use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
+use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::words::list;
 use gateway_ir::listener::CoreListenerDetails;
 use gateway_ir::xds::Xds;
+use gateway_translate::engine::assembly::RouteId;
 
 use self::handshakes::{GatewayListener, listener_names};
-use super::{history, stages};
+use super::{causes, events, history, stages};
 use crate::facts::ExplainContext;
 use crate::facts::traffic::ListenerTraffic;
 
-/// The share of the stopped traffic, in percent, from which a second cause gets a finding too.
-const SECOND_CAUSE_PERCENT: u64 = 25;
-
-/// A part of the response code details, the ClientTrafficPolicy field that decides about such requests, and the fix.
-const REJECTIONS: &[(&str, &str, &str)] = &[
-    (
-        "underscore",
-        "spec.headers.withUnderscoresAction",
-        "remove the underscores from the header names, or set `spec.headers.withUnderscoresAction` in a ClientTrafficPolicy",
-    ),
-    (
-        "low_version",
-        "spec.http1.http10",
-        "use HTTP/1.1, or set `spec.http1.http10` in a ClientTrafficPolicy",
-    ),
-    (
-        "path_normalization_failed",
-        "spec.path.escapedSlashesAction",
-        "remove `%2F` and `%5C` from the paths, or set `spec.path.escapedSlashesAction` in a ClientTrafficPolicy",
-    ),
-    (
-        "request_header_timeout",
-        "spec.timeout.http.requestHeadersReceivedTimeout",
-        "find out why clients send their headers so slowly",
-    ),
-    (
-        "codec_error",
-        "spec.proxyProtocol",
-        "check that clients speak HTTP to this port: TLS needs an HTTPS listener, and a PROXY header needs \
-         `spec.proxyProtocol` in a ClientTrafficPolicy",
-    ),
-];
+/// How long before or after the deletion of a Route its requests may begin to match none, in milliseconds.
+const AROUND_DELETION: u64 = 60_000;
 
 /// The traffic of the listeners that share a filter chain, or a port.
 #[derive(Default)]
 struct ListenerCounts<'f> {
     listeners: Vec<&'f CoreListenerDetails>,
-    connections: RuleRequests,
-    requests: RuleRequests,
+    connections: Arrivals,
+    requests: Arrivals,
+}
+
+/// The connections or the requests at some listeners.
+#[derive(Clone, Default)]
+struct Arrivals {
+    recent: RuleRequests,
+    /// Their past; empty without a history.
+    intervals: Vec<Interval>,
+}
+
+impl Arrivals {
+    /// Each recent outcome that needs a finding, the most frequent first.
+    fn concerns(&self, context: &ExplainContext<'_>) -> Vec<(&OutcomeGroup, Concern)> {
+        let history = context.live.and_then(|live| live.history.as_ref());
+        let series = Series {
+            intervals: &self.intervals,
+            now: history.map_or(0, |history| history.now / 1000),
+            sampling: self.recent.sampling,
+        };
+        let mut concerns = Vec::new();
+        for group in self.recent.judged_outcomes() {
+            // Envoy's own error before a Route is chosen has no rule that would report it.
+            let concern = if group.failed && self.recent.has_notable_failures() {
+                Some(Concern {
+                    symptom: Symptom::TurnsAway,
+                    spares_usual_clients: false,
+                })
+            } else {
+                judge_outcome(group, &self.recent, &[series])
+            };
+            if let Some(concern) = concern
+                && !concern.spares_usual_clients
+            {
+                concerns.push((group, concern));
+            }
+        }
+        concerns
+    }
 }
 
 /// The counts of each group of listeners, by their fleet and their IR names.
@@ -95,10 +108,14 @@ fn count_by_listeners<'f>(context: &ExplainContext<'f>) -> CountsByListeners<'f>
 
         let counts = groups.entry((&id.ir_key, names)).or_default();
         counts.listeners = listeners;
-        if listener.counts_connections {
-            counts.connections.merge(logged.clone());
+        let arrivals = if listener.counts_connections {
+            &mut counts.connections
         } else {
-            counts.requests.merge(logged.clone());
+            &mut counts.requests
+        };
+        arrivals.recent.merge(logged.clone());
+        if let Some(recorded) = context.live.and_then(|live| live.history.as_ref()?.rules.get(id)) {
+            arrivals.intervals = add_intervals(arrivals.intervals.iter().chain(&recorded.intervals()));
         }
     }
     groups
@@ -129,8 +146,8 @@ fn successes_at(groups: &CountsByListeners<'_>, ir_key: &Arc<str>, names: &[&str
     let mut successes = Successes::default();
     for ((other_key, other_names), counts) in groups {
         if *other_key == ir_key && other_names.iter().any(|name| names.contains(name)) {
-            successes.accepted_connections += counts.connections.succeeded;
-            successes.routed_requests += counts.requests.succeeded;
+            successes.accepted_connections += counts.connections.recent.succeeded;
+            successes.routed_requests += counts.requests.recent.succeeded;
         }
     }
     successes
@@ -166,16 +183,24 @@ fn evaluate(
     let listeners = gateway_listeners(context, ir_key, &counts.listeners)?;
     let first = counts.listeners.first()?;
     let xds = context.outcome.translation.xds.get(ir_key)?;
-    let connections = with_proxy_headers(context, ir_key, first, &counts.connections);
+    let connections = Arrivals {
+        recent: with_proxy_headers(context, ir_key, first, &counts.connections.recent),
+        intervals: counts.connections.intervals.clone(),
+    };
 
-    let mut findings = connection_findings(context, &listeners, &connections, successes);
-    findings.extend(request_findings(context, &listeners, &counts.requests));
+    let judged = JudgedListeners {
+        context,
+        ir_key,
+        listeners: &listeners,
+    };
+    let mut findings = judged.connection_findings(&connections, successes);
+    findings.extend(judged.request_findings(&counts.requests));
     findings.dedup_by(|a, b| a.code == b.code && a.path == b.path);
 
     let names = listener_names(&listeners);
     let mut distributions = Vec::new();
-    distributions.extend(stages::distribution(&names, "connection", &connections));
-    distributions.extend(stages::distribution(&names, "request", &counts.requests));
+    distributions.extend(stages::distribution(&names, "connection", &connections.recent));
+    distributions.extend(stages::distribution(&names, "request", &counts.requests.recent));
 
     Some(ListenerTraffic {
         ir_key: Arc::clone(ir_key),
@@ -234,65 +259,6 @@ fn envoy_names(xds: &Xds, listener: &CoreListenerDetails) -> Option<Vec<String>>
     Some(names)
 }
 
-/// The findings for the main reasons why nearly all `connections` end at `listeners`; none if they don't.
-fn connection_findings(
-    context: &ExplainContext<'_>,
-    listeners: &[GatewayListener<'_>],
-    connections: &RuleRequests,
-    successes: Successes,
-) -> Vec<Finding> {
-    if !connections.serves_none() {
-        return Vec::new();
-    }
-    // A connection is only logged when it ends, so those that are open count by their requests.
-    let total = connections.unserved() + successes.accepted_connections + successes.routed_requests;
-    if !is_at_least_percent(connections.unserved(), total, NEARLY_ALL_PERCENT) {
-        return Vec::new();
-    }
-
-    let mut findings = Vec::new();
-    for group in main_causes(connections) {
-        if let Some(finding) = handshakes::finding(context, listeners, group.cause()) {
-            findings.push(with_counts(
-                finding,
-                context,
-                listeners,
-                "connection",
-                connections,
-                group,
-            ));
-        }
-    }
-    findings
-}
-
-/// The findings for `requests` to `listeners` that reach no Route.
-fn request_findings(
-    context: &ExplainContext<'_>,
-    listeners: &[GatewayListener<'_>],
-    requests: &RuleRequests,
-) -> Vec<Finding> {
-    let mut findings = Vec::new();
-    for responses in requests.by_count() {
-        let is_main = requests.serves_none() && main_causes(requests).any(|main| std::ptr::eq(main, responses));
-        if let Some(finding) = unrouted(context, listeners, requests, responses, is_main) {
-            findings.push(with_counts(finding, context, listeners, "request", requests, responses));
-        }
-    }
-    findings
-}
-
-/// The most frequent outcome, and others that are frequent too.
-fn main_causes(requests: &RuleRequests) -> impl Iterator<Item = &OutcomeGroup> {
-    let is_frequent =
-        |group: &OutcomeGroup| is_at_least_percent(group.count, requests.unserved(), SECOND_CAUSE_PERCENT);
-    requests
-        .judged_outcomes()
-        .enumerate()
-        .filter(move |(rank, group)| *rank == 0 || is_frequent(group))
-        .map(|(_, group)| group)
-}
-
 /// `connections`, with those that lacked a required PROXY header separated from those that sent nothing. Envoy logs
 /// both alike.
 fn with_proxy_headers(
@@ -339,81 +305,138 @@ fn requires_proxy_header(xds: &Xds, port: u32) -> bool {
         .any(|(core, settings)| core.port == port && settings.as_ref().is_some_and(|settings| !settings.optional))
 }
 
-/// The finding for requests that Envoy rejects before it knows their Route. `is_main` means that they are why hardly
-/// any request reaches one.
-fn unrouted(
-    context: &ExplainContext<'_>,
-    listeners: &[GatewayListener<'_>],
-    requests: &RuleRequests,
-    responses: &OutcomeGroup,
-    is_main: bool,
-) -> Option<Finding> {
-    let (_, listener) = listeners.first()?;
-    let parent = context.subject(listener.parent.kind.kind(), &listener.parent.key);
-    let name = listener_names(listeners);
-    let is_notable =
-        is_at_least_percent(responses.count, requests.total(), NOTABLE_PERCENT) && !requests.has_recovered();
+/// Listeners whose traffic is judged together.
+struct JudgedListeners<'a> {
+    context: &'a ExplainContext<'a>,
+    ir_key: &'a Arc<str>,
+    listeners: &'a [GatewayListener<'a>],
+}
 
-    match responses.cause() {
-        // Large cookies affect a few users, so a small share matters.
-        Cause::RequestHeaders if is_notable => {
-            request_headers::too_large(context, listeners.iter().copied(), &responses.outcome)
+impl JudgedListeners<'_> {
+    /// The findings for `connections` that end at the listeners.
+    fn connection_findings(&self, connections: &Arrivals, successes: Successes) -> Vec<Finding> {
+        // A connection is only logged when it ends, so those that are open count by their requests.
+        let unserved = connections.recent.unserved();
+        let total = unserved + successes.accepted_connections + successes.routed_requests;
+
+        let mut findings = Vec::new();
+        for (group, concern) in connections.concerns(self.context) {
+            let is_confirmed = !matches!(concern.symptom, Symptom::NoSuccess)
+                || is_at_least_percent(unserved, total, NEARLY_ALL_PERCENT);
+            if is_confirmed && let Some(finding) = handshakes::finding(self.context, self.listeners, group.cause()) {
+                findings.push(self.with_counts(finding, "connection", &connections.recent, group, &concern));
+            }
         }
-        // A small share also matters here: it may be all requests for one of the hosts behind a load balancer.
-        Cause::NoRoute if responses.outcome.status == 421 && (is_notable || is_main) => {
+        findings
+    }
+
+    /// The findings for `requests` that reach no Route.
+    fn request_findings(&self, requests: &Arrivals) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        for (group, concern) in requests.concerns(self.context) {
+            if let Some(finding) = self.unrouted(group, &concern) {
+                findings.push(self.with_counts(finding, "request", &requests.recent, group, &concern));
+            }
+        }
+        findings
+    }
+
+    /// The finding for requests that Envoy rejects before it knows their Route.
+    fn unrouted(&self, responses: &OutcomeGroup, concern: &Concern) -> Option<Finding> {
+        if let Some(finding) = causes::at_listener(self.context, self.listeners, responses) {
+            return Some(finding);
+        }
+        let (_, listener) = self.listeners.first()?;
+        let parent = self.context.subject(listener.parent.kind.kind(), &listener.parent.key);
+        let name = listener_names(self.listeners);
+        if responses.cause() != Cause::NoRoute {
+            let cause = format!("Envoy ends requests to listener {name} before it chooses a Route");
+            return Some(
+                NO_SUCCESS
+                    .found(parent, cause)
+                    .fix("`kubectl gateway logs --failed` shows the requests"),
+            );
+        }
+        if responses.outcome.status == 421 {
             let cause = format!("requests to listener {name} have a protected Host that it must not serve");
             let fix = "make clients and load balancers send the Host as the server name (SNI) and without a trailing \
                        dot, or protect the listeners of the port alike";
-            Some(NO_ROUTE_MATCHES.found(parent, cause).fix(fix))
+            return Some(NO_ROUTE_MATCHES.found(parent, cause).fix(fix));
         }
-        Cause::NoRoute if is_main => {
-            let cause = format!("requests to listener {name} match no Route");
-            Some(NO_ROUTE_MATCHES.found(parent, cause).fix(NO_ROUTE_MATCHES.fix))
+
+        let cause = format!("requests to listener {name} match no Route");
+        let deleted = self.routes_deleted_at(history::onset_of(self.context, responses, concern.onset()));
+        if deleted.is_empty() {
+            return Some(NO_ROUTE_MATCHES.found(parent, cause).fix(NO_ROUTE_MATCHES.fix));
         }
-        _ if is_main => Some(rejected_requests(
-            context,
-            listeners,
-            parent,
-            &responses.outcome.details,
-        )),
-        _ => None,
+        let names = list(&deleted, "and");
+        let finding = NO_ROUTE_MATCHES.found(parent, format!("{cause} after the deletion of {names}"));
+        Some(
+            finding
+                .fix(format!("restore {names}, if its clients still need it"))
+                .fix(NO_ROUTE_MATCHES.fix),
+        )
     }
-}
 
-/// The finding for invalid requests with these response code `details`. It is on the ClientTrafficPolicy that decides
-/// about them, or else on `parent`.
-fn rejected_requests(
-    context: &ExplainContext<'_>,
-    listeners: &[GatewayListener<'_>],
-    parent: ReportedObject,
-    details: &str,
-) -> Finding {
-    let name = listener_names(listeners);
-    let cause = format!("Envoy rejects the requests to listener {name} before it chooses a Route");
-    let Some(&(_, path, fix)) = REJECTIONS.iter().find(|(part, _, _)| details.contains(part)) else {
-        let fix = "correct the clients' requests; Envoy's response code details say what is wrong with them";
-        return NO_SUCCESS.found(parent, cause).fix(fix);
-    };
-    match handshakes::policy_with(context, listeners, path) {
-        Some(policy) => NO_SUCCESS.found(policy, cause).at(path).fix(fix),
-        None => NO_SUCCESS.found(parent, cause).fix(fix),
+    /// The Routes that had requests, and were deleted around `onset`.
+    fn routes_deleted_at(&self, onset: Option<u64>) -> Vec<String> {
+        let rules = self.context.live.and_then(|live| Some(&live.history.as_ref()?.rules));
+        let mut names = Vec::new();
+        for HistoryEvent { at, object, detail, .. } in events::for_fleet(self.context, self.ir_key) {
+            let Some(kind) = ExplainKind::parse(&object.kind).and_then(ExplainKind::route) else {
+                continue;
+            };
+            let route = RouteId {
+                kind,
+                key: object.object_key(),
+            };
+            let is_gone =
+                *detail == EventDetail::Deleted && self.context.outcome.translation.routes.get(&route).is_none();
+            let is_around = onset.is_some_and(|onset| onset.abs_diff(*at) <= AROUND_DELETION);
+            if !is_gone || !is_around {
+                continue;
+            }
+            // A query for the Gateway has the history of all its Routes, and one for another Route has not.
+            if history::rules_of(rules, self.ir_key, &route).next().is_some() {
+                names.push(if self.context.may_name_object(object) {
+                    object.to_string()
+                } else {
+                    "a Route".to_owned()
+                });
+            }
+        }
+        names.dedup();
+        names
     }
-}
 
-/// `finding` as a warning, with how many of the connections or requests in `counts` are in `group`.
-fn with_counts(
-    mut finding: Finding,
-    context: &ExplainContext<'_>,
-    listeners: &[GatewayListener<'_>],
-    unit: &str,
-    counts: &RuleRequests,
-    group: &OutcomeGroup,
-) -> Finding {
-    let share = stages::describe_share(unit, counts, group);
-    finding.cause = format!("{}; {share} {}", finding.cause, stages::stop(group).outcome);
-    finding.severity = Severity::Warning;
-    let finding = stages::with_evidence(finding, group);
-    history::with_last_change(finding, context, group, || configuring_objects(context, listeners))
+    /// `finding` as a warning, with how many of the connections or requests in `counts` are in `group`, and since when.
+    fn with_counts(
+        &self,
+        mut finding: Finding,
+        unit: &str,
+        counts: &RuleRequests,
+        group: &OutcomeGroup,
+        concern: &Concern,
+    ) -> Finding {
+        let context = self.context;
+        let share = stages::describe_share(unit, counts, group);
+        finding.cause = format!("{}; {share} {}", finding.cause, stages::stop(group).outcome);
+        finding.severity = Severity::Warning;
+        let finding = stages::with_evidence(history::with_earlier_share(finding, group, concern), group);
+
+        let Some(onset) = history::onset_of(context, group, concern.onset()) else {
+            return history::with_last_change(finding, context, group, || configuring_objects(context, self.listeners));
+        };
+        // A change of a Route only matters to requests that match none.
+        let mut changes = events::for_fleet(context, self.ir_key);
+        changes.retain(|event| {
+            let is_of_route = ExplainKind::parse(&event.object.kind)
+                .and_then(ExplainKind::route)
+                .is_some();
+            event.routes.is_none() || (is_of_route && group.cause() == Cause::NoRoute)
+        });
+        events::with_onset(finding, context, &changes, onset)
+    }
 }
 
 /// The objects that configure `listeners`, each with its kind.

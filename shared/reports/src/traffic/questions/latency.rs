@@ -1,0 +1,230 @@
+//! The findings for requests that have become slow, or come close to their timeout.
+
+use std::sync::Arc;
+
+use gateway_api::raw_object::RawKind::{BackendTrafficPolicy, EnvoyExtensionPolicy, SecurityPolicy};
+use gateway_evidence::history::{EndpointSeries, TimeSpent, TrafficCounts};
+use gateway_evidence::questions::{
+    LatencyRise, Slowdown, describe_milliseconds, describe_percent, near_timeout, slowdown, slower_than_siblings,
+};
+use gateway_findings::catalogue::{NEAR_TIMEOUT, SLOWER};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+
+use super::outcomes::with_weight;
+use super::past::RuleTraffic;
+use crate::facts::traffic::RuleFinding;
+use crate::traffic::backends::pods;
+use crate::traffic::rule::{RuleBackend, ServedRule, Setting};
+
+/// Envoy's default request timeout, in milliseconds.
+const DEFAULT_TIMEOUT: i64 = 15_000;
+
+/// Where requests wait.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Place {
+    Filters,
+    Queue,
+    Backend,
+}
+
+/// The findings about the latency of `rule`.
+pub(in crate::traffic) fn findings(
+    rule: &ServedRule<'_>,
+    ir_key: &Arc<str>,
+    traffic: &RuleTraffic<'_>,
+) -> Vec<RuleFinding> {
+    let mut findings = Vec::new();
+    let mut add = |finding: Finding, backend: Option<&RuleBackend<'_>>| {
+        let object = backend.map(|backend| backend.object.clone());
+        findings.push(RuleFinding::new(ir_key, rule.index, finding, object));
+    };
+    if let Some(finding) = near_timeout_finding(rule, traffic) {
+        add(finding, None);
+    }
+
+    let of_rule = slowdown(&traffic.whole());
+    let mut is_explained = false;
+    // Filters and the queue come before the choice of a backend.
+    if of_rule
+        .as_ref()
+        .is_none_or(|slowdown| main_place(slowdown).0 == Place::Backend)
+    {
+        for object in traffic.backends() {
+            let setting = traffic.setting_of(object);
+            if let Some(backend) = setting.and_then(|setting| RuleBackend::from_setting(rule.context, setting))
+                && let Some(finding) = backend_finding(rule, traffic, object, &backend)
+            {
+                add(with_weight(finding, rule, &backend), Some(&backend));
+                is_explained = true;
+            }
+        }
+    }
+    if !is_explained && let Some(slowdown) = of_rule {
+        add(slower(rule, traffic, &slowdown, None), None);
+    }
+    findings
+}
+
+/// The finding for `backend`, which the history has as `object`, if it or some of its endpoints are slow.
+fn backend_finding(
+    rule: &ServedRule<'_>,
+    traffic: &RuleTraffic<'_>,
+    object: &ReportedObject,
+    backend: &RuleBackend<'_>,
+) -> Option<Finding> {
+    let slowdown = slowdown(&traffic.series(&traffic.with_inherited_past(object)));
+    let mut endpoints = traffic.endpoints_of(object);
+    endpoints.retain(|series| traffic.has_endpoint(&series.endpoint));
+    let slow = slow_endpoints(traffic, &endpoints);
+    let Some((_, gap)) = slow.first() else {
+        return Some(slower(rule, traffic, &slowdown?, Some(backend)));
+    };
+
+    let addresses: Vec<String> = slow.iter().map(|(address, _)| (*address).to_owned()).collect();
+    let names = list(&addresses, "and");
+    let object = &backend.object;
+    let cause = format!(
+        "{} is {} at {names} of {object}, and {} at its other endpoints",
+        gap.measure(),
+        describe_milliseconds(gap.after),
+        describe_milliseconds(gap.before)
+    );
+    let mut finding = SLOWER
+        .found(object.clone(), cause)
+        .fix(format!("restart {names}, or remove it from {object}"));
+    let pods = pods(rule.context, object, &addresses);
+    if !pods.is_empty() {
+        finding = finding.fact("pods", list(&pods, "and"));
+    }
+    let Some(Slowdown { rise, latency }) = slowdown else {
+        return Some(finding);
+    };
+    Some(traffic.with_onset(finding.fact("in all", latency.to_string()), rise.onset * 1000))
+}
+
+/// Those of `endpoints` that are far slower than the faster half of them.
+fn slow_endpoints<'e>(traffic: &RuleTraffic<'_>, endpoints: &[&'e EndpointSeries]) -> Vec<(&'e str, LatencyRise)> {
+    let mut ranked: Vec<(&EndpointSeries, TrafficCounts)> = Vec::new();
+    for series in endpoints {
+        let recent = traffic.series(&series.intervals).recent();
+        if recent.succeeded.logged > 0 {
+            ranked.push((series, recent));
+        }
+    }
+    ranked.sort_by_key(|(_, recent)| recent.time.total() / recent.latencies.count().estimated.max(1));
+    let (faster, slower) = ranked.split_at(ranked.len() / 2);
+    let mut siblings = TrafficCounts::default();
+    for (_, recent) in faster {
+        siblings.add(recent);
+    }
+
+    let mut slow = Vec::new();
+    for (series, _) in slower.iter().rev() {
+        if !series.endpoint.is_empty()
+            && let Some(gap) = slower_than_siblings(&traffic.series(&series.intervals), &siblings)
+        {
+            slow.push((series.endpoint.as_str(), gap));
+        }
+    }
+    slow
+}
+
+/// Where most of the added time goes, and which percentage of it.
+fn main_place(slowdown: &Slowdown) -> (Place, u64) {
+    let added = |part: fn(TimeSpent) -> u64| {
+        let mean = |counts: &TrafficCounts| part(counts.time) / counts.latencies.count().estimated.max(1);
+        mean(&slowdown.rise.present).saturating_sub(mean(&slowdown.rise.before))
+    };
+    let parts = [
+        (Place::Filters, added(|time| time.filters)),
+        (Place::Queue, added(|time| time.queue)),
+        (Place::Backend, added(|time| time.backend)),
+    ];
+    let all: u64 = parts.iter().map(|(_, time)| time).sum();
+    let (place, time) = parts
+        .into_iter()
+        .max_by_key(|(_, time)| *time)
+        .unwrap_or((Place::Backend, 0));
+    (place, 100 * time / all.max(1))
+}
+
+/// The finding for `slowdown`, on the object in which the time goes.
+fn slower(
+    rule: &ServedRule<'_>,
+    traffic: &RuleTraffic<'_>,
+    slowdown: &Slowdown,
+    backend: Option<&RuleBackend<'_>>,
+) -> Finding {
+    let (place, percent) = main_place(slowdown);
+    let amount = if percent >= 95 { "all" } else { "most" };
+    let found = |object: ReportedObject, whereabouts: &str| {
+        let mut cause = format!("{}, {amount} of it {whereabouts}", slowdown.latency);
+        if rule.route.parents.first().is_some_and(|parent| parent.rules > 1) {
+            cause = format!("{cause}, for spec.rules[{}]", rule.index);
+        }
+        SLOWER.found(object, cause)
+    };
+
+    let finding = match (place, backend) {
+        (Place::Backend, Some(RuleBackend { object, .. })) => found(object.clone(), &format!("in {object}")).fix(
+            format!("undo the change that came before, or find out why {object} is slow"),
+        ),
+        (Place::Backend, None) => {
+            found(rule.subject(), "in the backends").fix("compare the backends: `kubectl gateway stats --by backend`")
+        }
+        (Place::Queue, _) => found(rule.subject(), "waiting for a connection to the backend")
+            .fix("check `circuitBreaker.maxConnections`, the network, and how fast the backend accepts connections"),
+        (Place::Filters, _) => match waiting_filter(rule) {
+            Some((role, Setting { object, path, value: _ })) => {
+                found(object.clone(), &format!("in the {role} of {object}"))
+                    .at(path)
+                    .fix(format!("find out why the {role} is slow"))
+            }
+            None => found(rule.subject(), "in the filters of the proxy")
+                .fix("check the filters and policies of the rule, and the CPU of the proxies"),
+        },
+    };
+    traffic.with_onset(finding, slowdown.rise.onset * 1000)
+}
+
+/// The likeliest filter of `rule` to make requests wait, and its setting. Envoy logs only the time of all filters.
+fn waiting_filter(rule: &ServedRule<'_>) -> Option<(&'static str, Setting)> {
+    let candidates = [
+        ("injected delay", BackendTrafficPolicy, "spec.faultInjection.delay"),
+        ("external authorization service", SecurityPolicy, "spec.extAuth"),
+        ("external processor", EnvoyExtensionPolicy, "spec.extProc"),
+        ("rate limit service", BackendTrafficPolicy, "spec.rateLimit.global"),
+        ("Lua script", EnvoyExtensionPolicy, "spec.lua"),
+        ("Wasm module", EnvoyExtensionPolicy, "spec.wasm"),
+    ];
+    candidates
+        .into_iter()
+        .find_map(|(role, kind, path)| Some((role, rule.setting(kind, path)?)))
+}
+
+fn near_timeout_finding(rule: &ServedRule<'_>, traffic: &RuleTraffic<'_>) -> Option<Finding> {
+    let timeout = rule
+        .ir
+        .request_timeout()
+        .map_or(DEFAULT_TIMEOUT, |timeout| timeout.as_millis());
+    // A timeout of 0 is disabled.
+    let timeout = u64::try_from(timeout).unwrap_or_default();
+    if timeout == 0 {
+        return None;
+    }
+    let near = near_timeout(&traffic.whole(), timeout)?;
+    let cause = format!(
+        "{} of the recent requests took nearly as long as the request timeout of {}",
+        describe_percent(near.near, near.total),
+        describe_milliseconds(timeout)
+    );
+    let finding = NEAR_TIMEOUT
+        .found(rule.subject(), cause)
+        .fix("find out why those requests are slow: `kubectl gateway stats --by path`")
+        .fix("if they need that long, raise the request timeout");
+    Some(match near.onset {
+        Some(onset) => traffic.with_onset(finding, onset * 1000),
+        None => finding,
+    })
+}

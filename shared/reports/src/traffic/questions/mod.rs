@@ -1,0 +1,7 @@
+//! The findings of two questions about a rule: does the gateway or a backend fail requests, and is it worse than before?
+//! `gateway_evidence::questions` has their statistics.
+
+pub(super) mod latency;
+pub(super) mod outcomes;
+pub(super) mod past;
+pub(super) mod volume;

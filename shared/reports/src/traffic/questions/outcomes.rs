@@ -1,0 +1,297 @@
+//! The findings for the requests of an HTTP or gRPC rule that don't succeed. The counts decide whether there is one, and
+//! how severe it is. `causes` explains it.
+
+use std::sync::Arc;
+
+use gateway_api::raw_object::RawKind::SecurityPolicy;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
+use gateway_evidence::live::AdminFacts;
+use gateway_evidence::questions::{Concern, Failures, is_fixed};
+use gateway_evidence::requests::{ClientSet, ListenerId, OutcomeGroup, RuleRequests, TrafficHealth};
+use gateway_findings::catalogue::FEWER_SUCCEED;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, Severity};
+use serde_json::Value;
+
+use super::past::RuleTraffic;
+use crate::facts::traffic::RuleFinding;
+use crate::traffic::rule::{RuleBackend, ServedRule};
+use crate::traffic::{causes, history, stages};
+
+/// The most addresses that a load balancer in front of the proxies is assumed to have.
+const BALANCER_ADDRESSES: u32 = 3;
+
+/// The evidence on the outcomes of one rule in one fleet.
+pub(in crate::traffic) struct RuleOutcomes<'a> {
+    pub(in crate::traffic) rule: ServedRule<'a>,
+    pub(in crate::traffic) ir_key: &'a Arc<str>,
+    pub(in crate::traffic) traffic: &'a RuleTraffic<'a>,
+    pub(in crate::traffic) failures: Failures,
+    /// The requests of the Route's other rules.
+    pub(in crate::traffic) other_rules: Vec<&'a RuleRequests>,
+    pub(in crate::traffic) admins: &'a [&'a AdminFacts],
+}
+
+/// Requests with one outcome, with the rule as their listener serves it and the backend to blame.
+struct Responses<'a> {
+    group: OutcomeGroup,
+    rule: ServedRule<'a>,
+    backend: Option<RuleBackend<'a>>,
+}
+
+impl<'a> RuleOutcomes<'a> {
+    /// The findings for failures, and then those for the other outcomes.
+    pub(in crate::traffic) fn findings(&self) -> Vec<RuleFinding> {
+        let mut findings = Vec::new();
+        for group in self.traffic.failed_groups(self.failures) {
+            findings.push(self.failure_finding(&self.responses(group)));
+        }
+
+        let login_loop = causes::login_loop(&self.rule, self.ir_key, self.traffic.requests);
+        for group in self.traffic.requests.judged_outcomes() {
+            let is_explained = group.failed || (login_loop.is_some() && group.cause() == Cause::Anonymous);
+            if !is_explained && let Some(group) = self.traffic.current(group) {
+                findings.extend(self.other_finding(&self.responses(group)));
+            }
+        }
+        findings.extend(login_loop.map(|finding| RuleFinding::new(self.ir_key, self.rule.index, finding, None)));
+        findings
+    }
+
+    fn responses(&self, group: OutcomeGroup) -> Responses<'a> {
+        // The Envoy route of the responses shows their listener, whose policies may differ from those of others.
+        let context = self.rule.context;
+        let rule = ServedRule::from_envoy_name(context, self.ir_key, &group.route, None).unwrap_or(self.rule);
+
+        let cause = group.cause();
+        let mut backend = None;
+        if cause.is_of_backend() || cause == Cause::PreflightRefused {
+            let setting = self
+                .traffic
+                .main_backend(&group)
+                .and_then(|object| self.traffic.setting_of(object));
+            backend = rule
+                .backend(&group)
+                .or_else(|| RuleBackend::from_setting(context, setting?));
+        }
+        Responses { group, rule, backend }
+    }
+
+    fn failure_finding(&self, responses: &Responses<'_>) -> RuleFinding {
+        let Responses { group, rule, backend } = responses;
+        let mut finding = causes::finding_for_outcome(rule, backend.as_ref(), group, self.traffic.requests);
+        let is_failing = self.failures.health == TrafficHealth::Failing;
+        if !(is_failing && self.breaks_route()) {
+            finding.severity = Severity::Warning;
+        }
+        let finding = self.with_share(finding, responses);
+        let finding = self.traffic.with_all_failures(finding, "request", self.failures);
+        self.rule_finding(finding, responses, self.failures.onset, is_failing)
+    }
+
+    /// The finding for responses that a client can cause. It is at most a warning, unless other evidence shows that their
+    /// backend fails.
+    fn other_finding(&self, responses: &Responses<'_>) -> Option<RuleFinding> {
+        let Responses { group, rule, backend } = responses;
+        let requests = self.traffic.requests;
+        if !is_fixed(group, requests)
+            && let Some(mut finding) = causes::proven_backend_failure(rule, backend.as_ref(), group, self.admins)
+        {
+            let is_ongoing = requests.streak.length > 0 && !requests.streak.succeeded;
+            let is_current = requests.restarted.is_none_or(|change| group.last < change);
+            let stops_rule = is_ongoing && is_current && rule.settings().len() == 1;
+            if !stops_rule {
+                finding.severity = Severity::Warning;
+            }
+            return Some(self.rule_finding(self.with_share(finding, responses), responses, None, stops_rule));
+        }
+
+        // A rule that only rejects requests is common beside others that serve.
+        let concern = self.traffic.concern(group)?;
+        let has_risen = concern.onset().is_some();
+        if group.cause() == Cause::DirectResponse
+            && !has_risen
+            && self.other_rules.iter().any(|other| other.succeeded > 0)
+        {
+            return None;
+        }
+
+        let specific = causes::specific_finding(rule, backend.as_ref(), group, requests);
+        // A backend that gets a foreign Host may redirect every request to its own name.
+        let is_suspect_redirect =
+            group.cause() == Cause::Redirect && specific.is_some() && !concern.spares_usual_clients;
+        let mut finding = match specific {
+            Some(finding) => finding,
+            None if has_risen && !requests.serves_none() => fewer_succeed(responses),
+            None => causes::finding_for_outcome(rule, backend.as_ref(), group, requests),
+        };
+        finding.severity = if !is_suspect_redirect && self.is_intended(responses, &concern) {
+            Severity::Info
+        } else {
+            Severity::Warning
+        };
+        let finding = history::with_earlier_share(self.with_share(finding, responses), group, &concern);
+        Some(self.rule_finding(finding, responses, concern.onset(), false))
+    }
+
+    /// Whether `responses` are most likely what the Route is for.
+    fn is_intended(&self, responses: &Responses<'_>, concern: &Concern) -> bool {
+        let Responses {
+            group,
+            rule,
+            backend: _,
+        } = responses;
+        if concern.spares_usual_clients {
+            return true;
+        }
+        // Only scanners call a Route whose allow list has never let anyone in.
+        !self.traffic.has_succeeded() && has_allow_list(rule, group) && !self.may_be_balancer(group.clients)
+    }
+
+    /// Whether the `denied` addresses may be those of a load balancer: they are few, and no others are seen.
+    fn may_be_balancer(&self, denied: ClientSet) -> bool {
+        let mut routed = ClientSet::default();
+        let recent = self.rule.context.live.and_then(|live| live.requests.as_ref());
+        for (id, requests) in recent.into_iter().flatten() {
+            if id.ir_key == *self.ir_key && ListenerId::parse(&id.rule).is_some() {
+                routed.0 |= requests.clients.0;
+            }
+        }
+        denied.count() <= BALANCER_ADDRESSES && routed.without(denied).count() == 0
+    }
+
+    /// Whether the failing rules get nearly all requests of the Route.
+    fn breaks_route(&self) -> bool {
+        let mut failing = 0;
+        let mut total = 0;
+        for requests in self.other_rules.iter().chain([&self.traffic.requests]) {
+            let judged = requests.answered() + requests.failed();
+            total += judged;
+            if requests.health() == TrafficHealth::Failing {
+                failing += judged;
+            }
+        }
+        is_at_least_percent(failing, total, NEARLY_ALL_PERCENT)
+    }
+
+    /// Adds how many requests had the outcome of `responses`.
+    fn with_share(&self, mut finding: Finding, responses: &Responses<'_>) -> Finding {
+        let Responses {
+            group,
+            rule,
+            backend: _,
+        } = responses;
+        let mut share = stages::describe_share("request", self.traffic.requests, group);
+        if rule.route.parents.first().is_some_and(|parent| parent.rules > 1) {
+            share = format!("{share} to spec.rules[{}]", rule.index);
+        }
+        finding.cause = format!("{}; {share} got {}", finding.cause, stages::describe_response(group));
+
+        if matches!(group.cause(), Cause::Denied | Cause::RateLimited) && group.clients.count() > 0 {
+            finding = finding.fact("clients", describe_denied_clients(self.traffic.requests, group));
+        }
+        finding
+    }
+
+    /// `finding` for `responses`, with its evidence, its onset and the changes before it.
+    fn rule_finding(
+        &self,
+        finding: Finding,
+        responses: &Responses<'_>,
+        onset: Option<u64>,
+        stops_rule: bool,
+    ) -> RuleFinding {
+        let Responses { group, rule, backend } = responses;
+        let mut finding = stages::with_evidence(finding, group);
+        finding = self.traffic.with_onset_of(finding, group, onset);
+        finding = history::with_last_change(finding, rule.context, group, || rule.objects());
+
+        let blamed = match backend {
+            Some(backend) => {
+                finding = with_weight(finding, rule, backend);
+                if rule.settings().len() > 1
+                    && let Some(share) = self.traffic.share_at_backend(group)
+                {
+                    finding = finding.fact("backend", share);
+                }
+                Some(backend.object.clone())
+            }
+            None => causes::service_backend(rule, group.cause()),
+        };
+        RuleFinding {
+            status: Some(group.outcome.status),
+            stops_rule,
+            ..RuleFinding::new(self.ir_key, rule.index, finding, blamed)
+        }
+    }
+}
+
+/// The finding for an outcome that has risen, and has no finding of its own.
+fn fewer_succeed(responses: &Responses<'_>) -> Finding {
+    let Responses { group, rule, backend } = responses;
+    let response = stages::describe_response(group);
+    let finding = match backend {
+        Some(backend) => {
+            let cause = format!("{} responds with {response} more often", backend.object);
+            FEWER_SUCCEED.found(backend.object.clone(), cause)
+        }
+        None => {
+            let stage = stages::stop(group).stage.label();
+            let label = stages::cause_label(group.cause());
+            FEWER_SUCCEED.found(
+                rule.subject(),
+                format!("more requests stop at the {stage} stage ({label})"),
+            )
+        }
+    };
+    finding.fix("undo the change that came before; `kubectl gateway logs --failed` shows the requests")
+}
+
+/// Whether `denials` come from authorization rules that select clients by their address.
+fn has_allow_list(rule: &ServedRule<'_>, denials: &OutcomeGroup) -> bool {
+    let Some(Value::Array(rules)) = rule
+        .setting(SecurityPolicy, "spec.authorization.rules")
+        .map(|setting| setting.value)
+    else {
+        return false;
+    };
+    denials.cause() == Cause::Denied
+        && denials.outcome.details.contains("rbac")
+        && rules
+            .iter()
+            .all(|rule| rule.pointer("/principal/clientCIDRs").is_some())
+}
+
+/// `1 address, and others are served`.
+fn describe_denied_clients(requests: &RuleRequests, denials: &OutcomeGroup) -> String {
+    let addresses = match denials.clients.count() {
+        1 => "1 address".to_owned(),
+        number => format!("at least {number} addresses"),
+    };
+    let others = match requests.clients.without(denials.clients).count() {
+        0 => "no other is served",
+        _ => "others are served",
+    };
+    format!("{addresses}, and {others}")
+}
+
+/// If `backend` is one of several, names its backendRef and weight, and offers to take it out of the rotation.
+pub(super) fn with_weight(mut finding: Finding, rule: &ServedRule<'_>, backend: &RuleBackend<'_>) -> Finding {
+    let Some(Value::Array(references)) = rule.field("backendRefs").map(|setting| setting.value) else {
+        return finding;
+    };
+    let weight_of = |reference: &Value| reference.get("weight").and_then(Value::as_u64).unwrap_or(1);
+    let total: u64 = references.iter().map(weight_of).sum();
+
+    for (index, reference) in references.iter().enumerate() {
+        let weight = weight_of(reference);
+        if backend.is_named_by(reference) && weight < total {
+            let path = rule.path(&format!("backendRefs[{index}]"));
+            finding.cause = format!("{}; it is {path}, with weight {weight} of {total}", finding.cause);
+            let drain = Fix::set(&rule.subject(), &format!("{path}.weight"), 0).with("until the backend works");
+            return finding.fix(drain);
+        }
+    }
+    finding
+}

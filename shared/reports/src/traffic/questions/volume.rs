@@ -1,0 +1,26 @@
+//! The finding for steady traffic that has stopped.
+
+use gateway_evidence::questions::{describe_rate, rate_drop};
+use gateway_findings::catalogue::TRAFFIC_STOPPED;
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::age;
+
+use super::past::RuleTraffic;
+
+/// The finding on `route`, if the requests or connections of one of its rules have stopped. `what` names them.
+pub(in crate::traffic) fn finding(route: ReportedObject, what: &str, traffic: &RuleTraffic<'_>) -> Option<Finding> {
+    let series = traffic.whole();
+    let drop = rate_drop(&series, traffic.last_request?)?;
+    let before = describe_rate(drop.before);
+    let cause = if drop.after > 0.0 {
+        format!("{what} fell from {before} to {}", describe_rate(drop.after))
+    } else {
+        let silence = age(series.now.saturating_sub(drop.onset / 1000));
+        format!("no {what} have arrived for {silence}, after a steady {before}")
+    };
+    let finding = TRAFFIC_STOPPED
+        .found(route, cause)
+        .fix("check DNS, the load balancer and the clients")
+        .fix("check whether another Route takes the traffic: `kubectl gateway trace URL`");
+    Some(traffic.with_onset(finding, drop.onset))
+}
