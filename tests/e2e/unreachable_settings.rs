@@ -108,6 +108,10 @@ async fn explain_reports_a_retry_that_a_large_body_prevents() {
         let before = cart.request_count();
         assert_eq!(upload.send(port).await.unwrap().status, 503);
         assert_eq!(cart.request_count() - before, tries, "{name}");
+        // One or two failures after a success are stray errors.
+        for _ in 0..2 {
+            assert_eq!(upload.send(port).await.unwrap().status, 503);
+        }
         let report = wait::until("the finding", async || {
             let report = host
                 .explain("HTTPRoute", "shop", name)

@@ -8,6 +8,8 @@ mod filters;
 mod listeners;
 mod policies;
 mod routing;
+#[cfg(test)]
+mod traffic;
 
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::proxy_config_for;

@@ -1,0 +1,187 @@
+//! Does the gateway or a backend fail requests?
+
+use gateway_shared::reports::facts::history::EventDetail;
+use gateway_shared::reports::report::Verdict;
+
+use super::recording::{
+    CANARY, CART, ERROR, OK, REFUSED, Recording, problems_in, shop, traffic_layer, verdict_of, write_route,
+};
+
+/// A minute of ten successes a second.
+fn healthy() -> Recording {
+    let mut traffic = Recording::new(0);
+    traffic.send_evenly(600, 100, |_| OK);
+    traffic
+}
+
+#[test]
+fn an_outage_is_an_error_and_a_few_successes_end_it() {
+    let shop = shop();
+    let mut traffic = healthy();
+    traffic.send_evenly(150, 100, |_| REFUSED);
+    let finding = traffic.expect(&shop, "✗ EGX-5105", &["503"]);
+    assert!(finding.since.is_some());
+    assert_eq!(traffic.send_evenly(6, 100, |_| OK).verdict(&shop), "✓");
+
+    // Neither the outage nor its end makes a later stray error a problem.
+    traffic.send_evenly(400, 100, |number| if number == 398 { ERROR } else { OK });
+    assert_eq!(traffic.verdict(&shop), "✓");
+    let layer = traffic_layer(traffic.evidence(), &shop, "httproute", "shop/checkout");
+    assert!(
+        layer.summary.contains("151 failed earlier") && layer.summary.contains("--since 30m"),
+        "{layer:?}"
+    );
+}
+
+#[test]
+fn a_series_of_outages_warns_until_the_successes_outlast_its_pauses() {
+    let shop = shop();
+    for seed in 0..5 {
+        let mut traffic = Recording::new(seed);
+        for pause in [110, 110, 40] {
+            traffic
+                .send_evenly(40, 100, |_| REFUSED)
+                .send_evenly(pause, 100, |_| OK);
+        }
+        traffic.expect(&shop, "‼ EGX-5105", &["come and go"]);
+        assert_eq!(traffic.send_evenly(450, 100, |_| OK).verdict(&shop), "✓", "{seed}");
+    }
+}
+
+#[test]
+fn outages_whose_last_one_is_no_longer_recent_still_warn() {
+    let mut traffic = healthy();
+    for pause in [600, 400] {
+        traffic
+            .send_evenly(50, 100, |_| REFUSED)
+            .send_evenly(pause, 100, |_| OK);
+    }
+    traffic.expect(&shop(), "‼ EGX-5105", &["earlier requests got 503"]);
+}
+
+#[test]
+fn a_canary_that_fails_one_request_in_eight_is_named_until_it_is_removed() {
+    let mut shop = shop();
+    let mut traffic = Recording::new(0);
+    traffic.send_evenly(600, 50, |number| match number % 80 {
+        0 => ERROR.at(CANARY),
+        rest if rest % 10 == 0 => OK.at(CANARY),
+        _ => OK,
+    });
+    let finding = traffic.expect(&shop, "‼ EGX-5108", &["backendRefs[1]"]);
+    assert_eq!(finding.object.name, "canary");
+    let gateway = traffic_layer(traffic.evidence(), &shop, "gateway", "infra/edge");
+    assert!(
+        gateway.findings[0].cause.ends_with("HTTPRoute shop/checkout"),
+        "{gateway:?}"
+    );
+
+    write_route(&mut shop, "{name: cart, port: 80}");
+    assert_eq!(traffic.edit().verdict(&shop), "✓");
+}
+
+#[test]
+fn an_endpoint_that_hides_in_the_background_of_its_rule_warns() {
+    let mut traffic = Recording::new(0);
+    traffic.send_evenly(3_000, 10, |number| match number % 300 {
+        299 => ERROR.at(CART[1]),
+        rest if rest % 30 == 0 => OK.at(CART[1]),
+        _ => OK,
+    });
+    traffic.expect(&shop(), "‼ EGX-5108", &["500"]);
+}
+
+#[test]
+fn one_failing_path_with_a_small_share_warns() {
+    let mut traffic = healthy();
+    traffic.send_evenly(450, 100, |number| if number % 70 == 0 { ERROR } else { OK });
+    traffic.expect(&shop(), "‼ EGX-5108", &["500"]);
+}
+
+#[test]
+fn one_or_two_stray_errors_are_fine() {
+    let shop = shop();
+    let mut traffic = Recording::new(0);
+    for _ in 0..2 {
+        traffic.send_evenly(20, 1_000, |_| OK).send_evenly(1, 1_000, |_| ERROR);
+        assert_eq!(traffic.verdict(&shop), "✓");
+    }
+}
+
+#[test]
+fn a_quarter_of_failures_is_one_steady_warning_through_a_rollout() {
+    let shop = shop();
+    let endpoints = EventDetail::Endpoints { added: 1, removed: 1 };
+    let mut flickers = Vec::new();
+    for seed in 0..5 {
+        let mut traffic = Recording::new(seed);
+        traffic
+            .send(30, 10.0, |_| OK)
+            .send(5, 10.0, |dice| dice.sometimes(25.0, ERROR));
+        for second in 0..60 {
+            if second % 3 == 0 {
+                traffic.change("Service", "cart", endpoints.clone());
+            }
+            let verdict = traffic.send(1, 10.0, |dice| dice.sometimes(25.0, ERROR)).verdict(&shop);
+            if verdict != "‼ EGX-5108" {
+                flickers.push((seed, second, verdict));
+            }
+        }
+    }
+    assert!(flickers.is_empty(), "{flickers:?}");
+}
+
+#[test]
+fn an_outage_is_a_warning_after_an_edit_until_a_request_shows_its_effect() {
+    let shop = shop();
+    for (next, verdict) in [(OK, "✓"), (ERROR, "✗ EGX-5108")] {
+        let mut traffic = Recording::new(0);
+        traffic.send_evenly(20, 40, |_| ERROR).edit();
+        traffic.expect(&shop, "‼ EGX-5125", &["500"]);
+        assert_eq!(traffic.send_evenly(1, 500, |_| next).verdict(&shop), verdict);
+    }
+}
+
+#[test]
+fn the_failures_of_a_removed_endpoint_end_at_once() {
+    let shop = shop();
+    let mut traffic = Recording::new(0);
+    traffic.send_evenly(90, 300, |number| {
+        if number % 3 == 2 {
+            REFUSED.at("10.0.0.9:8080")
+        } else {
+            OK
+        }
+    });
+    traffic.change("Service", "cart", EventDetail::Endpoints { added: 0, removed: 1 });
+    assert_eq!(traffic.send_evenly(3, 300, |_| OK).verdict(&shop), "✓");
+}
+
+#[test]
+fn without_a_history_the_recent_requests_give_the_verdict() {
+    let shop = shop();
+    for (one_in, verdict) in [(1, "✗ EGX-5108"), (10, "‼ EGX-5108"), (200, "✓")] {
+        let mut traffic = Recording::new(0);
+        traffic.send_evenly(200, 100, |number| if (number + 1) % one_in == 0 { ERROR } else { OK });
+        let mut live = traffic.evidence();
+        live.history = None;
+        assert_eq!(verdict_of(&problems_in(&live, &shop)), verdict);
+    }
+}
+
+#[test]
+fn a_few_failures_in_a_sample_without_a_success_are_unknown_for_every_object() {
+    let shop = shop();
+    let mut live = Recording::new(0).send_evenly(4, 100, |_| ERROR).evidence();
+    for requests in live.requests.iter_mut().flat_map(|recent| recent.values_mut()) {
+        requests.sampling = 250;
+    }
+    for (kind, key) in [
+        ("httproute", "shop/checkout"),
+        ("gateway", "infra/edge"),
+        ("service", "shop/cart"),
+    ] {
+        let layer = traffic_layer(live.clone(), &shop, kind, key);
+        assert_eq!(layer.verdict, Verdict::Unknown, "{kind}: {layer:?}");
+    }
+}
