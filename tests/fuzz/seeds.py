@@ -18,6 +18,7 @@ SHORT_LINES = [
 LOG_LINES = [
     *SHORT_LINES,
     *(f"10080 shop/web/http 10.0.0.9 2 512 14- G * w {line}" for line in SHORT_LINES),
+    *(f"9 2 14 30 31 64 a.example 10080 shop/web/http 10.0.0.9 2 512 -- - - - {line}" for line in SHORT_LINES),
     "10443 tlsroute/shop/db 10.0.0.9 UF 12 100 0 cluster 10.0.0.1:5432 TLSv1.3 2 idle rbac refused TLS_error a.example",
 ]
 FORMATS = [

@@ -47,6 +47,37 @@ pub mod request_log {
     #[deprecated]
     #[doc(hidden)]
     pub type Line<'l> = RequestLogLine<'l>;
+    #[deprecated]
+    #[doc(hidden)]
+    pub const TOKEN_BUCKET_TYPE_URL: &str = "type.googleapis.com/envoy.type.v3.TokenBucket";
+
+    #[doc(hidden)]
+    impl LogClass {
+        #[deprecated]
+        pub const fn bucket_name(self) -> &'static str {
+            match self {
+                Self::ClientError => "gateway-agent/client-errors",
+                Self::Failure | Self::FlaggedRequest => "gateway-agent/failures",
+                Self::Success | Self::Slow => "gateway-agent/successes",
+                Self::FlaggedConnection => "gateway-agent/flagged-connections",
+                Self::Connection | Self::RouteConnection => "gateway-agent/connections",
+            }
+        }
+
+        #[deprecated]
+        pub fn bucket(self) -> crate::message::pb::wkt::Any {
+            use crate::message::values::{seconds, uint32};
+            let per_second = match self {
+                Self::ClientError | Self::Failure | Self::FlaggedRequest | Self::FlaggedConnection => 50,
+                Self::Success | Self::Slow | Self::Connection | Self::RouteConnection => 15,
+            };
+            crate::message::encode::pack(&crate::message::pb::types::TokenBucket {
+                max_tokens: 2_000,
+                tokens_per_fill: Some(uint32(per_second)),
+                fill_interval: Some(seconds(1)),
+            })
+        }
+    }
 }
 
 pub mod table {

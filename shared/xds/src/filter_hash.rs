@@ -19,7 +19,7 @@ use super::message::pb::hcm::{HttpConnectionManager, HttpFilter};
 use super::message::pb::listener::filter::ConfigType;
 use super::message::pb::listener::{Filter, Listener};
 use super::table::{Resource, ResourceType, XdsResources};
-use super::telemetry::request_log;
+use super::telemetry::request_log::{LogSource, sampled_logs, unlimited_request_logs};
 
 /// The separator between a route configuration's name and the filter hash. Object names can't contain it.
 const HASH_SEPARATOR: char = '~';
@@ -31,8 +31,10 @@ pub(super) struct ListenerAdditions {
     logs: Vec<AccessLog>,
     /// The same, for a connection manager with a gRPC filter.
     grpc_logs: Vec<AccessLog>,
-    /// More access logs for the TCP listeners that serve routes.
-    listener_logs: Vec<AccessLog>,
+    /// More access logs for the TCP listeners that serve only HTTP and gRPC routes.
+    http_listener_logs: Vec<AccessLog>,
+    /// The same, for a listener with TCP or TLS routes.
+    tcp_listener_logs: Vec<AccessLog>,
     /// By route configuration: a filter that runs before all others.
     pub(super) first_filters: BTreeMap<String, HttpFilter>,
     /// By route configuration: a filter that runs just before the router.
@@ -43,12 +45,13 @@ impl ListenerAdditions {
     /// Adds the access logs that report requests and connections to the agent.
     pub(super) fn add_request_log(&mut self, is_envoy_outdated: bool, cluster: &str) {
         if is_envoy_outdated {
-            self.logs.extend(request_log::unlimited_request_logs(cluster));
+            self.logs.extend(unlimited_request_logs(cluster));
             self.grpc_logs.clone_from(&self.logs);
         } else {
-            self.logs.extend(request_log::request_logs(cluster, false));
-            self.grpc_logs.extend(request_log::request_logs(cluster, true));
-            self.listener_logs.extend(request_log::connection_logs(cluster));
+            self.logs = sampled_logs(cluster, LogSource::Requests);
+            self.grpc_logs = sampled_logs(cluster, LogSource::GrpcRequests);
+            self.http_listener_logs = sampled_logs(cluster, LogSource::Connections);
+            self.tcp_listener_logs = sampled_logs(cluster, LogSource::RouteConnections);
         }
     }
 
@@ -69,6 +72,19 @@ impl ListenerAdditions {
             .iter()
             .any(|filter| filter.name.starts_with("envoy.filters.http.grpc_"));
         if serves_grpc { &self.grpc_logs } else { &self.logs }
+    }
+
+    /// The access logs for the connections of `listener`.
+    fn connection_logs(&self, listener: &Listener, serves_http: bool) -> &[AccessLog] {
+        if listener.udp_listener_config.is_some() {
+            &[]
+        } else if proxies_tcp(listener) {
+            &self.tcp_listener_logs
+        } else if serves_http {
+            &self.http_listener_logs
+        } else {
+            &[]
+        }
     }
 }
 
@@ -117,14 +133,10 @@ fn rename(table: &mut XdsResources, additions: &ListenerAdditions, new_name: New
         };
 
         let has_references = rename_references(&mut listener, additions, new_name, &mut new_names);
-        let gets_logs = listener.udp_listener_config.is_none()
-            && !additions.listener_logs.is_empty()
-            && (has_references || proxies_tcp(&listener));
-        if gets_logs {
-            listener.access_log.extend_from_slice(&additions.listener_logs);
-        }
+        let logs = additions.connection_logs(&listener, has_references);
+        listener.access_log.extend_from_slice(logs);
 
-        if has_references || gets_logs {
+        if has_references || !logs.is_empty() {
             let changed = Resource::new(Arc::clone(&resource.name), encode(&listener));
             table.of_mut(ResourceType::Listener).insert(Arc::new(changed));
         }

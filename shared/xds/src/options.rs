@@ -29,7 +29,7 @@ pub struct XdsBuildOptions {
     pub request_log: bool,
     /// The cluster for that log, which depends on the fleet. Without one, the log shares the bootstrap's `xds_cluster`.
     pub log_cluster: Option<Arc<Resource>>,
-    /// Whether the fleet's Envoy is older than the oldest supported one, and may lack the request log's token buckets.
+    /// Whether the fleet's Envoy is older than the oldest supported one, and may lack the request log's format operators.
     pub is_envoy_outdated: bool,
     /// The extension servers whose hooks are called, in order.
     pub extension_servers: Arc<[ExtensionServer]>,

@@ -21,9 +21,13 @@ use cause::Cause;
 use request_log::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    for line in [RequestLogLine::parse(text), RequestLogLine::parse_full(text)]
-        .into_iter()
-        .flatten()
+    for line in [
+        RequestLogLine::parse(text),
+        RequestLogLine::parse_full(text),
+        RequestLogLine::parse_timed(text),
+    ]
+    .into_iter()
+    .flatten()
     {
         assert!(
             [line.flags, line.route, line.cluster, line.endpoint, line.details]

@@ -1,14 +1,20 @@
 //! The request log: proxies send the agent the outcome of requests and connections. An entry has no path, body or
 //! header value.
 //!
-//! A token bucket for each [`LogClass`] bounds what the log costs Envoy. Below its rate the log is complete. A random sample
-//! that bypasses the buckets shows how much is missing above it.
+//! Each listener has a few loggers with fixed sampling rates, and a logger's name says how many requests an entry stands
+//! for. A runtime layer chooses one logger for each [`LogClass`], so a new rate drains no listener, and any agent replica
+//! can count a batch without knowing the current rate.
 
-mod buckets;
+mod classes;
+mod filters;
+mod ladder;
 mod line;
 mod loggers;
+mod runtime;
 
-pub use buckets::{LogClass, TOKEN_BUCKET_TYPE_URL};
+pub use classes::LogClass;
+pub use ladder::{LogSource, Logger, SAMPLE_ONE_IN};
 pub use line::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
-pub use loggers::{CONNECTION_SAMPLE, CONNECTIONS, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE, REQUESTS, SAMPLE_ONE_IN};
-pub(crate) use loggers::{connection_logs, request_logs, unlimited_request_logs};
+pub use loggers::{CONNECTION_SAMPLE, CONNECTIONS, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE, REQUESTS};
+pub(crate) use loggers::{sampled_logs, unlimited_request_logs};
+pub use runtime::{LogWeights, RUNTIME_LAYER};
