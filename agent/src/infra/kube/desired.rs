@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use gateway_shared::api::envoy_gateway::RuntimeFlag;
+use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
 use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap};
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::render::render;
@@ -81,13 +83,28 @@ pub(super) fn desired_state(
             render_context.settings.controller_namespace
         )));
     }
-    let objects = match render(&fleet.infra, &render_context.settings) {
+    let mut objects = match render(&fleet.infra, &render_context.settings) {
         Ok(objects) => objects,
         Err(faults) => return DesiredState::Keep(Some(unrenderable(&faults))),
     };
+    if render_context.settings.file.runtime_flag(&RuntimeFlag::RequestLog) {
+        for object in &mut objects {
+            add_log_layer(&mut object.content);
+        }
+    }
     // In a Gateway's namespace, the ServiceAccount is the fleet's identity at the xDS server.
     let account_may_exist = service_account_name(proxy).is_some() && !render_context.gateway_namespace_mode;
     finish(objects, &owner, fleet, account_may_exist)
+}
+
+/// Adds the request log's runtime layer to the bootstrap in `object`, if that is a workload.
+fn add_log_layer(object: &mut Value) {
+    if let Some(path) = bootstrap_pointer(object)
+        && let Some(Value::String(bootstrap)) = object.pointer_mut(&path)
+        && let Some(with_layer) = with_log_layer(bootstrap)
+    {
+        *bootstrap = with_layer;
+    }
 }
 
 /// The name that the fleet's EnvoyProxy sets for its ServiceAccount.
@@ -148,10 +165,15 @@ pub(super) fn with_running_bootstrap(rendered: &Arc<Value>, live: &Value) -> Opt
 
 /// The JSON pointer of the Envoy argument that holds the bootstrap of a workload.
 fn bootstrap_pointer(workload: &Value) -> Option<String> {
-    const ARGUMENTS: &str = "/spec/template/spec/containers/0/args";
-    let arguments = workload.pointer(ARGUMENTS)?.as_array()?;
+    const CONTAINERS: &str = "/spec/template/spec/containers";
+    // A patch may put another container first.
+    let containers = workload.pointer(CONTAINERS)?.as_array()?;
+    let envoy = containers
+        .iter()
+        .position(|container| container.get("name").is_some_and(|name| name == "envoy"))?;
+    let arguments = containers.get(envoy)?.get("args")?.as_array()?;
     let flag = arguments.iter().position(|argument| argument == "--config-yaml")?;
-    Some(format!("{ARGUMENTS}/{}", flag.saturating_add(1)))
+    Some(format!("{CONTAINERS}/{envoy}/args/{}", flag.saturating_add(1)))
 }
 
 /// Whether the `running` bootstrap is the `rendered` one without the default xDS reconnect backoff. A backoff from the

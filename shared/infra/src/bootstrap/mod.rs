@@ -4,6 +4,7 @@
 
 pub mod customize;
 mod document;
+pub mod log_layer;
 mod merge;
 mod metrics;
 pub(super) mod oidc;
