@@ -202,7 +202,7 @@ async fn survives_listener_churn(program: &Path, seed: u64) {
             problems(&host)
         );
         if round % 5 == 4 {
-            // Envoy destroys the listeners that have drained, and with the last one its token buckets.
+            // Envoy destroys the listeners that have drained, and with them their loggers.
             for gauge in [
                 "listener_manager.total_listeners_draining",
                 "listener_manager.total_filter_chains_draining",

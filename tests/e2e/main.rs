@@ -57,6 +57,7 @@ mod listeners;
 mod live_changes;
 mod load_balancing;
 mod log_credentials;
+mod log_sampling;
 mod log_transport;
 mod merged_gateways;
 mod missing_backends;

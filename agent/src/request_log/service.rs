@@ -6,10 +6,11 @@ use std::time::Instant;
 use gateway_shared::proto::logs::logs_service_server::{LogsService, LogsServiceServer};
 use gateway_shared::proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
 use gateway_shared::xds::request_log::{
-    CONNECTION_SAMPLE, CONNECTIONS, ConnectionLine, ERRORS, OTHERS, REQUEST_SAMPLE, REQUESTS, RequestLogLine,
+    CONNECTION_SAMPLE, ConnectionLine, ERRORS, LogClass, Logger, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN,
 };
 use tonic::{Request, Response, Status};
 
+use super::rates::ClassCounts;
 use super::store::{LogEntry, RequestLog};
 use crate::xds::authentication::ProxyAuthenticator;
 use crate::xds::node::NodeIdentity;
@@ -45,34 +46,94 @@ fn attribute<'b>(batch: &'b ResourceLogs, key: &str) -> &'b str {
     string_value(attribute.value.as_ref()).unwrap_or_default()
 }
 
-/// The entries of a batch of the log `log_name`, each with its start in nanoseconds.
-fn parse_entries<'b>(batch: &'b ResourceLogs, log_name: &str) -> Vec<(u64, LogEntry<'b>)> {
-    let mut entries = Vec::new();
-    for record in batch.scope_logs.iter().flat_map(|scope| &scope.log_records) {
-        if let Some(text) = string_value(record.body.as_ref())
-            && let Some(entry) = parse_entry(log_name, text)
-        {
-            entries.push((record.time_unix_nano, entry));
-        }
-    }
-    entries
+/// The log that a batch belongs to.
+#[derive(Clone, Copy, Debug)]
+enum KnownLog {
+    /// One of the loggers between which the agent switches.
+    Switched(Logger),
+    /// The sample of a listener that an agent of an earlier build configured. That listener's other log is left out,
+    /// since it doesn't show how much is missing from it.
+    RequestSample,
+    /// The same for connections.
+    ConnectionSample,
+    /// [`ERRORS`].
+    Errors,
+    /// [`OTHERS`].
+    Others,
 }
 
-/// Parses an entry of the log `log_name`; `None` if it is malformed or isn't counted.
-fn parse_entry<'t>(log_name: &str, text: &'t str) -> Option<LogEntry<'t>> {
-    if log_name == REQUESTS.name || log_name == REQUEST_SAMPLE.name {
-        RequestLogLine::parse_full(text).map(LogEntry::Request)
-    } else if log_name == CONNECTIONS.name || log_name == CONNECTION_SAMPLE.name {
-        ConnectionLine::parse(text).map(LogEntry::Connection)
-    } else if log_name == ERRORS.name {
-        RequestLogLine::parse(text).map(LogEntry::Request)
-    } else if log_name == OTHERS.name {
-        // A response with a flag is also in the log of errors, and is counted there.
-        let line = RequestLogLine::parse(text)?;
-        line.flags.is_empty().then_some(LogEntry::Request(line))
-    } else {
-        None
+/// An entry, and the classes whose sampling rates it counts towards.
+type ClassifiedEntry<'t> = (LogEntry<'t>, Option<(LogClass, Option<LogClass>)>);
+
+impl KnownLog {
+    fn named(name: &str) -> Option<Self> {
+        let fixed = [
+            (REQUEST_SAMPLE, Self::RequestSample),
+            (CONNECTION_SAMPLE, Self::ConnectionSample),
+            (ERRORS, Self::Errors),
+            (OTHERS, Self::Others),
+        ];
+        match fixed.into_iter().find(|(stream, _)| stream.name == name) {
+            Some((_, log)) => Some(log),
+            None => Logger::named(name).map(Self::Switched),
+        }
     }
+
+    /// How many requests or connections each entry stands for.
+    const fn weight(self) -> u32 {
+        match self {
+            Self::Switched(logger) => logger.weight,
+            Self::RequestSample | Self::ConnectionSample => SAMPLE_ONE_IN,
+            Self::Errors | Self::Others => 1,
+        }
+    }
+
+    /// Parses an entry; `None` if it is malformed or is counted in another log.
+    fn parse(self, text: &str) -> Option<ClassifiedEntry<'_>> {
+        match self {
+            Self::Switched(logger) if logger.source.has_requests() => {
+                let line = RequestLogLine::parse_timed(text)?;
+                let classes = logger.classes_of_request(&line)?;
+                Some((LogEntry::Request(line), Some(classes)))
+            }
+            Self::Switched(logger) => {
+                let line = ConnectionLine::parse(text)?;
+                let classes = logger.classes_of_connection(&line)?;
+                Some((LogEntry::Connection(line), Some(classes)))
+            }
+            Self::RequestSample => Some((LogEntry::Request(RequestLogLine::parse_full(text)?), None)),
+            Self::ConnectionSample => Some((LogEntry::Connection(ConnectionLine::parse(text)?), None)),
+            Self::Errors => Some((LogEntry::Request(RequestLogLine::parse(text)?), None)),
+            Self::Others => {
+                // A response with a flag is also in the log of errors, and is counted there.
+                let line = RequestLogLine::parse(text)?;
+                line.flags.is_empty().then_some((LogEntry::Request(line), None))
+            }
+        }
+    }
+}
+
+/// The entries of a batch of `log`, each with its start in nanoseconds, and the traffic that they stand for.
+fn parse_entries(batch: &ResourceLogs, log: KnownLog) -> (Vec<(u64, LogEntry<'_>)>, ClassCounts) {
+    let mut entries = Vec::new();
+    let mut counts = ClassCounts::new();
+    let mut count = |class| {
+        let sum: &mut u32 = counts.entry(class).or_default();
+        *sum = sum.saturating_add(log.weight());
+    };
+    for record in batch.scope_logs.iter().flat_map(|scope| &scope.log_records) {
+        let Some((entry, classes)) = string_value(record.body.as_ref()).and_then(|text| log.parse(text)) else {
+            continue;
+        };
+        entries.push((record.time_unix_nano, entry));
+        if let Some((class, flagged_class)) = classes {
+            count(class);
+            if let Some(flagged_class) = flagged_class {
+                count(flagged_class);
+            }
+        }
+    }
+    (entries, counts)
 }
 
 #[tonic::async_trait]
@@ -91,11 +152,37 @@ impl LogsService for RequestLogService {
                 authentication.check_log(request.metadata(), &node).await?;
             }
 
-            let log_name = attribute(batch, "log_name");
-            let is_sample = log_name == REQUEST_SAMPLE.name || log_name == CONNECTION_SAMPLE.name;
-            let entries = parse_entries(batch, log_name);
-            self.log.record(&node, &entries, is_sample, Instant::now());
+            let Some(log) = KnownLog::named(attribute(batch, "log_name")) else {
+                continue;
+            };
+            let now = Instant::now();
+            let (entries, counts) = parse_entries(batch, log);
+            self.log.rates.record(&node, &counts, now);
+            self.log.record(&node, &entries, log.weight(), now);
         }
         Ok(Response::new(ExportLogsServiceResponse {}))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use gateway_shared::xds::request_log::{CONNECTIONS, REQUESTS};
+
+    use super::*;
+
+    #[test]
+    fn a_log_has_the_weight_of_its_name_and_the_rate_limited_logs_of_an_earlier_build_have_none() {
+        let weight = |name| KnownLog::named(name).map(KnownLog::weight);
+        let known = [
+            REQUESTS.name,
+            CONNECTIONS.name,
+            "gateway-agent/requests/20",
+            REQUEST_SAMPLE.name,
+        ];
+        assert_eq!(known.map(weight), [1, 1, 20, 250].map(Some));
+        assert_eq!(
+            ["gateway-agent/requests", "gateway-agent/connections"].map(weight),
+            [None, None]
+        );
     }
 }

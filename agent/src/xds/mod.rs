@@ -10,13 +10,14 @@ pub mod authentication;
 pub mod cache;
 mod grpc;
 pub mod ledger;
+mod log_layer;
 pub mod metrics;
 pub mod node;
 pub mod protocol;
 pub mod service;
 pub mod session;
 pub mod tls;
-mod token_buckets;
+
 mod token_cache;
 
 #[cfg(test)]

@@ -100,6 +100,12 @@ impl XdsServer {
             age: options.max_connection_age,
             grace: options.max_connection_age_grace,
             authentication: options.authentication.clone(),
+            // Without a log, a proxy that still has the layer gets an empty one.
+            log_rates: options
+                .request_log
+                .as_ref()
+                .map(|log| log.rates.clone())
+                .unwrap_or_default(),
             stopping,
         };
         Self { shared, options, stop }

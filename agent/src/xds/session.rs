@@ -1,14 +1,13 @@
 //! One gRPC stream: drives a [`Stream`] from requests, snapshots and timers, and updates its ledger entry and the
 //! metrics.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::BTreeSet;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
-use gateway_shared::xds::request_log::{LogClass, TOKEN_BUCKET_TYPE_URL};
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
@@ -18,17 +17,14 @@ use tonic::metadata::MetadataMap;
 use super::authentication::ProxyAuthenticator;
 use super::cache::{SnapshotCache, SnapshotWatch};
 use super::ledger::{HeldChange, Ledger, NackedResponse, RejectedResource, SentResponse, StreamEntry};
+use super::log_layer::{self, LogLayer, SplitRequest};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
-use super::token_buckets;
 use crate::program::waiting::{sleep_until, with_jitter};
+use crate::request_log::rates::LogRates;
 use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::xds::protocol::wire::ResponseChunks;
 use crate::xds::protocol::{delta, sotw};
-
-/// The most responses with token buckets that wait to be sent, so that a client that doesn't read can't make the queue
-/// grow.
-const MAX_TOKEN_BUCKET_RESPONSES: usize = 4 * LogClass::ALL.len();
 
 /// A request of either xDS variant.
 pub(super) trait Request: prost::Message + Default + 'static {
@@ -40,8 +36,8 @@ pub(super) trait Request: prost::Message + Default + 'static {
     fn type_url(&self) -> &str;
     /// Applies the request to the state machine.
     fn apply(&self, stream: &mut XdsStream, kind: ResourceType, now: Instant) -> Option<ProxyReply>;
-    /// The encoded response, if it asks for token buckets.
-    fn token_buckets(&self) -> Option<Vec<u8>>;
+    /// Separates the request log's layer from the others, in a request for runtime layers.
+    fn split_runtime(&self, stream: &XdsStream) -> SplitRequest<Self>;
 }
 
 impl Request for DeltaDiscoveryRequest {
@@ -59,8 +55,8 @@ impl Request for DeltaDiscoveryRequest {
         delta::on_request(stream, kind, self, now)
     }
 
-    fn token_buckets(&self) -> Option<Vec<u8>> {
-        token_buckets::delta(self)
+    fn split_runtime(&self, _: &XdsStream) -> SplitRequest<Self> {
+        log_layer::split_delta(self)
     }
 }
 
@@ -79,8 +75,8 @@ impl Request for DiscoveryRequest {
         sotw::on_request(stream, kind, self, now)
     }
 
-    fn token_buckets(&self) -> Option<Vec<u8>> {
-        token_buckets::sotw(self)
+    fn split_runtime(&self, stream: &XdsStream) -> SplitRequest<Self> {
+        log_layer::split_sotw(self, stream.subscribed(ResourceType::Runtime).is_some())
     }
 }
 
@@ -97,6 +93,8 @@ pub(super) struct SessionContext {
     pub(super) grace: Duration,
     /// Checks the token of every stream.
     pub(super) authentication: Option<ProxyAuthenticator>,
+    /// The sampling rates of the proxies' request logs.
+    pub(super) log_rates: LogRates,
     /// Becomes true when the server stops; streams end then.
     pub(super) stopping: watch::Receiver<bool>,
 }
@@ -169,6 +167,7 @@ async fn run<R: Request>(
                 Ok(()) => session.on_snapshot(&mut follower),
                 Err(_) => return Ok(()),
             },
+            () = session.log_layer.changed() => {}
             permit = responses.reserve(), if !idle => {
                 // An error means that the proxy is gone.
                 let Ok(permit) = permit else { return Ok(()) };
@@ -223,8 +222,8 @@ struct Session<R> {
     held: Vec<(ResourceType, HeldChange)>,
     /// The types of which the ledger shows a rejection.
     rejecting: BTreeSet<ResourceType>,
-    /// The responses with token buckets that are still to be sent. Listeners wait for them.
-    token_buckets: VecDeque<Vec<u8>>,
+    log_rates: LogRates,
+    log_layer: LogLayer,
     request: std::marker::PhantomData<R>,
 }
 
@@ -248,20 +247,31 @@ impl<R: Request> Session<R> {
             opened: Instant::now(),
             held: Vec::new(),
             rejecting: BTreeSet::new(),
-            token_buckets: VecDeque::new(),
+            log_rates: shared.log_rates.clone(),
+            log_layer: LogLayer::default(),
             request: std::marker::PhantomData,
         }
     }
 
     fn on_request(&mut self, request: &R) -> Result<(), Status> {
-        if self.only.is_none() && request.type_url() == TOKEN_BUCKET_TYPE_URL {
-            self.queue_token_buckets(request);
-            return Ok(());
+        match self.kind(request.type_url())? {
+            Some(ResourceType::Runtime) => {
+                let SplitRequest { subscribes, rest } = request.split_runtime(&self.stream);
+                if subscribes {
+                    self.log_layer.subscribe(|| self.log_rates.follow(&self.node));
+                }
+                if let Some(rest) = rest {
+                    self.apply(&rest, ResourceType::Runtime);
+                }
+            }
+            Some(kind) => self.apply(request, kind),
+            None => {}
         }
-        let Some(kind) = self.kind(request.type_url())? else {
-            return Ok(());
-        };
+        Ok(())
+    }
 
+    /// Applies a request to the state machine and the ledger.
+    fn apply(&mut self, request: &R, kind: ResourceType) {
         let reply = request.apply(&mut self.stream, kind, Instant::now());
         let at = SystemTime::now();
         let subscribed = self.stream.subscribed(kind).unwrap_or(0);
@@ -288,17 +298,6 @@ impl<R: Request> Session<R> {
                 self.record_nack(kind, version, text, at);
             }
             Some(ProxyReply::Stale { .. }) | None => {}
-        }
-        Ok(())
-    }
-
-    /// Queues the response to a request for token buckets. A full queue drops its oldest response.
-    fn queue_token_buckets(&mut self, request: &R) {
-        if let Some(response) = request.token_buckets() {
-            self.token_buckets.push_back(response);
-        }
-        if self.token_buckets.len() > MAX_TOKEN_BUCKET_RESPONSES {
-            self.token_buckets.pop_front();
         }
     }
 
@@ -382,7 +381,7 @@ impl<R: Request> Session<R> {
 
     /// The next response to send, if there is one. It is recorded in the ledger.
     fn next_response(&mut self) -> Option<Outgoing> {
-        if let Some(response) = self.token_buckets.pop_front() {
+        if let Some(response) = self.log_layer.next_response(R::VARIANT) {
             return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
         let push = self.stream.poll(Instant::now())?;

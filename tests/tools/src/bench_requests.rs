@@ -143,7 +143,7 @@ async fn cpu(args: &Args, backend: u16) -> anyhow::Result<()> {
         first.pin()?;
         second.pin()?;
         for (traffic, samples) in TRAFFIC.into_iter().zip(&mut samples) {
-            // The log is complete until its token bucket is empty.
+            // The log is complete until a burst exceeds 2,000 entries.
             tokio::try_join!(first.send(traffic, 3_000), second.send(traffic, 3_000))?;
             let mut rounds = Vec::new();
             for _ in 0..args.rounds {
