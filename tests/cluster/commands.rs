@@ -107,6 +107,7 @@ pub(crate) async fn query_commands_respect_rbac_and_work_from_a_bundle(cluster: 
         ("ir edge -n team-b", "team-b.example.com"),
         ("graph -n team-b", "Service team-b/echo"),
         ("logs gateway/edge -n team-b", "httproute/team-b/home"),
+        ("stats gateway/edge -n team-b --by path", "team-b.example.com"),
         ("config bootstrap edge -n team-b", "ads_config"),
     ] {
         let words = ["gateway"]

@@ -145,7 +145,10 @@ impl ProxyLogReader {
             .map_or(0, |index| index + 1);
         bytes.truncate(end_of_last_line);
         self.position = start + end_of_last_line as u64;
-        Ok(String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect())
+        // A read that skips the start of the file begins within a line.
+        let partial_lines = usize::from(start > first_unread);
+        let text = String::from_utf8_lossy(&bytes);
+        Ok(text.lines().skip(partial_lines).map(str::to_owned).collect())
     }
 }
 

@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::stat_names::{ClusterStatNames, EnvoyStats};
 use gateway_shared::inspect::traffic::{Counts, ProxySample, Sample, Series, TrafficPoint};
 use gateway_shared::pipeline::PipelineOutput;
@@ -40,10 +41,10 @@ const STATISTICS: &str = "/stats?format=json&usedonly&histogram_buckets=detailed
 const REQUEST_LOG: &str = "request log";
 
 /// The cluster stats to fetch: requests, connections (for TLS and TCP routes) and datagrams.
-const CLUSTER_STATS: &str =
-    "(upstream_rq_(completed|4xx|5xx|time)|upstream_cx_(total|connect_fail)|udp%5C.sess_tx_(datagrams|errors))";
+const CLUSTER_STATS: &str = "(upstream_rq_(completed|4xx|5xx|time|active|pending_active)\
+                             |upstream_cx_(total|connect_fail|overflow)|udp%5C.sess_tx_(datagrams|errors))";
 /// The listener stats to fetch.
-const LISTENER_STATS: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed|4xx|5xx|time)";
+const LISTENER_STATS: &str = "http%5C.https%3F-[0-9]%2B%5C.downstream_rq_(completed|4xx|5xx|time|active)";
 
 /// State kept between samples: open admin connections, and the cluster names of each fleet.
 #[derive(Default)]
@@ -82,11 +83,13 @@ pub fn traffic_filter() -> Filter {
 }
 
 impl EvidenceSources {
-    /// The current counters of all proxies of the fleets in `concern`, for the clusters it names.
+    /// The current counters of all proxies of the fleets in `concern`, for the clusters it names. `named` is the
+    /// Gateway or Route that the query names.
     pub async fn count(
         &self,
         outcome: &PipelineOutput,
         concern: &EvidenceScope,
+        named: Option<&ReportedObject>,
         sampler: &mut TrafficSampler,
     ) -> Sample {
         let mut sample = Sample::default();
@@ -96,7 +99,7 @@ impl EvidenceSources {
                 .extend(self.count_fleet(outcome, ir_key, clusters, sampler).await);
         }
 
-        let request_log = self.count_request_log(outcome, concern).await;
+        let request_log = self.count_request_log(outcome, concern, named).await;
         if sample.counting() > 0 {
             sample.proxies.extend(request_log);
         }
@@ -176,12 +179,20 @@ impl EvidenceSources {
         }
     }
 
-    /// What only the request log shows of each Route: the requests that filters rejected, which Envoy counts by
-    /// listener, and the gRPC errors and cut streams, which it counts as successes.
-    async fn count_request_log(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> Option<ProxySample> {
+    /// What only the request log shows of each Route: the requests that Envoy rejected or answered itself, which it
+    /// counts by listener, and the gRPC errors and cut streams, which it counts as successes.
+    async fn count_request_log(
+        &self,
+        outcome: &PipelineOutput,
+        concern: &EvidenceScope,
+        named: Option<&ReportedObject>,
+    ) -> Option<ProxySample> {
+        // A Route that only redirects has no cluster, so `concern` doesn't name it.
+        let route = named.filter(|object| object.kind != ExplainKind::Gateway.kind());
+        let prefix = route.map(|route| RuleId::of_route(&route.kind, &ObjectKey::new(&route.namespace, &route.name)));
         let scope = RequestScope {
             fleets: concern.keys().cloned().collect(),
-            routes: None,
+            routes: prefix.map(|prefix| [prefix].into()),
         };
         let (requests, gaps) = self.requests_and_gaps(&scope).await;
         let requests = requests?;
@@ -193,7 +204,7 @@ impl EvidenceSources {
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
         let mut series = Vec::new();
-        for (route, counts) in counts_missing_from_stats(requests, concern) {
+        for (route, counts) in counts_missing_from_stats(requests) {
             let object = ReportedObject {
                 generation: None,
                 ..context.subject(route.kind.kind(), &route.key)
@@ -221,20 +232,17 @@ fn unknown_sample(source: &str, why: String) -> ProxySample {
     }
 }
 
-/// The rejected `requests` and those that failed with a status below 400, for each Route in `concern`.
-fn counts_missing_from_stats(requests: RecentRequests, concern: &EvidenceScope) -> BTreeMap<RouteId, Counts> {
+/// The `requests` that Envoy answered itself, and those that failed with a status below 400, for each Route.
+fn counts_missing_from_stats(requests: RecentRequests) -> BTreeMap<RouteId, Counts> {
     let mut routes = BTreeMap::<RouteId, Counts>::new();
     for (id, requests) in requests {
-        if requests.rejected + requests.failed_below_400 == 0 {
+        let not_forwarded = requests.rejected + requests.local_replies;
+        if not_forwarded + requests.failed_below_400 == 0 {
             continue;
         }
-        let is_selected = match concern.get(&id.ir_key) {
-            Some(ClusterSelection::Named(names)) => names.iter().any(|name| RuleId::prefix(name) == &*id.rule),
-            _ => true,
-        };
-        if is_selected && let Some((route, _)) = RuleId::parse(&id.rule) {
+        if let Some((route, _)) = RuleId::parse(&id.rule) {
             routes.entry(route).or_default().add(&Counts {
-                total: requests.rejected,
+                total: not_forwarded,
                 refused: requests.rejected,
                 failed: requests.failed_below_400,
                 ..Counts::default()
@@ -361,13 +369,20 @@ impl Statistics {
 }
 
 fn add_counter(figures: &mut EnvoyStats, name: &str, value: u64) {
-    let Some((counts, last_word)) = counts_for_stat(figures, name) else {
+    let Some((counts, what)) = counts_for_stat(figures, name) else {
         return;
     };
-    match last_word {
+    match what {
         "completed" | "total" | "datagrams" => counts.total = value,
         "4xx" => counts.refused = value,
-        "5xx" | "fail" | "errors" => counts.failed = value,
+        "5xx" | "connect_fail" | "errors" => counts.failed = value,
+        "active" => counts.in_flight = counts.in_flight.saturating_add(value),
+        // A request is active only once it has a connection.
+        "pending_active" => {
+            counts.in_flight = counts.in_flight.saturating_add(value);
+            counts.queued = value;
+        }
+        "overflow" => counts.overflowed = value,
         _ => {}
     }
 }
@@ -382,12 +397,13 @@ fn add_histogram(figures: &mut EnvoyStats, histogram: Histogram) {
     }
 }
 
-/// The counts of the cluster or listener that the stat `name` belongs to, and the last word of the name.
+/// The counts of the cluster or listener that the stat `name` belongs to, and the last part of the name without its
+/// first two words.
 fn counts_for_stat<'f, 'n>(figures: &'f mut EnvoyStats, name: &'n str) -> Option<(&'f mut Counts, &'n str)> {
     let (owner, what) = name.rsplit_once('.')?;
     let places = if what.starts_with("downstream_rq_") {
         &mut figures.listeners
-    } else if what.starts_with("upstream_rq_") {
+    } else if what.starts_with("upstream_rq_") || what == "upstream_cx_overflow" {
         &mut figures.requests
     } else if what.starts_with("upstream_cx_") {
         &mut figures.connections
@@ -396,7 +412,7 @@ fn counts_for_stat<'f, 'n>(figures: &'f mut EnvoyStats, name: &'n str) -> Option
     };
     let owner = owner.strip_prefix("cluster.").or_else(|| owner.strip_prefix("http."))?;
     let owner = owner.strip_suffix(".udp").unwrap_or(owner);
-    Some((places.entry(owner.to_owned()).or_default(), what.rsplit('_').next()?))
+    Some((places.entry(owner.to_owned()).or_default(), what.splitn(3, '_').nth(2)?))
 }
 
 #[cfg(test)]
@@ -411,6 +427,9 @@ mod tests {
             {"name": "cluster.httproute/shop/a.b/rule/0.upstream_rq_completed", "value": 9},
             {"name": "cluster.httproute/shop/a.b/rule/0.upstream_rq_5xx", "value": 2},
             {"name": "cluster.httproute/shop/a.b/rule/0.upstream_cx_total", "value": 1},
+            {"name": "cluster.httproute/shop/a.b/rule/0.upstream_cx_overflow", "value": 40},
+            {"name": "cluster.httproute/shop/a.b/rule/0.upstream_rq_active", "value": 2},
+            {"name": "cluster.httproute/shop/a.b/rule/0.upstream_rq_pending_active", "value": 28},
             {"name": "cluster.udproute/shop/dns/rule/-1.udp.sess_tx_datagrams", "value": 5},
             {"name": "http.https-443.downstream_rq_4xx", "value": 3},
             {"histograms": {"supported_percentiles": [50], "details": [{
@@ -424,6 +443,7 @@ mod tests {
             (route.total, route.failed, &route.times),
             (9, 2, &[(7, 4), (120, 5)].into())
         );
+        assert_eq!((route.in_flight, route.queued, route.overflowed), (30, 28, 40));
         assert_eq!(figures.connections.get("httproute/shop/a.b/rule/0").unwrap().total, 1);
         assert_eq!(figures.datagrams.get("udproute/shop/dns/rule/-1").unwrap().total, 5);
         assert_eq!(figures.listeners.get("https-443").unwrap().refused, 3);

@@ -381,7 +381,7 @@ fn collect_proxy_logs(client: &QueryClient<'_>, connection: &ConnectionFlags, co
                 log.extend(lines.into_iter().map(|line| line + "\n"));
             }
             LogEvent::Unread(why) => contents.record_missing("a proxy's log", why),
-            LogEvent::Sources(_) => {}
+            LogEvent::Sources(_) | LogEvent::Setup(_) => {}
         }
         Ok(())
     });

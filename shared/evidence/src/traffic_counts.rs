@@ -16,6 +16,15 @@ pub struct Counts {
     /// Latency histogram: counts by milliseconds (rounded down to two significant digits). Envoy flushes it every five
     /// seconds.
     pub times: BTreeMap<u64, u64>,
+    /// How many have begun and not ended, including the queued ones. It is a gauge.
+    #[serde(default)]
+    pub in_flight: u64,
+    /// How many are waiting for a connection to the backend. It is a gauge.
+    #[serde(default)]
+    pub queued: u64,
+    /// How often one had to wait, because the circuit breaker allows no more connections.
+    #[serde(default)]
+    pub overflowed: u64,
 }
 
 impl Counts {
@@ -26,7 +35,13 @@ impl Counts {
             refused,
             failed,
             times,
+            in_flight,
+            queued,
+            overflowed,
         } = other;
+        self.in_flight = self.in_flight.saturating_add(*in_flight);
+        self.queued = self.queued.saturating_add(*queued);
+        self.overflowed = self.overflowed.saturating_add(*overflowed);
         self.total = self.total.saturating_add(*total);
         self.refused = self.refused.saturating_add(*refused);
         self.failed = self.failed.saturating_add(*failed);
@@ -36,7 +51,7 @@ impl Counts {
         }
     }
 
-    /// The increase since `earlier`. A lower total means that the counters were reset.
+    /// The increase since `earlier`, with the current gauges. A lower total means that the counters were reset.
     pub fn since(&self, earlier: &Self) -> Self {
         if self.total < earlier.total {
             return self.clone();
@@ -54,6 +69,9 @@ impl Counts {
             refused: self.refused.saturating_sub(earlier.refused),
             failed: self.failed.saturating_sub(earlier.failed),
             times,
+            in_flight: self.in_flight,
+            queued: self.queued,
+            overflowed: self.overflowed.saturating_sub(earlier.overflowed),
         }
     }
 

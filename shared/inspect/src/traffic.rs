@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::traffic_counts::Counts;
 use gateway_findings::report::{API_VERSION, LayerName, ReportedObject};
 use gateway_reports::status::{ObjectState, StatusRow};
@@ -91,12 +92,22 @@ pub struct Traffic {
     pub kind: String,
     /// The length of the interval, in milliseconds.
     pub milliseconds: u64,
-    /// Incoming traffic, by Gateway port. Responses that Envoy generates itself are only counted here.
+    /// When it began, if the figures come from the agent's history or from access logs.
+    pub from: Option<Timestamp>,
+    /// When it ended, in the same cases.
+    pub to: Option<Timestamp>,
+    /// Incoming traffic, by Gateway port.
     pub gateways: Vec<Flow>,
-    /// Forwarded traffic, by Route.
+    /// Traffic by Route.
     pub routes: Vec<Flow>,
     /// Forwarded traffic, by backend port.
     pub backends: Vec<Flow>,
+    /// Forwarded traffic, by endpoint. Only `--by endpoint` has it.
+    pub endpoints: Vec<Flow>,
+    /// Requests by path, the failing ones first. Only `--by path` has it.
+    pub paths: Vec<PathFlow>,
+    /// Why requests may be missing from the history or the access logs, one sentence each.
+    pub gaps: Vec<String>,
     /// Proxies without statistics, whose traffic isn't included.
     pub unknown: Vec<UnresponsiveProxy>,
     /// What was omitted because the caller may not read it, one sentence each.
@@ -111,6 +122,8 @@ pub struct Flow {
     /// The place.
     #[serde(flatten)]
     pub place: TrafficPoint,
+    /// The address of an endpoint.
+    pub endpoint: Option<String>,
     /// What is counted.
     pub unit: Unit,
     /// How many there were.
@@ -123,14 +136,54 @@ pub struct Flow {
     pub errors: u64,
     /// Response latency; absent if not known (yet), since Envoy flushes histograms every five seconds.
     pub latency: Option<Latency>,
+    /// How many requests had not ended at the end of the interval, including the queued ones; absent if none, and in
+    /// the history.
+    pub in_flight: Option<u64>,
+    /// How many of them were waiting for a connection to the backend.
+    pub queued: Option<u64>,
+    /// The mean time of a request in filters, such as external authorization. Only the history has it.
+    pub mean_filter_milliseconds: Option<u64>,
+    /// The mean wait for a connection to the backend. Only the history has it.
+    pub mean_queue_milliseconds: Option<u64>,
+    /// The mean wait for the backend's response. Only the history has it.
+    pub mean_backend_milliseconds: Option<u64>,
+    /// Set if a backend has no `latency`, because its requests spend much of their time in the gateway.
+    pub delayed_by_gateway: Option<bool>,
+    /// Set if the counts come from a sample.
+    pub estimated: Option<bool>,
     /// The state of a Gateway or Route, as `status` shows it.
     pub state: Option<ObjectState>,
     /// Why it isn't serving as it should, with the finding's code.
     pub why: Option<String>,
 }
 
+/// The requests with one method, host and path.
+#[apply(serde_object!)]
+#[derive(Clone, Debug, PartialEq)]
+#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
+pub struct PathFlow {
+    /// The method.
+    pub method: String,
+    /// The host; `*` stands for the rare ones among many.
+    pub host: String,
+    /// The path, without the query string. `{id}` stands for an ID, and `*` for the rare segments among many.
+    pub path: String,
+    /// How many there were.
+    pub count: u64,
+    /// The rate per second.
+    pub per_second: f64,
+    /// How many got 4xx, or were cancelled.
+    pub client_errors: u64,
+    /// How many the gateway or a backend failed.
+    pub errors: u64,
+    /// How long they took.
+    pub latency: Option<Latency>,
+    /// The most frequent failure, such as `500 from the backend`.
+    pub failure: Option<String>,
+}
+
 /// What is counted at a place.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub enum Unit {
@@ -167,6 +220,17 @@ pub struct Latency {
     pub p99: u64,
 }
 
+impl Latency {
+    /// The percentiles of `counts`; `None` if it has no times.
+    pub(crate) fn of(counts: &Counts) -> Option<Self> {
+        Some(Self {
+            p50: counts.percentile(50)?,
+            p90: counts.percentile(90)?,
+            p99: counts.percentile(99)?,
+        })
+    }
+}
+
 /// A proxy for which no data is available.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -180,13 +244,19 @@ pub struct UnresponsiveProxy {
 }
 
 impl Traffic {
+    /// A document without flows.
+    pub fn empty() -> Self {
+        Self {
+            api_version: API_VERSION.to_owned(),
+            kind: "Traffic".to_owned(),
+            ..Self::default()
+        }
+    }
     /// The traffic between two samples, summed over all proxies. A proxy that is in only one sample isn't counted yet.
     pub fn between(earlier: &Sample, later: &Sample) -> Self {
         let mut traffic = Self {
-            api_version: API_VERSION.to_owned(),
-            kind: "Traffic".to_owned(),
             hidden: later.hidden.clone(),
-            ..Self::default()
+            ..Self::empty()
         };
 
         let mut places = BTreeMap::new();
@@ -220,12 +290,19 @@ impl Traffic {
 
     /// Adds the flow at `place` to the list for its kind of object.
     fn add_flow(&mut self, place: TrafficPoint, unit: Unit, counts: &Counts) {
-        let flows = match place.object.kind.as_str() {
-            "Gateway" => &mut self.gateways,
-            kind if kind.ends_with("Route") => &mut self.routes,
-            _ => &mut self.backends,
-        };
-        flows.push(Flow::new(place, unit, counts, self.milliseconds));
+        let mut flow = Flow::new(place, unit, counts, self.milliseconds);
+        match flow.place.object.kind.as_str() {
+            "Gateway" => self.gateways.push(flow),
+            kind if kind.ends_with("Route") => self.routes.push(flow),
+            _ => {
+                // Envoy's histogram includes the wait for a connection.
+                if counts.overflowed > 0 {
+                    flow.latency = None;
+                    flow.delayed_by_gateway = Some(true);
+                }
+                self.backends.push(flow);
+            }
+        }
     }
 
     /// Gives each Gateway and Route the worst state of its `rows`. One whose traffic has a problem is listed even if
@@ -234,7 +311,9 @@ impl Traffic {
         let worst = worst_rows(rows);
 
         let counted: BTreeSet<_> = self
-            .flows()
+            .gateways
+            .iter()
+            .chain(&self.routes)
             .map(|flow| ObjectIdentity::from(&flow.place.object))
             .collect();
         for (identity, row) in &worst {
@@ -257,9 +336,10 @@ impl Traffic {
         }
     }
 
-    /// Every flow: of Gateways, then of Routes, then of backends.
+    /// Every flow: of Gateways, then of Routes, backends and endpoints.
     pub fn flows(&self) -> impl Iterator<Item = &Flow> {
-        self.gateways.iter().chain(&self.routes).chain(&self.backends)
+        let forwarded = self.backends.iter().chain(&self.endpoints);
+        self.gateways.iter().chain(&self.routes).chain(forwarded)
     }
 }
 
@@ -308,23 +388,45 @@ fn why_not_serving(row: &StatusRow) -> Option<String> {
 
 impl Flow {
     fn new(place: TrafficPoint, unit: Unit, counts: &Counts, milliseconds: u64) -> Self {
-        let latency = match (counts.percentile(50), counts.percentile(90), counts.percentile(99)) {
-            (Some(p50), Some(p90), Some(p99)) => Some(Latency { p50, p90, p99 }),
-            _ => None,
-        };
         Self {
-            place,
-            unit,
             count: counts.total,
-            // Rounded to a tenth: more precision would be noise.
-            per_second: (counts.total as f64 * 10_000.0 / milliseconds.max(1) as f64).round() / 10.0,
+            per_second: per_second(counts.total, milliseconds),
             client_errors: counts.refused,
             errors: counts.failed,
-            latency,
+            latency: Latency::of(counts),
+            in_flight: (counts.in_flight > 0).then_some(counts.in_flight),
+            queued: (counts.queued > 0).then_some(counts.queued),
+            ..Self::idle(place, unit)
+        }
+    }
+
+    /// A flow without traffic.
+    pub const fn idle(place: TrafficPoint, unit: Unit) -> Self {
+        Self {
+            place,
+            endpoint: None,
+            unit,
+            count: 0,
+            per_second: 0.0,
+            client_errors: 0,
+            errors: 0,
+            latency: None,
+            in_flight: None,
+            queued: None,
+            mean_filter_milliseconds: None,
+            mean_queue_milliseconds: None,
+            mean_backend_milliseconds: None,
+            delayed_by_gateway: None,
+            estimated: None,
             state: None,
             why: None,
         }
     }
+}
+
+/// The rate of `count` in `milliseconds`, rounded to a tenth: more precision would be noise.
+pub fn per_second(count: u64, milliseconds: u64) -> f64 {
+    (count as f64 * 10_000.0 / milliseconds.max(1) as f64).round() / 10.0
 }
 
 impl std::fmt::Display for TrafficPoint {
@@ -366,6 +468,7 @@ mod tests {
             refused: 0,
             failed,
             times: times.iter().copied().collect(),
+            ..Counts::default()
         };
         Series {
             place: TrafficPoint {
@@ -410,6 +513,22 @@ mod tests {
         // One of a hundred took longer.
         assert_eq!(flow.latency, Some(Latency { p50: 5, p90: 5, p99: 5 }));
         assert_eq!((traffic.milliseconds, traffic.unknown.len()), (5_000, 0));
+    }
+
+    #[test]
+    fn requests_in_flight_are_those_of_the_later_sample_and_a_queue_is_no_latency_of_the_backend() {
+        let at = |milliseconds, total, in_flight| {
+            let mut route = series(total, 0, &[(2_700, total)]);
+            route.counts.in_flight = in_flight;
+            route.counts.overflowed = total;
+            let mut backend = route.clone();
+            backend.place.object = subject("Service", "cart");
+            sample(vec![proxy_sample("a", milliseconds, vec![route, backend])])
+        };
+        let traffic = Traffic::between(&at(1_000, 10, 25), &at(6_000, 60, 30));
+        assert_eq!(traffic.routes[0].in_flight, Some(30));
+        assert_eq!(traffic.routes[0].latency.unwrap().p50, 2_700);
+        assert_eq!(traffic.backends[0].latency, None);
     }
 
     #[test]

@@ -113,6 +113,29 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
         "{text}"
     );
 
+    // The history and the access log have the same requests.
+    let past = run_plugin_json(&host, "stats --since 30m").await;
+    let dead = flow(&past, "routes", "HTTPRoute", "dead");
+    assert!(
+        dead["count"].as_u64() > Some(20) && dead["errors"] == dead["count"] && past["from"].is_string(),
+        "{past:#}"
+    );
+    let endpoints = run_plugin_json(&host, "stats httproute/good -n n --by endpoint").await;
+    let endpoint = flow(&endpoints, "endpoints", "Service", "echo");
+    assert_eq!(endpoint["endpoint"], format!("127.0.0.1:{}", echo.port));
+    let paths = run_plugin_json(&host, "stats --by path").await;
+    let worst = &paths["paths"][0];
+    assert!(
+        worst["host"] == "dead.test" && worst["failure"] == "503 no connection to the backend",
+        "{paths:#}"
+    );
+    let (exit, text) = run_plugin(host.api(), "logs httproute/dead -n n --failed").await;
+    assert!(
+        exit == Exit::Success && text.contains("503 GET dead.test/  no connection to the backend"),
+        "{text}"
+    );
+    assert!(!text.contains("both.test") && !text.contains("warning"), "{text}");
+
     let cluster = "httproute/n/good/rule/0";
     for (kind, wants) in [
         ("listener", vec![format!(":{secure} HTTPS"), "n/edge/web".to_owned()]),
@@ -202,6 +225,7 @@ async fn stats_config_logs_and_log_level_report_on_a_real_proxy() {
     );
     for (args, want) in [
         ("logs httproute/good -n n --since 5m", "/?redacted"),
+        ("logs httproute/dead -n n --failed", "503 GET"),
         ("config bootstrap edge -n n", "ads_config"),
         ("log-level edge -n n", &proxy),
     ] {

@@ -18,6 +18,9 @@ Examples:
   # Follow the access log of one Route:
   {name} logs httproute/checkout -n shop -f
 
+  # Print one short line for each of its failed requests:
+  {name} logs httproute/checkout -n shop --failed
+
   # Print its 5xx responses from the last ten minutes:
   {name} logs httproute/checkout -n shop --since 10m | jq 'select(.response_code >= 500)'
 
@@ -37,11 +40,15 @@ pub struct Logs {
     #[arg(short, long)]
     pub follow: bool,
 
+    /// Print one short line for each request that got 4xx, 5xx, no response or a response that was cut off
+    #[arg(long)]
+    pub failed: bool,
+
     /// Print only lines newer than this duration, such as 30s or 10m
     #[arg(long, value_name = "DURATION", value_parser = duration::from_flag)]
     pub since: Option<Duration>,
 
-    /// Number of recent lines to read from each proxy [default: 100, or 10000 with --since or a Route]
+    /// Number of recent lines to read from each proxy [default: 100; 10000 with --since or a Route; 50000 with --failed]
     #[arg(long, value_name = "LINES")]
     pub tail: Option<u32>,
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::{Args, ValueEnum};
 use gateway_shared::api::duration;
 
 use crate::args::output::Format;
@@ -22,8 +22,16 @@ Examples:
   # Measure for one minute, and include the 4xx rate and more percentiles:
   {name} stats gateway/edge -n infra --for 1m -o wide
 
-The figures come from Envoy's own statistics, so no metrics system is needed. Responses that Envoy generates itself,
-such as redirects and 404s, are counted only for the Gateway.
+# Show the last half hour, without waiting:
+  {name} stats --since 30m
+
+  # Find the endpoint or the path that fails or is slow:
+  {name} stats httproute/checkout -n shop --by endpoint
+  {name} stats httproute/checkout -n shop --by path
+
+No metrics system is needed. A measurement reads Envoy's own statistics. --since and --by read the agent's history of
+the last hour. --by path reads the access logs, which in a cluster requires the RBAC permission to read the logs of the
+proxy pods.
 ")]
 pub struct Stats {
     /// TYPE/NAME or TYPE NAME of a Gateway or Route [default: all that you can read]
@@ -38,7 +46,16 @@ pub struct Stats {
     #[arg(long = "for", value_name = "DURATION", default_value = "5s", value_parser = duration::from_flag)]
     pub period: Duration,
 
-    /// Update the figures every second until interrupted
+    /// Show this much of the past instead of measuring, such as 30m [default: 5m with --by, but all recent log lines
+    /// with --by path]
+    #[arg(long, value_name = "DURATION", value_parser = duration::from_flag, conflicts_with = "period")]
+    pub since: Option<Duration>,
+
+    /// What each row stands for
+    #[arg(long, value_enum, value_name = "ROW", conflicts_with = "period")]
+    pub by: Option<Breakdown>,
+
+    /// Keep updating the figures until interrupted
     #[arg(short, long)]
     pub watch: bool,
 
@@ -49,4 +66,17 @@ pub struct Stats {
     /// Output format
     #[arg(short, long, value_enum, default_value_t = Format::Table, value_name = "FORMAT")]
     pub output: Format,
+}
+
+/// The values of `--by`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Breakdown {
+    /// A Route, or a port of a Gateway
+    Route,
+    /// A Service or another backend
+    Backend,
+    /// An address of a backend
+    Endpoint,
+    /// A method, host and path
+    Path,
 }

@@ -1,4 +1,4 @@
-//! `logs`: the proxy logs for a Gateway or a Route.
+//! `logs`: the proxy logs for a Gateway or a Route, or their failed requests.
 
 use std::ops::ControlFlow;
 use std::time::Duration;
@@ -6,6 +6,7 @@ use std::time::Duration;
 use futures::stream::{BoxStream, select_all};
 use futures::{AsyncBufReadExt as _, StreamExt as _};
 use gateway_shared::api::kubernetes::metadata::Timestamp;
+use gateway_shared::inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection};
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{LogLines, LogsRequest, Pods, Target};
 use k8s_openapi::api::core::v1::Pod;
@@ -20,6 +21,7 @@ use crate::cluster::{self, Cluster, failure_from_kube_error};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::installation::live::list_typed;
 use crate::offline::now;
+use crate::render::inspect::requests::{failed_request, failures_summary};
 use crate::render::printer::Printer;
 
 /// The default for `--tail`.
@@ -28,21 +30,19 @@ const DEFAULT_TAIL: u32 = 100;
 /// The default for `--tail` if the lines are filtered by Route or by time.
 const DEFAULT_FILTERED_TAIL: u32 = 10_000;
 
+/// How many lines of each proxy are searched for failed requests or counted by path. That is more than the kubelet
+/// keeps in one file by default.
+pub(super) const SEARCHED_TAIL: u32 = 50_000;
+
 /// The name of the proxy container.
 const ENVOY: &str = "envoy";
-
-/// Which lines are wanted.
-struct LineFilter {
-    /// The text that identifies the Route in a line.
-    route: Option<String>,
-    /// The earliest time, in milliseconds since 1970.
-    since: Option<i64>,
-}
 
 /// An event from reading logs.
 pub(in crate::commands) enum LogEvent {
     /// The number of proxies that lines will come from.
     Sources(usize),
+    /// The access logs of a fleet. It comes before the fleet's lines.
+    Setup(AccessLogSetup),
     Lines(LogLines),
     /// Why one of several logs can't be read, or was cut short.
     Unread(String),
@@ -57,6 +57,7 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
         object,
         namespace,
         follow,
+        failed,
         since,
         tail,
         agent,
@@ -65,12 +66,17 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
     let namespace = namespace.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let target = single_target(object, namespace)?;
 
-    let route = target.as_ref().filter(|target| target.kind.ends_with("Route"));
-    let wanted = LineFilter {
-        route: route.map(route_name_prefix),
-        since: since.and_then(|since| earliest_time(&client, since)),
-    };
-    let is_filtered = route.is_some() || since.is_some();
+    if *failed {
+        let request = LogsRequest {
+            target,
+            tail: u64::from(tail.unwrap_or(SEARCHED_TAIL)),
+            follow: *follow,
+        };
+        return print_failed(&client, &agent.connection, request, *since, printer);
+    }
+
+    let wanted = selection(&client, target.as_ref(), *since);
+    let is_filtered = wanted.route.is_some() || since.is_some();
     let default_tail = if is_filtered {
         DEFAULT_FILTERED_TAIL
     } else {
@@ -88,6 +94,7 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
             LogEvent::Sources(count) => log_printer.prefix_proxy_name = count > 1,
             LogEvent::Lines(LogLines { proxy, lines }) => log_printer.print(&proxy, &lines, &wanted, printer)?,
             LogEvent::Unread(why) => printer.warning(&why),
+            LogEvent::Setup(_) => {}
         }
         Ok(())
     })?;
@@ -101,6 +108,98 @@ pub fn run(args: &Logs, printer: &mut Printer<'_>) -> CommandResult {
         });
     }
     Ok(Exit::Success)
+}
+
+/// Prints the failed requests, the oldest first, or with `--follow` as they arrive.
+fn print_failed(
+    client: &QueryClient<'_>,
+    connection: &ConnectionFlags,
+    request: LogsRequest,
+    since: Option<Duration>,
+    printer: &mut Printer<'_>,
+) -> CommandResult {
+    let is_following = request.follow;
+    let mut reader = AccessLogReader::new(selection(client, request.target.as_ref(), since));
+    let mut warnings = GapWarnings::default();
+    let mut unprinted = Vec::new();
+    let mut failed = 0;
+    read(client, connection, request, since, |event| {
+        let mut requests = requests_in(event, &mut reader);
+        requests.retain(AccessLogRequest::has_failed);
+        failed += requests.len();
+        unprinted.append(&mut requests);
+        if is_following {
+            warnings.print_new(&reader, printer);
+            print_requests(&mut unprinted, printer)?;
+        }
+        Ok(())
+    })?;
+
+    unprinted.sort_by_key(|request| request.at);
+    print_requests(&mut unprinted, printer)?;
+    warnings.print_new(&reader, printer);
+    printer.note(&failures_summary(failed, reader.coverage(), warnings.is_any()));
+    Ok(if failed == 0 && warnings.is_any() {
+        Exit::Undetermined
+    } else {
+        Exit::Success
+    })
+}
+
+/// Prints `requests`, and removes them.
+fn print_requests(requests: &mut Vec<AccessLogRequest>, printer: &mut Printer<'_>) -> Result<(), Failure> {
+    for request in requests.drain(..) {
+        printer.data(&failed_request(&request, &printer.style))?;
+    }
+    Ok(())
+}
+
+/// Which gaps of a reader were printed.
+#[derive(Default)]
+struct GapWarnings {
+    gaps: usize,
+    has_unparsed: bool,
+}
+
+impl GapWarnings {
+    fn print_new(&mut self, reader: &AccessLogReader, printer: &mut Printer<'_>) {
+        for gap in reader.gaps().iter().skip(self.gaps) {
+            printer.warning(gap);
+        }
+        self.gaps = reader.gaps().len();
+        if !self.has_unparsed
+            && let Some(gap) = reader.unparsed_gap()
+        {
+            printer.warning(&gap);
+            self.has_unparsed = true;
+        }
+    }
+
+    const fn is_any(&self) -> bool {
+        self.gaps > 0 || self.has_unparsed
+    }
+}
+
+/// Passes `event` to `reader`, and returns the selected requests in it.
+pub(super) fn requests_in(event: LogEvent, reader: &mut AccessLogReader) -> Vec<AccessLogRequest> {
+    match event {
+        LogEvent::Lines(log) => return log.lines.iter().filter_map(|line| reader.read(line)).collect(),
+        LogEvent::Setup(setup) => reader.add_setup(&setup),
+        LogEvent::Unread(why) => reader.add_gap(why),
+        LogEvent::Sources(0) => reader.add_gap("no proxy is running, so there is no log to read".to_owned()),
+        LogEvent::Sources(_) => {}
+    }
+    Vec::new()
+}
+
+/// The lines that `target` and `--since` select.
+pub(super) fn selection(client: &QueryClient<'_>, target: Option<&Target>, since: Option<Duration>) -> LogSelection {
+    let route = target.filter(|target| target.kind.ends_with("Route"));
+    LogSelection {
+        route: route.map(route_name_prefix),
+        since: since.and_then(|since| earliest_time(client, since)),
+        ..LogSelection::default()
+    }
 }
 
 /// The time that `--since` reaches back to, in milliseconds since 1970. `None` if the plugin needn't filter by time.
@@ -141,7 +240,7 @@ impl LogPrinter {
         &mut self,
         proxy: &str,
         lines: &[String],
-        wanted: &LineFilter,
+        wanted: &LogSelection,
         printer: &mut Printer<'_>,
     ) -> Result<(), Failure> {
         let mut text = String::new();
@@ -214,16 +313,24 @@ pub(in crate::commands) fn read(
 
     // A standalone agent responds with the lines. One in a cluster names the pods to read them from.
     let mut pods = Vec::new();
+    let mut has_files = false;
     client.agent()?.logs(request, |answer| {
         match answer {
             What::Pods(of_fleet) => pods.push(of_fleet),
             // A host rarely runs more than one proxy, so its lines need no name prefix.
-            What::Lines(lines) => each(LogEvent::Lines(lines))?,
+            What::Lines(lines) => {
+                has_files = true;
+                each(LogEvent::Lines(lines))?;
+            }
+            What::AccessLogs(setup) => each(match serde_json::from_slice(&setup) {
+                Ok(setup) => LogEvent::Setup(setup),
+                Err(error) => LogEvent::Unread(format!("can't parse the agent's access log settings: {error}")),
+            })?,
         }
         Ok(ControlFlow::Continue(()))
     })?;
     if pods.is_empty() {
-        Ok(())
+        if has_files { Ok(()) } else { each(LogEvent::Sources(0)) }
     } else {
         read_pod_logs(connection, &pods, &params, &mut each)
     }

@@ -1,23 +1,29 @@
-//! `stats`: requests, errors and latencies by Gateway, Route and backend.
+//! `stats`: requests, errors and latencies by Gateway, Route, backend, endpoint or path.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
+use gateway_shared::inspect::access_log::{AccessLogReader, LogSelection, by_path};
+use gateway_shared::inspect::timeline::RowKind;
 use gateway_shared::inspect::traffic::{Sample, Traffic};
-use gateway_shared::proto::v1::Target;
+use gateway_shared::inspect::trends::{self, Trends};
+use gateway_shared::proto::v1::{LogsRequest, Target};
+use gateway_shared::reports::facts::history::HISTORY_SECONDS;
 use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::status::StatusRow;
+use gateway_shared::reports::words::age;
 
-use super::single_target;
-use crate::args::inspect::stats::Stats;
+use super::{logs, single_target};
+use crate::args::inspect::stats::{Breakdown, Stats};
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
 use crate::args::source::AgentFlags;
 use crate::client::QueryClient;
 use crate::commands::status::{matching_rows, verdicts};
+use crate::commands::watch::watch;
 use crate::exit::{CommandResult, Exit, Failure};
-use crate::render::inspect::traffic::{History, table};
+use crate::render::inspect::traffic::{path_table, table};
 use crate::render::printer::Printer;
 
 /// How often proxies are sampled. Each sample is one point in the charts.
@@ -32,7 +38,31 @@ const CLEAR_SCREEN: &str = "\x1b[H\x1b[2J";
 /// How many points a chart has at most.
 const POINTS: u32 = 12;
 
-/// Samples traffic for one period or, with `--watch`, until stdout is closed.
+/// The default for `--since` with `--by`.
+const DEFAULT_HISTORY: Duration = Duration::from_mins(5);
+
+/// The figures of one period.
+struct Figures {
+    traffic: Traffic,
+    trends: Trends,
+    /// How many log lines were read for `--by path`.
+    log_lines: usize,
+    /// What to say about the period on stderr.
+    note: Option<String>,
+}
+
+impl Figures {
+    fn new(traffic: Traffic, trends: Trends) -> Self {
+        Self {
+            traffic,
+            trends,
+            log_lines: 0,
+            note: None,
+        }
+    }
+}
+
+/// Prints the traffic of one period or, with `--watch`, of each until stdout is closed.
 ///
 /// # Errors
 /// When an argument is invalid, or the agent doesn't respond.
@@ -41,9 +71,11 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
         object,
         scope,
         period: _,
+        since,
+        by,
         watch: _,
         agent,
-        output,
+        output: _,
     } = args;
     let client = QueryClient::new(agent)?;
     if scope.all_namespaces && !object.is_empty() {
@@ -52,7 +84,19 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
     }
     let namespace = scope.namespace.as_deref().unwrap_or_else(|| client.namespace());
     let target = single_target(object, namespace)?;
+    if *by == Some(Breakdown::Path) {
+        check_path_flags(args)?;
+        return show(args, || count_paths(args, &client, target.as_ref()), printer);
+    }
+
     let filter = FlowFilter::new(scope, target.is_some(), &client)?;
+    if since.is_some() || by.is_some() {
+        if client.bundle().is_some() {
+            let failure = Failure::usage("a support bundle has no history of traffic");
+            return Err(failure.hint("remove --since and --by for the traffic that it measured, or use --by path"));
+        }
+        return show(args, || read_history(args, &client, target.as_ref(), &filter), printer);
+    }
 
     let Some(bundle) = client.bundle() else {
         return measure(args, &client, target.as_ref(), &filter, printer);
@@ -67,7 +111,126 @@ pub fn run(args: &Stats, printer: &mut Printer<'_>) -> CommandResult {
         retain_flows(&mut traffic, |object| is_target(object, target));
     }
     retain_flows(&mut traffic, |object| filter.matches(object));
-    print(&traffic, &[], *output, false, printer)
+    print(&Figures::new(traffic, Trends::default()), args, false, printer)
+}
+
+/// Prints the result of `query` once or, with `--watch`, again and again.
+fn show(args: &Stats, query: impl Fn() -> Result<Figures, Failure>, printer: &mut Printer<'_>) -> CommandResult {
+    let first = query()?;
+    let exit = print(&first, args, args.watch, printer)?;
+    if !args.watch {
+        return Ok(exit);
+    }
+    let print_next = |_: &Figures, next: &Figures, printer: &mut Printer<'_>| {
+        print(next, args, true, printer)?;
+        Ok(())
+    };
+    watch(first, query, print_next, printer)
+}
+
+/// The rows of the history that `--by` asks for.
+const fn row_kind(by: Option<Breakdown>) -> Option<RowKind> {
+    match by {
+        Some(Breakdown::Route) => Some(RowKind::Route),
+        Some(Breakdown::Backend) => Some(RowKind::Backend),
+        Some(Breakdown::Endpoint) => Some(RowKind::Endpoint),
+        Some(Breakdown::Path) | None => None,
+    }
+}
+
+/// The traffic in the agent's history. Gateways and Routes are always included, since they have the verdicts.
+fn read_history(
+    args: &Stats,
+    client: &QueryClient<'_>,
+    target: Option<&Target>,
+    filter: &FlowFilter<'_>,
+) -> Result<Figures, Failure> {
+    let wanted_seconds = args.since.unwrap_or(DEFAULT_HISTORY).as_secs();
+    let period = Duration::from_secs(wanted_seconds.clamp(1, HISTORY_SECONDS));
+    let mut kinds = vec![RowKind::Route, row_kind(args.by).unwrap_or(RowKind::Backend)];
+    kinds.dedup();
+
+    let mut timelines = Vec::new();
+    let mut trends = Trends::default();
+    for kind in kinds {
+        let mut timeline = client.agent()?.timeline(target, period, kind, POINTS)?;
+        if args.by.is_none() && kind == RowKind::Backend {
+            // These rows stand for requests that reached no backend, which the Route's own row includes.
+            timeline.rows.retain(|row| !row.object.kind.ends_with("Route"));
+        }
+        trends.add_timeline(&timeline);
+        timelines.push(timeline);
+    }
+
+    let mut traffic = trends::totals(&timelines);
+    traffic.add_states(&VerdictCache::new(args, target).query()?);
+    retain_flows(&mut traffic, |object| filter.matches(object));
+
+    let mut figures = Figures::new(traffic, trends);
+    if let Some(timeline) = timelines.first() {
+        let kept_seconds = timeline
+            .to
+            .unix_seconds()
+            .abs_diff(timeline.complete_since.unix_seconds());
+        if args.since.is_some() && kept_seconds < wanted_seconds {
+            figures.note = Some(format!(
+                "the history reaches back only {}: it begins when an agent replica starts, and keeps one hour",
+                age(kept_seconds)
+            ));
+        }
+    }
+    Ok(figures)
+}
+
+/// Log lines have no labels, and a path is no object.
+fn check_path_flags(args: &Stats) -> Result<(), Failure> {
+    if args.output == Format::Name {
+        return Err(Failure::usage("-o name can't be used with --by path"));
+    }
+    if !args.scope.selector.is_empty() {
+        return Err(Failure::usage("-l can't be used with --by path").hint("name a Gateway or a Route"));
+    }
+    Ok(())
+}
+
+/// The requests in the proxies' access logs, by path.
+fn count_paths(args: &Stats, client: &QueryClient<'_>, target: Option<&Target>) -> Result<Figures, Failure> {
+    let mut reader = AccessLogReader::new(LogSelection {
+        needs_paths: true,
+        // With an object, `-n` only locates it.
+        namespace: if target.is_none() {
+            args.scope.namespace.clone()
+        } else {
+            None
+        },
+        ..logs::selection(client, target, args.since)
+    });
+    let request = LogsRequest {
+        target: target.cloned(),
+        tail: u64::from(logs::SEARCHED_TAIL),
+        follow: false,
+    };
+    let mut requests = Vec::new();
+    logs::read(client, &args.agent.connection, request, args.since, |event| {
+        requests.append(&mut logs::requests_in(event, &mut reader));
+        Ok(())
+    })?;
+
+    let coverage = reader.coverage();
+    let mut traffic = Traffic::empty();
+    traffic.from = coverage.first;
+    traffic.to = coverage.last;
+    if let Some((first, last)) = coverage.first.zip(coverage.last) {
+        traffic.milliseconds = last.unix_milliseconds().abs_diff(first.unix_milliseconds());
+    }
+    // A rate over less than a second would mean nothing.
+    traffic.paths = by_path(&requests, traffic.milliseconds.max(1000));
+    traffic.gaps = reader.gaps().to_vec();
+    traffic.gaps.extend(reader.unparsed_gap());
+    Ok(Figures {
+        log_lines: coverage.lines,
+        ..Figures::new(traffic, Trends::default())
+    })
 }
 
 /// Streams samples from the agent. Prints the first full window or, with `--watch`, the window after each sample.
@@ -79,7 +242,7 @@ fn measure(
     printer: &mut Printer<'_>,
 ) -> CommandResult {
     let mut window = SampleWindow::new(args.period);
-    let mut verdicts = VerdictCache::new(args);
+    let mut verdicts = VerdictCache::new(args, target);
     if !args.watch && printer.style.table_width.is_some() {
         printer.note(&format!("measuring for {} s …", args.period.as_secs().max(1)));
     }
@@ -96,7 +259,8 @@ fn measure(
 
         traffic.add_states(verdicts.current()?);
         retain_flows(&mut traffic, |object| filter.matches(object));
-        exit = Some(print(&traffic, &window.steps(), args.output, args.watch, printer)?);
+        let figures = Figures::new(traffic, Trends::of_windows(window.steps().iter()));
+        exit = Some(print(&figures, args, args.watch, printer)?);
         Ok(if args.watch {
             ControlFlow::Continue(())
         } else {
@@ -171,6 +335,8 @@ impl SampleWindow {
 /// The live verdicts of the selected objects. They are queried at most once in each [`VERDICT_INTERVAL`].
 struct VerdictCache<'a> {
     object: &'a [String],
+    /// The Gateway that `object` names, as `namespace/name`.
+    gateway: Option<String>,
     scope: ScopeFlags,
     agent: &'a AgentFlags,
     rows: Vec<StatusRow>,
@@ -178,7 +344,8 @@ struct VerdictCache<'a> {
 }
 
 impl<'a> VerdictCache<'a> {
-    fn new(args: &'a Stats) -> Self {
+    fn new(args: &'a Stats, target: Option<&Target>) -> Self {
+        let gateway = target.filter(|target| target.kind == "Gateway");
         let scope = if args.object.is_empty() {
             all_namespaces_by_default(&args.scope)
         } else {
@@ -186,6 +353,7 @@ impl<'a> VerdictCache<'a> {
         };
         Self {
             object: &args.object,
+            gateway: gateway.map(|gateway| format!("{}/{}", gateway.namespace, gateway.name())),
             scope,
             agent: &args.agent,
             rows: Vec::new(),
@@ -204,9 +372,26 @@ impl<'a> VerdictCache<'a> {
     /// A query starts a Tokio runtime, and this thread is already inside the one that streams the samples. Runtimes
     /// can't be nested, so it waits for another thread to make the query.
     fn query(&self) -> Result<Vec<StatusRow>, Failure> {
-        let query = || verdicts(self.object, &self.scope, &QueryClient::new(self.agent)?);
-        let result = std::thread::scope(|threads| threads.spawn(query).join());
+        let result = std::thread::scope(|threads| threads.spawn(|| self.query_on_this_thread()).join());
         result.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    }
+
+    /// The rows of the selected objects, and of the Routes of a selected Gateway.
+    fn query_on_this_thread(&self) -> Result<Vec<StatusRow>, Failure> {
+        let client = QueryClient::new(self.agent)?;
+        let mut rows = verdicts(self.object, &self.scope, &client)?;
+        if let Some(gateway) = &self.gateway {
+            let everywhere = ScopeFlags {
+                namespace: None,
+                all_namespaces: true,
+                ..self.scope.clone()
+            };
+            let mut routes = verdicts(&[], &everywhere, &client)?;
+            // A parent may end with a listener and a port.
+            routes.retain(|row| row.parent.split(':').next() == Some(gateway.as_str()));
+            rows.append(&mut routes);
+        }
+        Ok(rows)
     }
 }
 
@@ -256,23 +441,34 @@ fn is_target(object: &ReportedObject, target: &Target) -> bool {
 
 /// Keeps only the flows whose object `is_wanted`.
 fn retain_flows(traffic: &mut Traffic, is_wanted: impl Fn(&ReportedObject) -> bool) {
-    for flows in [&mut traffic.gateways, &mut traffic.routes, &mut traffic.backends] {
+    for flows in [
+        &mut traffic.gateways,
+        &mut traffic.routes,
+        &mut traffic.backends,
+        &mut traffic.endpoints,
+    ] {
         flows.retain(|flow| is_wanted(&flow.place.object));
     }
 }
 
-/// Prints one window, whose charts are made of `steps`.
-fn print(
-    traffic: &Traffic,
-    steps: &[Traffic],
-    output: Format,
-    is_watching: bool,
-    printer: &mut Printer<'_>,
-) -> Result<Exit, Failure> {
+/// Prints the figures of one period.
+fn print(figures: &Figures, args: &Stats, is_watching: bool, printer: &mut Printer<'_>) -> Result<Exit, Failure> {
+    let Figures {
+        traffic,
+        trends,
+        log_lines,
+        note,
+    } = figures;
     let style = printer.style;
-    match output {
+    let is_by_path = args.by == Some(Breakdown::Path);
+    match args.output {
         Format::Table | Format::Wide => {
-            let text = table(traffic, &History::of(steps), &style, output == Format::Wide);
+            let wide = args.output == Format::Wide;
+            let text = if is_by_path {
+                path_table(traffic, *log_lines, &style, wide)
+            } else {
+                table(traffic, trends, row_kind(args.by), &style, wide)
+            };
             // On a terminal each window replaces the previous one. Other outputs get them all.
             if is_watching && style.table_width.is_some() {
                 printer.unescaped(CLEAR_SCREEN)?;
@@ -282,9 +478,18 @@ fn print(
             for what in &traffic.hidden {
                 printer.note(&format!("not shown: {what}"));
             }
-            if traffic.flows().next().is_none() && traffic.unknown.is_empty() {
-                printer
-                    .note("no request was sent to a backend yet; Envoy's local replies are counted under the Gateway");
+            for gap in &traffic.gaps {
+                printer.warning(gap);
+            }
+            if let Some(note) = note {
+                printer.note(note);
+            }
+            if !is_by_path && traffic.flows().next().is_none() && traffic.unknown.is_empty() {
+                printer.note(if traffic.from.is_some() {
+                    "no request or connection ended in this period; the history has no UDP traffic"
+                } else {
+                    "no request has arrived yet"
+                });
             }
         }
         Format::Json => printer.document(DocumentFormat::Json, traffic)?,
@@ -292,11 +497,13 @@ fn print(
         Format::Name => printer.names(traffic.flows().map(|flow| &flow.place.object))?,
     }
 
-    let no_proxy_was_measured =
-        traffic.flows().all(|flow| flow.count == 0) && traffic.milliseconds == 0 && !traffic.unknown.is_empty();
-    Ok(if no_proxy_was_measured {
-        Exit::Undetermined
-    } else {
-        Exit::Success
-    })
+    let has_no_traffic = traffic.paths.is_empty() && traffic.flows().all(|flow| flow.count == 0);
+    let no_proxy_was_measured = traffic.milliseconds == 0 && !traffic.unknown.is_empty();
+    Ok(
+        if has_no_traffic && (no_proxy_was_measured || !traffic.gaps.is_empty()) {
+            Exit::Undetermined
+        } else {
+            Exit::Success
+        },
+    )
 }

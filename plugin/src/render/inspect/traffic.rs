@@ -1,69 +1,209 @@
-//! Renders traffic stats: one line per Gateway, Route or backend, with a sparkline.
-
-use std::collections::BTreeMap;
+//! Renders traffic stats: one line per Gateway, Route, backend, endpoint or path.
 
 use comfy_table::Cell;
-use gateway_shared::inspect::traffic::{Flow, Latency, Traffic, TrafficPoint, Unit, share};
+use gateway_shared::inspect::timeline::{RowKind, TrafficStep};
+use gateway_shared::inspect::traffic::{Flow, Latency, PathFlow, Traffic, Unit, share};
+use gateway_shared::inspect::trends::Trends;
+use gateway_shared::reports::words::{count, list};
 
+use super::requests::{period, shortened};
 use super::resources::unresponsive_lines;
+use super::timeline::sparkline;
 use crate::render::journey::duration;
 use crate::render::status::mark;
 use crate::render::style::Style;
 use crate::render::table::{state, table as rows};
+use crate::render::text::{width, wrap};
 
-/// The traffic count of each place per equal time step, oldest first.
-#[derive(Debug, Default)]
-pub struct History(BTreeMap<TrafficPoint, Vec<u64>>);
+/// How many paths are listed without `-o wide`.
+const MAX_PATHS: usize = 25;
 
-impl History {
-    /// Builds the history from the steps of a window.
-    pub fn of(steps: &[Traffic]) -> Self {
-        let mut history: BTreeMap<TrafficPoint, Vec<u64>> = BTreeMap::new();
-        for (index, step) in steps.iter().enumerate() {
-            for flow in step.flows() {
-                let counts = history
-                    .entry(flow.place.clone())
-                    .or_insert_with(|| vec![0; steps.len()]);
-                if let Some(count) = counts.get_mut(index) {
-                    *count = flow.count;
-                }
-            }
-        }
-        Self(history)
+/// The columns that the first column keeps on a narrow terminal.
+const MIN_NAME_WIDTH: usize = 20;
+
+/// When a column is shown.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Shown {
+    Always,
+    /// If one of its cells has a value.
+    IfUsed,
+    /// If one of its cells has a value, and the terminal has room. Those further right are dropped first.
+    IfRoom,
+}
+
+struct Column {
+    header: &'static str,
+    shown: Shown,
+    cells: Vec<Cell>,
+}
+
+impl Column {
+    fn new<T>(header: &'static str, shown: Shown, items: &[T], cell: impl Fn(&T) -> Cell) -> Self {
+        let cells = items.iter().map(cell).collect();
+        Self { header, shown, cells }
+    }
+
+    fn width(&self) -> usize {
+        let widths = self.cells.iter().map(|cell| width(&cell.content()));
+        widths.max().unwrap_or_default().max(self.header.len())
     }
 }
 
-/// The stats as a table: Gateways, Routes, then backends, each with errors first. Proxies that didn't respond are
-/// listed below.
-pub fn table(traffic: &Traffic, history: &History, style: &Style, wide: bool) -> String {
-    let mut lines = Vec::new();
-    for section in [&traffic.gateways, &traffic.routes, &traffic.backends] {
-        let mut flows: Vec<&Flow> = section.iter().collect();
-        // The sort is stable, so rows otherwise keep their order by place between refreshes.
-        flows.sort_by_key(|flow| (flow.why.is_none(), flow.errors == 0));
-        lines.extend(flows.iter().map(|flow| cells(flow, history, style, wide)));
+/// The table of those `columns` that are used and fit. If the others are too wide, the first one is shortened.
+fn fitted_table(mut columns: Vec<Column>, style: &Style, wide: bool) -> String {
+    columns
+        .retain(|column| column.shown == Shown::Always || column.cells.iter().any(|cell| !cell.content().is_empty()));
+    if !wide && let Some(room) = style.table_width {
+        let excess = |columns: &[Column]| {
+            let needed: usize = columns.iter().map(|column| column.width() + 2).sum();
+            needed.saturating_sub(room + 2)
+        };
+        while excess(&columns) > 0
+            && let Some(index) = columns.iter().rposition(|column| column.shown == Shown::IfRoom)
+        {
+            columns.remove(index);
+        }
+        let remaining = excess(&columns);
+        if remaining > 0
+            && let Some(names) = columns.first_mut()
+        {
+            let limit = names.width().saturating_sub(remaining).max(MIN_NAME_WIDTH);
+            for cell in &mut names.cells {
+                *cell = Cell::new(shortened(&cell.content(), limit, style));
+            }
+        }
     }
 
-    let mut text = String::new();
-    if !lines.is_empty() {
-        text = rows(header(wide), lines, style, wide);
+    let header = columns.iter().map(|column| column.header).collect();
+    let mut lines: Vec<Vec<Cell>> = Vec::new();
+    for column in columns {
+        lines.resize_with(column.cells.len(), Vec::new);
+        for (line, cell) in lines.iter_mut().zip(column.cells) {
+            line.push(cell);
+        }
     }
-    let problems = problem_lines(traffic);
-    if !problems.is_empty() {
-        text.push('\n');
-        text.push_str(&problems.concat());
+    if lines.is_empty() {
+        return String::new();
     }
+    rows(header, lines, style, wide)
+}
+
+/// The stats as a table: the rows of `by`, or else Gateways, Routes and backends, each with errors first. Problems and
+/// the proxies that didn't respond are listed below.
+pub fn table(traffic: &Traffic, trends: &Trends, by: Option<RowKind>, style: &Style, wide: bool) -> String {
+    let sections = match by {
+        None => vec![&traffic.gateways, &traffic.routes, &traffic.backends],
+        Some(RowKind::Route) => vec![&traffic.gateways, &traffic.routes],
+        Some(RowKind::Backend) => vec![&traffic.backends],
+        Some(RowKind::Endpoint) => vec![&traffic.endpoints],
+    };
+    let mut flows = Vec::new();
+    for section in sections {
+        let mut sorted: Vec<&Flow> = section.iter().collect();
+        // The sort is stable, so rows otherwise keep their order between refreshes.
+        sorted.sort_by_key(|flow| (flow.why.is_none(), flow.errors == 0));
+        flows.append(&mut sorted);
+    }
+
+    let mut columns = name_columns(&flows, by, style);
+    columns.extend(figure_columns(&flows, traffic.from.is_some(), wide));
+    columns.extend(trend_columns(&flows, trends, traffic.from.is_some(), style));
+    let mut text = fitted_table(columns, style, wide);
+
+    let mut remarks = problem_lines(traffic);
+    remarks.extend(flows.iter().filter_map(|flow| delay_line(flow)));
+    if let Some((from, to)) = traffic.from.zip(traffic.to) {
+        let is_estimated = flows.iter().any(|flow| flow.estimated.is_some());
+        let estimated = if is_estimated { ", estimated from a sample" } else { "" };
+        remarks.push(format!("Traffic {}{estimated}", period(from, to)));
+    }
+    add_remarks(&mut text, &remarks, style);
     text + &unresponsive_lines(&traffic.unknown, style)
 }
 
-fn header(wide: bool) -> Vec<&'static str> {
-    if wide {
-        vec![
-            "OBJECT", "STATE", "COUNT", "RATE", "ERRORS", "4XX", "P50", "P90", "P99", "TREND",
-        ]
-    } else {
-        vec!["OBJECT", "STATE", "RATE", "ERRORS", "P50", "P99", "TREND"]
+/// Appends `remarks` after an empty line. They are wrapped only on a terminal.
+fn add_remarks(text: &mut String, remarks: &[String], style: &Style) {
+    if !text.is_empty() && !remarks.is_empty() {
+        text.push('\n');
     }
+    for remark in remarks {
+        for line in wrap(remark, style.table_width.unwrap_or(usize::MAX)) {
+            text.push_str(&format_line!("{line}"));
+        }
+    }
+}
+
+fn name_columns(flows: &[&Flow], by: Option<RowKind>, style: &Style) -> Vec<Column> {
+    let name = |flow: &&Flow| {
+        // Among backends, a Route stands for its requests that reached none.
+        let is_among_backends = matches!(by, Some(RowKind::Backend | RowKind::Endpoint));
+        let is_unforwarded = is_among_backends && flow.place.object.kind.ends_with("Route");
+        let suffix = if is_unforwarded { " (no backend)" } else { "" };
+        Cell::new(format!("{}{suffix}", flow.place))
+    };
+    let mut columns = vec![Column::new("OBJECT", Shown::Always, flows, name)];
+    if by == Some(RowKind::Endpoint) {
+        columns.push(Column::new("ENDPOINT", Shown::Always, flows, |flow| {
+            Cell::new(flow.endpoint.as_deref().unwrap_or("-"))
+        }));
+    }
+    columns.push(Column::new("STATE", Shown::IfUsed, flows, |flow| match flow.state {
+        Some(verdict) => state(mark(verdict), verdict.name(), style),
+        None => Cell::new(""),
+    }));
+    columns
+}
+
+fn figure_columns(flows: &[&Flow], is_history: bool, wide: bool) -> Vec<Column> {
+    let mut columns = Vec::new();
+    let mut add = |header, shown, cell: fn(&Flow) -> Cell| {
+        columns.push(Column::new(header, shown, flows, |flow| cell(flow)));
+    };
+    if wide {
+        add("COUNT", Shown::Always, |flow| Cell::new(flow.count));
+    }
+    add("RATE", Shown::Always, |flow| rate_cell(flow.per_second, flow.unit));
+    add("ACTIVE", Shown::IfUsed, |flow| number_cell(flow.in_flight));
+    add("QUEUED", Shown::IfUsed, |flow| number_cell(flow.queued));
+    add("ERRORS", Shown::Always, flow_errors_cell);
+    if wide || is_history {
+        let shown = if wide { Shown::Always } else { Shown::IfUsed };
+        add("4XX", shown, |flow| share_cell(flow.client_errors, flow.count));
+    }
+    add("P50", Shown::Always, |flow| {
+        latency_cell(flow.latency, |latency| latency.p50)
+    });
+    if wide {
+        add("P90", Shown::Always, |flow| {
+            latency_cell(flow.latency, |latency| latency.p90)
+        });
+    }
+    add("P99", Shown::Always, |flow| {
+        latency_cell(flow.latency, |latency| latency.p99)
+    });
+    columns
+}
+
+/// The sparklines of the rate and, for the history, of the errors.
+fn trend_columns(flows: &[&Flow], trends: &Trends, is_history: bool, style: &Style) -> Vec<Column> {
+    let chart = |flow: &Flow, value: fn(&TrafficStep) -> f64| {
+        let values: Vec<Option<f64>> = trends.of(flow).iter().map(|step| step.as_ref().map(value)).collect();
+        // Every row lacks the same steps: those before the history began.
+        let known: Vec<Option<f64>> = values.into_iter().skip_while(Option::is_none).collect();
+        Cell::new(sparkline(&known, style))
+    };
+    let mut columns = vec![Column::new("TREND", Shown::IfRoom, flows, |flow| {
+        chart(flow, TrafficStep::per_second)
+    })];
+    if is_history {
+        columns.push(Column::new("ERROR TREND", Shown::IfRoom, flows, |flow| {
+            match flow.errors {
+                0 => Cell::new(""),
+                _ => chart(flow, |step| step.failures as f64 / step.seconds.max(1) as f64),
+            }
+        }));
+    }
+    columns
 }
 
 /// A line for each object whose traffic has a problem.
@@ -71,7 +211,7 @@ fn problem_lines(traffic: &Traffic) -> Vec<String> {
     let mut lines = Vec::new();
     for flow in traffic.flows() {
         if let Some(why) = &flow.why {
-            lines.push(format_line!("{}: {why}", flow.place.object));
+            lines.push(format!("{}: {why}", flow.place.object));
         }
     }
     // A Gateway has one flow for each port.
@@ -79,59 +219,115 @@ fn problem_lines(traffic: &Traffic) -> Vec<String> {
     lines
 }
 
-fn cells(flow: &Flow, history: &History, style: &Style, wide: bool) -> Vec<Cell> {
-    let Flow {
-        place,
-        unit,
-        count,
-        per_second,
-        client_errors,
-        errors,
-        latency,
-        state: verdict,
-        why: _,
-    } = flow;
-    let object = Cell::new(place);
-    let verdict = match *verdict {
-        Some(verdict) => state(mark(verdict), verdict.name(), style),
-        None => Cell::new(""),
+/// Why a backend has no latency of its own.
+fn delay_line(flow: &Flow) -> Option<String> {
+    flow.delayed_by_gateway?;
+    let name = match &flow.endpoint {
+        Some(endpoint) => format!("{} at {endpoint}", flow.place),
+        None => flow.place.to_string(),
     };
-    let rate = rate_cell(*per_second, unit);
-    let errors = match (*count, *errors) {
-        (0, 0) => Cell::new("idle"),
-        (_, 0) => Cell::new("none"),
-        (count, errors) => Cell::new(share(errors, count)),
+    let Some(backend) = flow.mean_backend_milliseconds else {
+        return Some(format!(
+            "{name}: requests wait in the circuit breaker's queue; --by backend shows the backend's own time"
+        ));
     };
-    let [p50, p90, p99] = latency_cells(latency.as_ref());
-    let trend = match history.0.get(place) {
-        Some(counts) => Cell::new(sparkline(counts, style)),
-        None => Cell::new(""),
-    };
-    if !wide {
-        return vec![object, verdict, rate, errors, p50, p99, trend];
-    }
 
-    let client_errors = match *client_errors {
-        0 => Cell::new(""),
-        client_errors => Cell::new(share(client_errors, *count)),
+    let mut waits = Vec::new();
+    for (time, place) in [
+        (flow.mean_filter_milliseconds, "in filters"),
+        (flow.mean_queue_milliseconds, "for a connection"),
+    ] {
+        if let Some(time @ 1..) = time {
+            waits.push(format!("{} {place}", duration(time)));
+        }
+    }
+    Some(format!(
+        "{name}: responds in {} on average, after requests wait {}",
+        milliseconds(backend),
+        list(waits, "and")
+    ))
+}
+
+/// The paths as a table, with the period that they cover and the number of `lines` that were read for it.
+pub fn path_table(traffic: &Traffic, lines: usize, style: &Style, wide: bool) -> String {
+    let limit = if wide { usize::MAX } else { MAX_PATHS };
+    let paths: Vec<&PathFlow> = traffic.paths.iter().take(limit).collect();
+    let mut columns = Vec::new();
+    let mut add = |header, shown, cell: fn(&PathFlow) -> Cell| {
+        columns.push(Column::new(header, shown, &paths, |path| cell(path)));
     };
-    let count = Cell::new(count);
-    vec![
-        object,
-        verdict,
-        count,
-        rate,
-        errors,
-        client_errors,
-        p50,
-        p90,
-        p99,
-        trend,
-    ]
+    add("REQUEST", Shown::Always, |path| {
+        Cell::new(format!("{} {}{}", path.method, path.host, path.path).trim_start())
+    });
+    add("COUNT", Shown::Always, |path| Cell::new(path.count));
+    if wide {
+        add("RATE", Shown::Always, |path| rate_cell(path.per_second, Unit::Requests));
+    }
+    add("ERRORS", Shown::Always, |path| errors_cell(path.errors, path.count));
+    add("4XX", Shown::IfUsed, |path| share_cell(path.client_errors, path.count));
+    add("P50", Shown::IfUsed, |path| {
+        latency_cell(path.latency, |latency| latency.p50)
+    });
+    add("P99", Shown::IfRoom, |path| {
+        latency_cell(path.latency, |latency| latency.p99)
+    });
+    add("FAILURE", Shown::IfRoom, |path| {
+        Cell::new(path.failure.as_deref().unwrap_or_default())
+    });
+    let mut text = fitted_table(columns, style, wide);
+
+    let mut remarks = Vec::new();
+    if traffic.paths.len() > limit {
+        let more = count(traffic.paths.len() - limit, "more path");
+        remarks.push(format!("{more} not shown; -o wide shows all"));
+    }
+    let requests: u64 = traffic.paths.iter().map(|path| path.count).sum();
+    let requests = count(usize::try_from(requests).unwrap_or(usize::MAX), "request");
+    let lines = count(lines, "log line");
+    remarks.push(match traffic.from.zip(traffic.to) {
+        Some((from, to)) => format!("{requests} {}, in {lines}", period(from, to)),
+        None => format!("{requests} in {lines}"),
+    });
+    add_remarks(&mut text, &remarks, style);
+    text
+}
+
+/// A flow in which nothing ended isn't idle while requests hang, or while its traffic has a problem.
+fn flow_errors_cell(flow: &Flow) -> Cell {
+    if flow.count > 0 || flow.errors > 0 {
+        errors_cell(flow.errors, flow.count)
+    } else if flow.in_flight.is_some() {
+        Cell::new("waiting")
+    } else if flow.why.is_some() {
+        Cell::new("-")
+    } else {
+        Cell::new("idle")
+    }
+}
+
+fn errors_cell(errors: u64, count: u64) -> Cell {
+    if errors == 0 {
+        Cell::new("none")
+    } else {
+        share_cell(errors, count)
+    }
+}
+
+/// The share of `part`; empty if that is 0.
+fn share_cell(part: u64, whole: u64) -> Cell {
+    if part == 0 {
+        Cell::new("")
+    } else {
+        Cell::new(share(part, whole))
+    }
+}
+
+fn number_cell(number: Option<u64>) -> Cell {
+    Cell::new(number.map(|number| number.to_string()).unwrap_or_default())
 }
 
 /// `12/s`, `0.4 conn/s`.
-fn rate_cell(per_second: f64, unit: &Unit) -> Cell {
+fn rate_cell(per_second: f64, unit: Unit) -> Cell {
     let unit = match unit {
         Unit::Requests => "",
         Unit::Connections => " conn",
@@ -140,12 +336,9 @@ fn rate_cell(per_second: f64, unit: &Unit) -> Cell {
     Cell::new(format!("{}{unit}/s", decimal(per_second)))
 }
 
-/// The 50th, 90th and 99th percentile; empty if none was measured.
-fn latency_cells(latency: Option<&Latency>) -> [Cell; 3] {
-    match latency {
-        Some(latency) => [latency.p50, latency.p90, latency.p99].map(|time| Cell::new(milliseconds(time))),
-        None => ["", "", ""].map(Cell::new),
-    }
+/// One percentile; empty if none was measured.
+fn latency_cell(latency: Option<Latency>, percentile: fn(Latency) -> u64) -> Cell {
+    Cell::new(latency.map(percentile).map(milliseconds).unwrap_or_default())
 }
 
 /// `12`, `0.4`.
@@ -162,25 +355,9 @@ fn milliseconds(time: u64) -> String {
     if time == 0 { "< 1 ms".to_owned() } else { duration(time) }
 }
 
-/// A sparkline: one bar per count, scaled to the highest.
-fn sparkline(counts: &[u64], style: &Style) -> String {
-    const BARS: [char; 8] = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█'];
-    const PLAIN: [char; 8] = ['_', '.', ',', '-', '=', '+', '*', '#'];
-    let bars = if style.unicode { BARS } else { PLAIN };
-    let highest = counts.iter().copied().max().unwrap_or_default();
-    let mut line = String::new();
-    for count in counts {
-        // Rounding up keeps a small count from looking like zero.
-        let height = count.saturating_mul(7).div_ceil(highest.max(1));
-        let bar = usize::try_from(height).ok().and_then(|height| bars.get(height));
-        line.push(bar.copied().unwrap_or(' '));
-    }
-    line
-}
-
 #[cfg(test)]
 mod tests {
-    use gateway_shared::inspect::traffic::UnresponsiveProxy;
+    use gateway_shared::inspect::traffic::{TrafficPoint, UnresponsiveProxy};
     use gateway_shared::reports::report::ReportedObject;
     use gateway_shared::reports::status::ObjectState;
 
@@ -199,12 +376,11 @@ mod tests {
             generation: None,
             origin: None,
         };
+        let place = TrafficPoint {
+            object,
+            port: port.map(str::to_owned),
+        };
         Flow {
-            place: TrafficPoint {
-                object,
-                port: port.map(str::to_owned),
-            },
-            unit: Unit::Requests,
             count,
             per_second: count as f64 / 5.0,
             client_errors: count / 4,
@@ -220,6 +396,7 @@ mod tests {
                 ObjectState::Warning
             }),
             why: (kind_is_judged && errors > 0).then(|| "12 % of recent requests got 500 (EGX-5108)".to_owned()),
+            ..Flow::idle(place, Unit::Requests)
         }
     }
 
@@ -253,10 +430,10 @@ mod tests {
             }
             step
         });
-        let history = History::of(&steps);
-        check("stats", |style| table(&traffic(), &history, style, false));
+        let trends = Trends::of_windows(steps.iter());
+        check("stats", |style| table(&traffic(), &trends, None, style, false));
         documents("stats", &traffic());
-        check_wide("stats-wide", |style| table(&traffic(), &history, style, true));
+        check_wide("stats-wide", |style| table(&traffic(), &trends, None, style, true));
         let why = "its Envoy didn't answer within 4 s".to_owned();
         let silent = Traffic {
             unknown: vec![UnresponsiveProxy {
@@ -265,7 +442,7 @@ mod tests {
             }],
             ..Traffic::default()
         };
-        check("stats-unknown", |style| table(&silent, &history, style, false));
+        check("stats-unknown", |style| table(&silent, &trends, None, style, false));
     }
 
     #[test]
@@ -278,12 +455,58 @@ mod tests {
             [milliseconds(0), milliseconds(76), milliseconds(1_280)],
             ["< 1 ms", "76 ms", "1.2 s"]
         );
-        let plain = Style {
-            color: false,
-            unicode: false,
-            width: 80,
-            table_width: None,
+    }
+
+    const TERMINAL: Style = Style {
+        color: false,
+        unicode: true,
+        width: 80,
+        table_width: Some(80),
+    };
+
+    #[test]
+    fn a_route_whose_requests_hang_is_not_idle_and_its_row_fits_the_terminal() {
+        let name = "a-route-with-a-name-that-is-much-too-long-for-this-terminal";
+        let hanging = Flow {
+            in_flight: Some(174),
+            queued: Some(20),
+            ..flow("HTTPRoute", "shop", name, None, [0, 0])
         };
-        assert_eq!(sparkline(&[0, 1, 100], &plain), "_.#");
+        let traffic = Traffic {
+            routes: vec![hanging],
+            ..Traffic::default()
+        };
+        let trends = Trends::of_windows([&traffic; 5].into_iter());
+        let text = table(&traffic, &trends, None, &TERMINAL, false);
+        assert!(
+            text.contains("ACTIVE  QUEUED") && text.contains("174     20      waiting"),
+            "{text}"
+        );
+        assert!(
+            !text.contains("TREND") && text.lines().all(|line| width(line) <= 80),
+            "{text}"
+        );
+    }
+
+    #[test]
+    fn a_backend_behind_a_queue_shows_its_own_time_and_the_wait() {
+        let backend = Flow {
+            latency: None,
+            delayed_by_gateway: Some(true),
+            mean_queue_milliseconds: Some(2_500),
+            mean_backend_milliseconds: Some(200),
+            ..flow("Service", "shop", "cart", None, [50, 0])
+        };
+        let traffic = Traffic {
+            backends: vec![backend],
+            ..traffic()
+        };
+        let style = Style {
+            table_width: None,
+            ..TERMINAL
+        };
+        let text = table(&traffic, &Trends::default(), Some(RowKind::Backend), &style, false);
+        let remark = "Service shop/cart: responds in 200 ms on average, after requests wait 2.5 s for a connection";
+        assert!(text.contains(remark) && !text.contains("UDPRoute"), "{text}");
     }
 }

@@ -33,7 +33,7 @@ use crate::message::values::{cluster_grpc_service, extension, string_value, stru
 use crate::problem::BuildError;
 
 /// The default fields of JSON logs and OpenTelemetry attributes, sorted by name.
-const DEFAULT_FIELDS: [(&str, &str); 24] = [
+pub const DEFAULT_FIELDS: [(&str, &str); 24] = [
     (":authority", "%REQ(:AUTHORITY)%"),
     ("bytes_received", "%BYTES_RECEIVED%"),
     ("bytes_sent", "%BYTES_SENT%"),
