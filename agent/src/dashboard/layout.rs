@@ -2,6 +2,7 @@
 
 use axum::response::Html;
 use form_urlencoded::Serializer;
+use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::reports::report::{LayerName, ReportedObject};
 use gateway_shared::reports::status::ObjectState;
@@ -101,6 +102,22 @@ pub(super) fn state(state: ObjectState, layer: Option<LayerName>) -> Markup {
 /// A symbol with its word in the colour of `class`.
 pub(super) fn badge(class: &str, sign: &str, word: &str) -> Markup {
     html! { span class={ "state " (class) } { span aria-hidden="true" { (sign) } " " (word) } }
+}
+
+/// A time of day in UTC. The page's script converts it to the browser's time zone.
+pub(super) fn time(at: Timestamp) -> Markup {
+    let seconds = at.unix_seconds().rem_euclid(24 * 3600);
+    let text = format!("{:02}:{:02}:{:02} UTC", seconds / 3600, seconds / 60 % 60, seconds % 60);
+    html! { time datetime=(at) { (text) } }
+}
+
+/// `76 ms`, `1.2 s`.
+pub(super) fn duration(milliseconds: u64) -> String {
+    match milliseconds {
+        0 => "< 1 ms".to_owned(),
+        1..=999 => format!("{milliseconds} ms"),
+        _ => format!("{}.{} s", milliseconds / 1000, milliseconds % 1000 / 100),
+    }
 }
 
 /// A finding's code, linked to its catalogue entry.

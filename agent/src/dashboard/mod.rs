@@ -6,6 +6,7 @@
 //! with the permissions of the user who runs it. All pages are read-only.
 
 mod api_client;
+mod charts;
 mod finding;
 mod graph;
 mod layout;
@@ -14,6 +15,7 @@ mod objects;
 mod proxies;
 mod recorder;
 mod stages;
+mod timeline;
 mod trace;
 mod traffic;
 

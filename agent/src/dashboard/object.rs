@@ -1,20 +1,25 @@
-//! The page of one object: its layers, their findings and fixes, and related objects.
+//! The page of one object: the answer, its traffic and changes, its layers, and related objects.
 
 use axum::extract::Query;
 use axum::response::Html;
 use gateway_shared::proto::v1::agent_server::Agent as _;
 use gateway_shared::proto::v1::{ExplainRequest, GraphRequest, Target};
 use gateway_shared::reports::graph::Graph;
+use gateway_shared::reports::headline::Headline;
 use gateway_shared::reports::report::{
     EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
 use maud::{Markup, html};
 use serde::Deserialize;
-use tonic::Status;
+use tonic::{Code, Status};
 
 use super::api_client::{ErrorPage, PageClient, read};
 use super::graph::{NODES_PER_TIER, figure};
-use super::layout::{Tab, badge, code, layout, object_link, object_url};
+use super::layout::{Tab, badge, code, layout, object_link, object_url, time};
+use super::timeline::{self, Period};
+
+/// How many steps the charts have.
+const STEPS: u32 = 90;
 
 /// Which object.
 #[derive(Debug, Deserialize)]
@@ -26,6 +31,9 @@ pub(super) struct ObjectQuery {
     /// Whether to continue past the first broken layer.
     #[serde(default)]
     all: bool,
+    /// How far back the charts reach.
+    #[serde(default)]
+    since: Period,
 }
 
 pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectQuery>) -> Result<Html<String>, ErrorPage> {
@@ -34,6 +42,7 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectQuery>) 
         namespace,
         name,
         all,
+        since,
     } = wanted;
     let target = Target {
         kind,
@@ -41,8 +50,23 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<ObjectQuery>) 
         name: Some(name),
     };
     let report = fetch_report(&client, target.clone(), all).await?;
+    let history = history_section(&client, target.clone(), since, &report.object).await;
     let graph = fetch_graph(&client, target).await?;
-    Ok(layout(&report.object.key(), Tab::Objects, &content(&report, &graph)))
+    Ok(layout(
+        &report.object.key(),
+        Tab::Objects,
+        &content(&report, &history, &graph),
+    ))
+}
+
+/// The traffic and the changes of `target`, or why they are unknown. The rest of the page doesn't depend on them.
+async fn history_section(client: &PageClient, target: Target, since: Period, object: &ReportedObject) -> Markup {
+    match timeline::fetch(client, Some(target), since, STEPS).await {
+        Ok(history) => timeline::section(&history, since, &object_url(object).unwrap_or_default()),
+        // Its kind has no traffic, or the answer above says that it doesn't exist.
+        Err(status) if matches!(status.code(), Code::InvalidArgument | Code::NotFound) => html! {},
+        Err(status) => html! { section { h2 { "Traffic and changes" } p.faint { "Unknown: " (status.message()) } } },
+    }
 }
 
 async fn fetch_report(client: &PageClient, target: Target, all: bool) -> Result<Report, ErrorPage> {
@@ -75,25 +99,30 @@ async fn fetch_graph(client: &PageClient, target: Target) -> Result<Graph, Error
     read(&response.graph)
 }
 
-fn content(report: &Report, graph: &Graph) -> Markup {
+fn content(report: &Report, history: &Markup, graph: &Graph) -> Markup {
     let Report {
         api_version: _,
         kind: _,
         object,
-        verdict,
+        verdict: _,
         layers,
         policies,
         became,
         source: _,
     } = report;
+    let headline = Headline::of(report);
     html! {
-        h1 { (object.key()) " " span.kind { (object.kind) } }
-        p.lead {
-            (verdict_badge(*verdict))
-            @if let Some(generation) = object.generation { " · " span.faint { "generation " (generation) } }
-            @if let Some(origin) = &object.origin { " · " span.faint { (origin) } }
+        h1 {
+            (object.key()) " "
+            span.kind {
+                (object.kind)
+                @if let Some(generation) = object.generation { " · generation " (generation) }
+            }
         }
-        ol.layers { @for layer in layers { (layer_item(layer, report)) } }
+        @if let Some(origin) = &object.origin { p.faint { (origin) } }
+        (answer(&headline, object))
+        (history)
+        ol.layers { @for layer in layers { (layer_item(layer, report, headline.finding)) } }
         @if !policies.is_empty() {
             section { h2 { "Effective policies" } @for policy in policies { (policy_details(policy)) } }
         }
@@ -106,16 +135,29 @@ fn content(report: &Report, graph: &Graph) -> Markup {
     }
 }
 
-fn verdict_badge(verdict: Verdict) -> Markup {
-    match verdict {
-        Verdict::Yes => badge("serving", "✓", "all layers are healthy"),
-        Verdict::No => badge("broken", "✗", "not serving correctly"),
-        Verdict::Unknown | Verdict::NotReached => badge("unknown", "?", "serving state unknown"),
+/// The verdict on `object`, with the cause and the fix.
+fn answer(headline: &Headline<'_>, object: &ReportedObject) -> Markup {
+    let Headline {
+        state,
+        predicate,
+        reason,
+        layer: _,
+        finding,
+    } = headline;
+    html! {
+        div.answer {
+            p {
+                (badge(state.name(), state.sign(), &format!("This {} {predicate}", object.kind)))
+                @if let Some(since) = finding.and_then(|finding| finding.since) { " since " (time(since)) }
+                @if finding.is_none() && !reason.is_empty() { ": " (reason) }
+            }
+            @if let Some(finding) = finding { (finding_details(finding, object)) }
+        }
     }
 }
 
-/// A layer with its evidence and findings.
-fn layer_item(layer: &Layer, report: &Report) -> Markup {
+/// A layer with its evidence and findings, apart from the `leading` one, which the answer has.
+fn layer_item(layer: &Layer, report: &Report, leading: Option<&Finding>) -> Markup {
     let Layer {
         name,
         verdict,
@@ -143,7 +185,8 @@ fn layer_item(layer: &Layer, report: &Report) -> Markup {
             @for distribution in stages { (super::stages::draw(distribution)) }
             (facts(evidence))
             @for finding in findings {
-                @if finding.severity != Severity::Info { (finding_details(finding, &report.object)) }
+                @let is_notable = finding.severity != Severity::Info || finding.acknowledged.is_some();
+                @if is_notable && leading != Some(finding) { (finding_details(finding, &report.object)) }
             }
         }
     }
@@ -154,9 +197,11 @@ fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
     let Finding {
         code: finding_code,
         severity: _,
+        acknowledged,
         object,
         path,
         cause,
+        since: _,
         evidence,
         fix,
         docs: _,
@@ -164,7 +209,10 @@ fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
     let is_elsewhere = object.kind != page_object.kind || object.key() != page_object.key();
     html! {
         div.finding {
-            p.cause { (cause) " " (code(finding_code)) }
+            p.cause {
+                (cause) " " (code(finding_code))
+                @if acknowledged.is_some() { " " span.kind { "acknowledged" } }
+            }
             (facts(evidence))
             @if path.is_some() || is_elsewhere {
                 dl { div { dt { "where" } dd {
@@ -178,6 +226,7 @@ fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
                     div { dt { @if index == 0 { "fix" } @else { "or" } } dd { (with_code(&way.text)) } }
                 } }
             }
+            @if let Some(advice) = finding.how_to_acknowledge(page_object) { p.faint { (with_code(&advice)) } }
         }
     }
 }
@@ -185,7 +234,9 @@ fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
 fn facts(facts: &[Fact]) -> Markup {
     html! {
         @if !facts.is_empty() {
-            dl { @for Fact { label, text } in facts { div { dt { (label) } dd { (text) } } } }
+            dl { @for Fact { label, text, at } in facts {
+                div { dt { (label) } dd { @if let Some(at) = at { (time(*at)) " " } (text) } }
+            } }
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Records recent traffic. Proxy stats are only polled while the traffic page is being viewed, and for a while after.
+//! Records the traffic that the agent's history lacks: UDP, and all of it if the request log is disabled. Proxy stats
+//! are only polled while the traffic page is being viewed, and for a while after.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -80,5 +81,10 @@ async fn sample_all_traffic(service: &ExplainService, sampler: &mut TrafficSampl
     let concern: EvidenceScope = with_explain_context(&translated, |context| {
         concern::of_objects(context, concern::objects(context, &traffic_filter()))
     });
-    Some(service.evidence.count(&translated.outcome, &concern, sampler).await)
+    Some(
+        service
+            .evidence
+            .count(&translated.outcome, &concern, None, sampler)
+            .await,
+    )
 }

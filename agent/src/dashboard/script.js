@@ -13,12 +13,20 @@ const turn = (on) => {
   button.setAttribute("aria-pressed", on);
 };
 
+const localizeTimes = (root) => {
+  for (const time of root.querySelectorAll("time")) {
+    time.textContent = new Date(time.dateTime).toLocaleTimeString([], { hourCycle: "h23" });
+  }
+};
+localizeTimes(document);
+
 async function renew() {
   if (!live || isUsed()) return;
   try {
     const answer = await fetch(location.href);
     const page = new DOMParser().parseFromString(await answer.text(), "text/html");
     if (!answer.ok) throw answer.status;
+    localizeTimes(page);
     if (!isUsed()) document.querySelector("main").replaceChildren(...page.querySelector("main").childNodes);
     news.textContent = "";
   } catch {

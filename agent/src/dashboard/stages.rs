@@ -12,6 +12,8 @@ pub(super) fn draw(distribution: &Distribution) -> Markup {
         passed,
         stops,
         estimated: _,
+        in_flight: _,
+        queued: _,
     } = distribution;
     let row = |class: &str, stage: &str, count: u64, outcome: &str| {
         html! {
@@ -24,7 +26,9 @@ pub(super) fn draw(distribution: &Distribution) -> Markup {
     };
     html! {
         table.stages {
-            caption { @if listener.is_empty() { "Recent: " } @else { "Listener " (listener) ": " } (distribution.arrived()) }
+            caption { @if listener.is_empty() { "Recent: " } @else { "Listener " (listener) ": " } (distribution.arrived())
+                @if let Some(open) = distribution.open_text() { "; " (open) }
+            }
             @for stop in stops { (row("stopped", stop.stage.label(), stop.count, &stop.outcome)) }
             (row("passed", "passed", *passed, distribution.passed_as()))
         }

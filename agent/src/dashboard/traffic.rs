@@ -1,126 +1,143 @@
 //! Traffic and errors over the last minutes, by Gateway and Route.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use axum::Extension;
+use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::inspect::traffic::{Flow, Traffic, TrafficPoint, Unit, UnresponsiveProxy, share};
+use gateway_shared::inspect::timeline::TrafficStep;
+use gateway_shared::inspect::traffic::{Flow, Traffic, Unit, UnresponsiveProxy, per_second, share};
+use gateway_shared::inspect::trends::{self, Trends};
 use gateway_shared::proto::v1::StatusRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::status::StatusList;
 use gateway_shared::reports::words::age;
-use maud::{Markup, PreEscaped, html};
+use maud::{Markup, html};
+use serde::Deserialize;
+use tonic::Code;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::layout::{Tab, badge, hidden_note, layout, object_link, state};
+use super::charts::{Steps, rate_chart};
+use super::layout::{Tab, badge, duration, hidden_note, layout, object_link, state};
 use super::recorder::TrafficRecorder;
+use super::timeline::{self, Period};
 use crate::access::{Requester, inspection, listing};
 use crate::evidence::traffic::traffic_filter;
 
-/// The size of a chart.
-const WIDTH: usize = 180;
-const HEIGHT: u64 = 24;
+/// How many bars a chart of the history has.
+const STEPS: u32 = 30;
 
-/// The traffic of one place, as a time series.
-struct TimeSeries<'t> {
-    unit: Unit,
-    steps: Vec<Option<&'t Flow>>,
+/// The current rate is that of the last steps that cover this many seconds.
+const RATE_SECONDS: u64 = 10;
+
+/// The query string.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub(super) struct TrafficQuery {
+    since: Period,
 }
 
 pub(super) async fn page(
     client: PageClient,
     Extension(recorder): Extension<TrafficRecorder>,
+    Query(TrafficQuery { since }): Query<TrafficQuery>,
 ) -> Result<Html<String>, ErrorPage> {
     let requester = client.authenticate().await?;
-    let mut steps = recorder.view(&client.service);
-    let mut visible = visible_objects(&steps, &requester).await?;
     let left_out = listing::omission_notes(&traffic_filter(), &[], &requester).await?;
+    // The list has only objects that the user may see.
+    let response = client.service.status(client.request(StatusRequest::default())).await?;
+    let list: StatusList = read(&response.into_inner().list)?;
+    let history = match timeline::fetch(&client, None, since, STEPS).await {
+        Ok(history) => Some(history),
+        Err(status) if status.code() == Code::FailedPrecondition => None,
+        Err(status) => return Err(status.into()),
+    };
 
-    // The states are the current ones, so they belong to the last step. The list has only objects that the user may see.
-    let response = client
-        .service
-        .status(client.request(StatusRequest::default()))
-        .await?
-        .into_inner();
-    let list: StatusList = read(&response.list)?;
-    if let Some(last) = steps.last_mut() {
-        Arc::make_mut(last).add_states(&list.items);
-        for flow in last.flows().filter(|flow| flow.state.is_some()) {
-            visible.insert(flow.place.object.clone());
-        }
+    // Envoy's counters have what the history lacks: UDP, and everything if the request log is disabled.
+    let has_udp = list.items.iter().any(|row| Unit::of(&row.object) == Unit::Datagrams);
+    let windows = if history.is_none() || has_udp {
+        recorder.view(&client.service)
+    } else {
+        Vec::new()
+    };
+    let mut trends = Trends::of_windows(windows.iter().map(Arc::as_ref));
+    let mut traffic = visible_traffic(windows.last(), &requester).await?;
+    // Unresponsive proxies may belong to any Gateway, so they are only listed if nothing is hidden from the user.
+    if !left_out.is_empty() {
+        traffic.unknown.clear();
     }
-    Ok(layout("Traffic", Tab::Traffic, &content(&steps, &visible, &left_out)))
+    if let Some(history) = &history {
+        let past = trends::totals(std::slice::from_ref(history));
+        trends.add_timeline(history);
+        traffic.gateways = past.gateways;
+        traffic.routes.retain(|flow| flow.unit == Unit::Datagrams);
+        traffic.routes.extend(past.routes);
+    }
+    traffic.add_states(&list.items);
+
+    let content = html! {
+        h1 { "Traffic" }
+        (hidden_note(&left_out))
+        @if let Some(history) = &history {
+            p.faint {
+                (timeline::coverage(history, since))
+                @if has_udp { " UDP traffic is recorded only while this page is open." }
+                " " (since.switch("traffic?"))
+            }
+            (timeline::gaps(history))
+        } @else {
+            (recording_note(&windows))
+        }
+        (table("Gateways", &traffic.gateways, &trends))
+        (table("Routes", &traffic.routes, &trends))
+        @if let Some(history) = &history {
+            @if traffic.flows().next().is_none() { p.nothing { "No request or connection ended in this period." } }
+            @if history.omitted_rows > 0 { p.more { (history.omitted_rows) " more with fewer errors are not shown." } }
+        }
+        @for UnresponsiveProxy { proxy, why } in &traffic.unknown { p { (badge("unknown", "?", proxy)) " " (why) } }
+    };
+    Ok(layout("Traffic", Tab::Traffic, &content))
 }
 
-/// The objects with traffic in `steps` that `requester` may see.
-async fn visible_objects(steps: &[Arc<Traffic>], requester: &Requester) -> Result<BTreeSet<ReportedObject>, ErrorPage> {
-    let mut objects = BTreeSet::new();
-    for step in steps {
-        objects.extend(step.flows().map(|flow| &flow.place.object));
-    }
-    let mut visible = BTreeSet::new();
-    for object in objects {
-        if inspection::may_see_object(requester, object, None).await? {
-            visible.insert(object.clone());
+/// The Gateways and Routes of the recorded `window` that `requester` may see.
+async fn visible_traffic(window: Option<&Arc<Traffic>>, requester: &Requester) -> Result<Traffic, ErrorPage> {
+    let mut visible = Traffic::empty();
+    let Some(window) = window else {
+        return Ok(visible);
+    };
+    visible.unknown.clone_from(&window.unknown);
+    for (flows, kept) in [
+        (&window.gateways, &mut visible.gateways),
+        (&window.routes, &mut visible.routes),
+    ] {
+        for flow in flows {
+            if inspection::may_see_object(requester, &flow.place.object, None).await? {
+                kept.push(flow.clone());
+            }
         }
     }
     Ok(visible)
 }
 
-fn content(steps: &[Arc<Traffic>], visible: &BTreeSet<ReportedObject>, left_out: &[String]) -> Markup {
-    let seconds = steps.iter().map(|step| step.milliseconds).sum::<u64>() / 1000;
-    // Unresponsive proxies may belong to any Gateway, so they are only listed if nothing is hidden from the user.
-    let unknown: &[UnresponsiveProxy] = match steps.last() {
-        Some(last) if left_out.is_empty() => &last.unknown,
-        _ => &[],
-    };
+fn recording_note(windows: &[Arc<Traffic>]) -> Markup {
+    let seconds = windows.iter().map(|window| window.milliseconds).sum::<u64>() / 1000;
     html! {
-        h1 { "Traffic" }
-        (hidden_note(left_out))
-        @if steps.is_empty() {
-            p.nothing { "Traffic is recorded while this page is open. The first data appears in a few seconds." }
-        } @else {
-            p.faint { "Last " (age(seconds)) ", most errors first." }
-            (table("Gateways", &time_series(steps, visible, |traffic| &traffic.gateways)))
-            (table("Routes", &time_series(steps, visible, |traffic| &traffic.routes)))
-        }
-        @for UnresponsiveProxy { proxy, why } in unknown { p { (badge("unknown", "?", proxy)) " " (why) } }
-    }
-}
-
-/// The time series of each place whose object is `visible`, most errors first.
-fn time_series<'t>(
-    steps: &'t [Arc<Traffic>],
-    visible: &BTreeSet<ReportedObject>,
-    flows: fn(&Traffic) -> &Vec<Flow>,
-) -> Vec<(&'t TrafficPoint, TimeSeries<'t>)> {
-    let mut by_place: BTreeMap<&TrafficPoint, TimeSeries<'_>> = BTreeMap::new();
-    for (index, step) in steps.iter().enumerate() {
-        for flow in flows(step).iter().filter(|flow| visible.contains(&flow.place.object)) {
-            let series = by_place.entry(&flow.place).or_insert_with(|| TimeSeries {
-                unit: flow.unit,
-                steps: vec![None; steps.len()],
-            });
-            if let Some(slot) = series.steps.get_mut(index) {
-                *slot = Some(flow);
-            }
+        p.faint {
+            "The request log is disabled, so traffic is recorded only while this page is open. "
+            @if windows.is_empty() { "The first data appears in a few seconds." } @else { "Last " (age(seconds)) "." }
         }
     }
-    let mut rows: Vec<_> = by_place.into_iter().collect();
-    rows.sort_by_key(|(_, series)| std::cmp::Reverse(series.sum(|flow| flow.errors)));
-    rows
 }
 
-impl TimeSeries<'_> {
-    fn sum(&self, what: fn(&Flow) -> u64) -> u64 {
-        self.steps.iter().flatten().map(|flow| what(flow)).sum()
-    }
+fn sum(steps: Steps<'_>, what: fn(&TrafficStep) -> u64) -> u64 {
+    steps.iter().flatten().map(what).sum()
 }
 
-fn table(name: &str, rows: &[(&TrafficPoint, TimeSeries<'_>)]) -> Markup {
+/// The table of `flows`: those with a problem first, then those with the most errors.
+fn table(name: &str, flows: &[Flow], trends: &Trends) -> Markup {
+    let mut rows: Vec<&Flow> = flows.iter().collect();
+    rows.sort_by_cached_key(|flow| (flow.why.is_none(), Reverse(sum(trends.of(flow), |step| step.failures))));
     html! {
         @if !rows.is_empty() {
             table.traffic role="table" {
@@ -130,71 +147,52 @@ fn table(name: &str, rows: &[(&TrafficPoint, TimeSeries<'_>)]) -> Markup {
                         th scope="col" role="columnheader" { (name) }
                     }
                 } }
-                tbody role="rowgroup" { @for (place, series) in rows { (line(place, series)) } }
+                tbody role="rowgroup" { @for flow in rows { (line(flow, trends.of(flow))) } }
             }
         }
     }
 }
 
-fn line(place: &TrafficPoint, series: &TimeSeries<'_>) -> Markup {
-    let now = series.steps.last().copied().flatten();
-    let latency = series.steps.iter().rev().flatten().find_map(|flow| flow.latency);
-    let count = series.sum(|flow| flow.count);
-    let errors = series.sum(|flow| flow.errors);
-    let unit = match series.unit {
+/// A row with the current rate and latency, and the errors of the whole period.
+fn line(flow: &Flow, steps: Steps<'_>) -> Markup {
+    let latency = steps.iter().rev().flatten().find_map(|step| step.p50.zip(step.p99));
+    let count = sum(steps, |step| step.requests);
+    let errors = sum(steps, |step| step.failures);
+    let unit = match flow.unit {
         Unit::Requests => "requests",
         Unit::Connections => "connections",
         Unit::Datagrams => "datagrams",
     };
     html! {
         tr role="row" {
-            th scope="row" role="rowheader" { (object_link(&place.object)) @if let Some(port) = &place.port { ", port " (port) } }
-            td role="cell" title=[now.and_then(|flow| flow.why.as_ref())] {
-                @if let Some(current) = now.and_then(|flow| flow.state) { (state(current, None)) }
+            th scope="row" role="rowheader" {
+                (object_link(&flow.place.object))
+                @if let Some(port) = &flow.place.port { ", port " (port) }
+                @if let Some(why) = &flow.why { p.faint { (why) } }
             }
-            td role="cell" data-label="rate" { (now.map_or(0.0, |flow| flow.per_second)) " " span.faint { (unit) "/s" } }
+            td role="cell" { @if let Some(current) = flow.state { (state(current, None)) } }
+            td role="cell" data-label="rate" { (current_rate(steps)) " " span.faint { (unit) "/s" } }
             td role="cell" data-label="errors" {
-                @if errors > 0 { (share(errors, count)) } @else if count > 0 { "none" } @else { span.faint { "idle" } }
+                @if errors > 0 { (share(errors, count)) }
+                @else if count > 0 { "none" }
+                @else if flow.why.is_none() { span.faint { "idle" } }
             }
-            td role="cell" data-label="p50" { @if let Some(latency) = latency { (latency.p50) " ms" } }
-            td role="cell" data-label="p99" { @if let Some(latency) = latency { (latency.p99) " ms" } }
-            td role="cell" { (PreEscaped(chart(series, &format!("{count} {unit}, {errors} errors")))) }
+            td role="cell" data-label="p50" { @if let Some((p50, _)) = latency { (duration(p50)) } }
+            td role="cell" data-label="p99" { @if let Some((_, p99)) = latency { (duration(p99)) } }
+            td role="cell" { (rate_chart(steps, &[], &format!("{count} {unit}, {errors} errors"))) }
         }
     }
 }
 
-/// A bar chart with one bar per step: successes, with errors stacked on top.
-fn chart(series: &TimeSeries<'_>, label: &str) -> String {
-    let highest_count = series
-        .steps
-        .iter()
-        .flatten()
-        .map(|flow| flow.count)
-        .max()
-        .unwrap_or_default();
-    let height_for = |count: u64| count.saturating_mul(HEIGHT).div_ceil(highest_count.max(1)).min(HEIGHT);
-    // With few steps, the bars are as wide as if there were 18. One unit of each step is the gap.
-    let step_width = (WIDTH / series.steps.len().max(18)).max(2);
-    let bar_width = step_width - 1;
-
-    let mut svg = format!(
-        r#"<svg class="chart" viewBox="0 0 {WIDTH} {HEIGHT}" width="{WIDTH}" height="{HEIGHT}" role="img" aria-label="{label}">"#
-    );
-    for (index, flow) in series.steps.iter().enumerate() {
-        let Some(flow) = flow.filter(|flow| flow.count > 0) else {
-            continue;
-        };
-        let bar_height = height_for(flow.count);
-        let error_height = height_for(flow.errors);
-        let position = format!(
-            r#"x="{}" y="{}" width="{bar_width}""#,
-            index * step_width,
-            HEIGHT - bar_height
-        );
-        svg.push_str(&format!(r#"<rect {position} height="{bar_height}"/>"#));
-        if error_height > 0 {
-            svg.push_str(&format!(r#"<rect class="bad" {position} height="{error_height}"/>"#));
+fn current_rate(steps: Steps<'_>) -> f64 {
+    let mut seconds = 0;
+    let mut count = 0;
+    for step in steps.iter().rev().flatten() {
+        seconds += step.seconds;
+        count += step.requests;
+        if seconds >= RATE_SECONDS {
+            break;
         }
     }
-    svg + "</svg>"
+    per_second(count, seconds.max(1) * 1000)
 }

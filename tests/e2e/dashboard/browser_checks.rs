@@ -115,6 +115,9 @@ const SCREENSHOTS: [(&str, u32, bool, &str); 4] = [
 
 const CHECKOUT: &str = "object?kind=HTTPRoute&namespace=shop&name=checkout";
 
+/// The page of an object that has had a request.
+const TIMELINE: &str = "object?kind=HTTPRoute&namespace=shop&name=home";
+
 /// Asserts that a page is accessible, at two widths and in both color schemes.
 fn assert_accessible(browser: &mut Browser, page: &str) {
     for (width, dark) in [(360, false), (360, true), (1280, false), (1280, true)] {
@@ -150,9 +153,21 @@ async fn dashboard_pages_are_accessible_at_two_widths_in_light_and_dark_mode() {
     let (own, path) = start_dashboard(&host.api());
     let address = format!("http://127.0.0.1:{own}{path}");
     let mut browser = Browser::start(&browser, &[]);
+    // The only request came before the dashboard was opened.
+    for page in [TIMELINE, "traffic"] {
+        let has_chart = || {
+            browser.navigate(&format!("{address}{page}"));
+            match browser.evaluate("document.querySelector('svg.chart rect') !== null") {
+                serde_json::Value::Bool(true) => Ok(()),
+                found => Err(found),
+            }
+        };
+        wait::blocking(WAIT_TIMEOUT, page, has_chart).expect("the page has the past");
+    }
     for page in [
         "",
         CHECKOUT,
+        TIMELINE,
         "picture",
         "proxies",
         "traffic",

@@ -71,6 +71,8 @@ async fn dashboard_pages_show_objects_findings_and_proxies() {
     for expected in ["attachment", "not reached", "sectionName", "<svg"] {
         assert!(object.contains(expected), "{expected}: {object}");
     }
+    let answer = object.find("This HTTPRoute is not attached").expect("the answer");
+    assert!(Some(answer) < object.find("class=\"layers\""), "{object}");
     assert!(
         pages
             .get("finding?code=EGX-1103")
