@@ -84,9 +84,9 @@ protos: ## Check that the generated protobuf code matches the .proto files; BLES
 mistakes: ## Check that explain diagnoses common mistakes and that its fixes work ([MISTAKE=port])
 	@hack/nextest.sh --test mistakes $(MISTAKE)
 
-verdicts: ## Compare the traffic verdict with what real clients get, for generated seeds or known cases ([SEEDS=500] [FIRST_SEED=1] or [CASE=tls])
-	@SEEDS=$(or $(SEEDS),500) FIRST_SEED=$(FIRST_SEED) \
-	hack/nextest.sh --test verdicts --filterset 'test(/^$(if $(CASE),cases::.*$(CASE),generated::)/)'
+verdicts: ## Compare the traffic verdict with what real clients get, for generated seeds or known cases ([SEEDS=500] [TREND_SEEDS=40] [FIRST_SEED=1] or [CASE=tls])
+	@SEEDS=$(or $(SEEDS),500) TREND_SEEDS=$(or $(TREND_SEEDS),$(SEEDS),40) FIRST_SEED=$(FIRST_SEED) \
+	hack/nextest.sh --test verdicts --filterset 'test(/^$(if $(CASE),cases::.*$(CASE),(generated|trends)::)/)'
 
 values: ## Compare our validation of unusual values with Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)

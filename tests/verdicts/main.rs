@@ -1,7 +1,8 @@
 //! The verdict on live traffic, compared with what real clients get from the real agent and Envoy.
 //!
 //! `cases` has known failures, each with its finding and its fix. `generated` combines listeners, policies, backends and
-//! clients by seed. `make verdicts` runs more seeds than `make test`, and `make verdicts CASE=NAME` runs one case.
+//! clients by seed, and `trends` adds a fault after a healthy period. `make verdicts` runs more seeds than `make test`, and
+//! `make verdicts CASE=NAME` runs one case.
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
@@ -9,6 +10,7 @@ mod cases;
 mod commands;
 mod generated;
 mod manifests;
+mod trends;
 
 use std::process::ExitCode;
 
@@ -20,8 +22,11 @@ fn main() -> anyhow::Result<ExitCode> {
     for (name, case) in cases::CASES {
         tests.push(test(format!("cases::{name}"), case));
     }
-    for seed in generated::seeds()? {
+    for seed in generated::seeds("SEEDS", generated::DEFAULT_SEEDS)? {
         tests.push(test(format!("generated::seed-{seed}"), move || generated::check(seed)));
+    }
+    for seed in generated::seeds("TREND_SEEDS", trends::DEFAULT_SEEDS)? {
+        tests.push(test(format!("trends::seed-{seed}"), move || trends::check(seed)));
     }
     // The tests use the same ports, so a process runs one at a time.
     let arguments = Arguments {

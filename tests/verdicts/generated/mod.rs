@@ -17,7 +17,7 @@ use crate::block_on;
 use crate::commands::{Commands, Reports, VERDICT_LIMIT, findings, state};
 
 /// How many seeds `make test` runs.
-const DEFAULT_SEEDS: u64 = 25;
+pub(crate) const DEFAULT_SEEDS: u64 = 25;
 
 /// How many attempts each client makes.
 const ATTEMPTS: usize = 12;
@@ -25,11 +25,11 @@ const ATTEMPTS: usize = 12;
 /// The time between the starts of two attempts.
 const PAUSE: Duration = Duration::from_millis(100);
 
-/// The seeds that the environment variables `SEEDS` and `FIRST_SEED` choose.
-pub(crate) fn seeds() -> anyhow::Result<Range<u64>> {
+/// The seeds from the one in the environment variable `FIRST_SEED`, as many as `count_variable` says.
+pub(crate) fn seeds(count_variable: &str, default_count: u64) -> anyhow::Result<Range<u64>> {
     let first = number("FIRST_SEED", 1)?;
-    let count = number("SEEDS", DEFAULT_SEEDS)?;
-    ensure!(count > 0, "SEEDS is 0");
+    let count = number(count_variable, default_count)?;
+    ensure!(count > 0, "{count_variable} is 0");
     Ok(first..first.saturating_add(count))
 }
 
