@@ -22,8 +22,7 @@ const KINDS: &str = "httproutes,services,backendtlspolicies,backendtrafficpolici
 pub(crate) fn marked_cases() -> anyhow::Result<Vec<String>> {
     let mut names = Vec::new();
     for name in mistakes::names() {
-        let text = std::fs::read_to_string(mistakes::folder().join(format!("{name}.yaml")))?;
-        if text.lines().any(|line| line.starts_with("cluster: true")) {
+        if mistakes::header(&name).cluster {
             names.push(name);
         }
     }

@@ -14,7 +14,7 @@ use crate::client::{Connection, TestRequest, TestResponse, loopback};
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// What one worker sends, and what it expects.
-pub trait Workload: Send + 'static {
+pub trait RequestSource: Send + 'static {
     /// The request to send next.
     fn next_request(&mut self) -> TestRequest;
 
@@ -30,7 +30,7 @@ pub trait Workload: Send + 'static {
 }
 
 /// The same request again and again, which any backend may respond to.
-impl Workload for TestRequest {
+impl RequestSource for TestRequest {
     fn next_request(&mut self) -> TestRequest {
         self.clone()
     }
@@ -58,7 +58,7 @@ pub struct LoadResult {
     pub succeeded: BTreeMap<String, usize>,
     /// Everything else, in words.
     pub failed: Vec<String>,
-    /// The responses with 200 from a backend that the [`Workload`] doesn't allow. `succeeded` counts them too.
+    /// The responses with 200 from a backend that the [`RequestSource`] doesn't allow. `succeeded` counts them too.
     pub wrong_backend: Vec<String>,
 }
 
@@ -70,15 +70,15 @@ impl Load {
 
     /// Starts `workers` that send requests to `address`.
     pub fn start_at(workers: usize, address: SocketAddr, request: &TestRequest) -> Self {
-        Self::start_workloads(address, vec![request.clone(); workers])
+        Self::start_sources(address, vec![request.clone(); workers])
     }
 
-    /// Starts one worker for each of the `workloads`.
-    pub fn start_workloads(address: SocketAddr, workloads: Vec<impl Workload>) -> Self {
+    /// Starts one worker for each of the `sources`.
+    pub fn start_sources(address: SocketAddr, sources: Vec<impl RequestSource>) -> Self {
         let progress = Arc::<Progress>::default();
         let mut workers = Vec::new();
-        for workload in workloads {
-            workers.push(tokio::spawn(work(address, workload, Arc::clone(&progress))));
+        for source in sources {
+            workers.push(tokio::spawn(work(address, source, Arc::clone(&progress))));
         }
         Self { progress, workers }
     }
@@ -119,26 +119,26 @@ impl LoadResult {
     }
 }
 
-async fn work(address: SocketAddr, mut workload: impl Workload, progress: Arc<Progress>) -> LoadResult {
+async fn work(address: SocketAddr, mut source: impl RequestSource, progress: Arc<Progress>) -> LoadResult {
     let mut tally = LoadResult::default();
     let mut kept = None;
     while !progress.stop.load(Ordering::SeqCst) {
-        let request = workload.next_request();
+        let request = source.next_request();
         match send(&mut kept, address, &request).await {
             Ok(response) if response.status == 200 => {
                 progress.succeeded.fetch_add(1, Ordering::SeqCst);
                 let backend = response.backend();
-                if !workload.allows_backend(&backend) {
+                if !source.allows_backend(&backend) {
                     let problem = format!("response from backend {backend:?}");
-                    tally.wrong_backend.push(workload.describe(problem));
+                    tally.wrong_backend.push(source.describe(problem));
                 }
                 *tally.succeeded.entry(backend).or_default() += 1;
             }
             Ok(response) => {
                 let problem = format!("{}: {}", response.status, response.body);
-                tally.failed.push(workload.describe(problem));
+                tally.failed.push(source.describe(problem));
             }
-            Err(error) => tally.failed.push(workload.describe(format!("{error:#}"))),
+            Err(error) => tally.failed.push(source.describe(format!("{error:#}"))),
         }
         progress.finished.fetch_add(1, Ordering::SeqCst);
         tokio::time::sleep(PAUSE).await;

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use gateway_tests::client::{TestRequest, get, loopback};
-use gateway_tests::load::{Load, Workload};
+use gateway_tests::load::{Load, RequestSource};
 use gateway_tests::rng::SeededRng;
 
 use super::objects::{PATHS, PERMANENT, services_of};
@@ -12,7 +12,7 @@ const CLIENTS: u64 = 4;
 
 /// Starts the clients of the Envoy on `port`.
 pub(super) fn start(port: u16) -> Load {
-    Load::start_workloads(loopback(port), (0..CLIENTS).map(RandomRoutes::new).collect())
+    Load::start_sources(loopback(port), (0..CLIENTS).map(RandomRoutes::new).collect())
 }
 
 /// Requests to random routes and paths. Only the Services that a route may have may respond.
@@ -34,7 +34,7 @@ impl RandomRoutes {
     }
 }
 
-impl Workload for RandomRoutes {
+impl RequestSource for RandomRoutes {
     fn next_request(&mut self) -> TestRequest {
         self.last_route = self.rng.below(PERMANENT);
         let path = self.rng.pick(&PATHS).copied().unwrap_or("/");
