@@ -17,7 +17,7 @@ use crate::layers::endpoints::failing_endpoints;
 use crate::traffic::questions::past::RuleTraffic;
 use crate::traffic::questions::volume;
 use crate::traffic::rule::{RuleBackend, addresses};
-use crate::traffic::{backends, causes, causes, history, stages};
+use crate::traffic::{backends, causes, history, stages};
 
 /// What is counted.
 const UNIT: &str = "connection";
