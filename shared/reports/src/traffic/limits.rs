@@ -113,6 +113,7 @@ pub(super) fn stalled_stream(rule: &ServedRule<'_>, cause: Cause, outcome: &Requ
         finding
             .cause
             .push_str(", which a client that stops reading also causes");
+        finding = finding.fix(MAY_BE_INTENDED);
     }
     finding.fix(raise.with(ONLY_IF_NEEDED)).fix(timeout.backend_advice())
 }

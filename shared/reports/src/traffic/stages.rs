@@ -23,8 +23,10 @@ pub(super) fn status(outcome: &RequestOutcome) -> String {
 /// What clients got, to follow `got`.
 pub(super) fn describe_response(responses: &OutcomeGroup) -> String {
     let outcome = &responses.outcome;
-    if outcome.status == 0 {
+    if matches!(outcome.status, 0..=100 | 102..200) {
         "no response".to_owned()
+    } else if responses.cause() == Cause::ClientGaveUp {
+        "only the headers of a response".to_owned()
     } else if responses.cause() == Cause::GrpcError && outcome.grpc_status.is_none() {
         // The history doesn't keep the status.
         "a gRPC error".to_owned()
