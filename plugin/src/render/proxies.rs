@@ -73,11 +73,12 @@ fn proxy_cells(proxy: &ProxyRow, style: &Style) -> Vec<Cell> {
         agent,
         connected_seconds,
         state: _,
-        fault: _,
+        fault,
         why,
         types: _,
     } = proxy;
-    let since = if name.is_empty() {
+    // A proxy that hangs may have lost its connection.
+    let since = if name.is_empty() || *fault == Some(ProxyFault::Hanging) {
         String::new()
     } else {
         age(*connected_seconds)

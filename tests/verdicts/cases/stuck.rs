@@ -73,18 +73,16 @@ pub(super) fn standby_serves() -> Result<()> {
     let standby = block_on(Server::start(Behavior::always(Success)));
     let check = "healthCheck: {active: {type: HTTP, interval: 200ms, timeout: 10s, unhealthyThreshold: 1, \
                  healthyThreshold: 1, http: {path: /healthz}}}";
-    let setup = Setup::with_endpoint(Behavior::always(Success))
-        .with(manifests::backend("standby", &[standby.port], "fallback: true"))
-        .policy("BackendTrafficPolicy", &[check]);
+    let backend = manifests::backend("standby", &[standby.port], "fallback: true");
+    let setup = Setup::with_endpoint(Behavior::always(Status(503))).with(backend);
     let mut fixture = CaseFixture::start(setup)?;
     let preferred = manifests::backend_ref("app");
     fixture.edit(
         &preferred,
         &format!("{preferred}, {}", manifests::backend_ref("standby")),
     )?;
+    fixture.edit("", &manifests::policy("BackendTrafficPolicy", "rules", ROUTE, &[check]))?;
     fixture.wait_until_applied()?;
-
-    fixture.restart(Behavior::always(Status(503)));
     let expected = ExpectedFinding {
         state: Warning,
         code: 5137,
@@ -98,6 +96,8 @@ pub(super) fn standby_serves() -> Result<()> {
     fixture.expect_state("Backend/standby", Serving)?;
 
     fixture.restart(Behavior::always(Success));
+    // Envoy checks a cluster without traffic only once a minute, and a changed one at once.
+    fixture.edit("200ms", "300ms")?;
     fixture.expect_recovery(&fixture.client(Http1))
 }
 

@@ -20,6 +20,8 @@ use crate::traffic::rule::{ServedRule, addresses};
 const TIMES_USUAL: u64 = 3;
 /// They also have to wait this long, in milliseconds.
 const MIN_WAIT: u64 = 2_000;
+/// The same while other requests get responses. Those lower the mean, and show that the backend isn't just pausing.
+const MIN_WAIT_AMONG_OTHERS: u64 = 500;
 /// The same for a rule without earlier requests.
 const MIN_WAIT_WITHOUT_PAST: u64 = 5_000;
 /// The rate of requests is that of at least this many milliseconds.
@@ -69,6 +71,8 @@ pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
     if let Some(service) = &user.service {
         let (owner, path) = service.owner(rule);
         finding.cause = format!("{}; it is the service in `{path}` of {owner}", finding.cause);
+        finding.object = owner;
+        finding = finding.at(path);
     } else if open.timeout.is_none() {
         finding = finding.fix(timeout_advice(rule));
     }
@@ -126,6 +130,7 @@ impl OpenRequests<'_> {
         }
 
         let limit = match self.usual {
+            Some(usual) if answered > 0 => usual.saturating_mul(TIMES_USUAL).max(MIN_WAIT_AMONG_OTHERS),
             Some(usual) => usual.saturating_mul(TIMES_USUAL).max(MIN_WAIT),
             None => MIN_WAIT_WITHOUT_PAST,
         };
@@ -173,6 +178,7 @@ impl OpenRequests<'_> {
             );
         }
         match self.past.last_request {
+            Some(_) if self.lasting.answered > 0 => finding,
             Some(last) => {
                 let seconds = self.past.now.saturating_sub(last) / 1000;
                 finding.fact("last", format!("the last request ended {} ago", age(seconds)))

@@ -160,6 +160,14 @@ fn one_endpoint_that_hangs_is_named_while_the_others_respond() {
 }
 
 #[test]
+fn small_share_hangs_while_others_get_responses_but_a_short_pause_of_all_does_not() {
+    for (answered, expected) in [(3, 1), (0, 0)] {
+        let found = findings(MANIFESTS, waiting(6, 3, answered), steady(in_backend(5), 0));
+        assert_eq!(found.len(), expected, "{found:?}");
+    }
+}
+
+#[test]
 fn long_polls_that_wait_as_long_as_before_do_not_hang() {
     for (seconds_ago, sent) in [(0, 3), (25, 0)] {
         let found = findings(
