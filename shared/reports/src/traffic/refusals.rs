@@ -33,7 +33,7 @@ pub(crate) fn filter_setting(rule: &ServedRule<'_>, field: &str) -> Option<Setti
 pub(super) fn logged_reason(outcome: &RequestOutcome) -> &str {
     let fields = [&outcome.details, &outcome.reason, &outcome.flags];
     let first = fields.into_iter().find(|field| !field.is_empty());
-    first.map_or("it logs no reason", String::as_str)
+    first.map_or("no reason is recorded", String::as_str)
 }
 
 const OIDC_LOGIN_FAILS: &str = "the OIDC login fails";

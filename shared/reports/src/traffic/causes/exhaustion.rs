@@ -5,10 +5,18 @@ use gateway_findings::catalogue::{ENVOY_ERROR, NO_SOURCE_PORT};
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::list;
 
+/// The parts of a transport failure reason which show that the proxy gets no socket at all.
+const NO_SOCKET: [&str; 3] = [
+    "socket_creation_failure",
+    "Too_many_open_files",
+    "No_buffer_space_available",
+];
+
 /// The finding on `route` for `responses` that got no connection. Their backend is not at fault.
 pub(in crate::traffic) fn proxy_exhausted(route: ReportedObject, responses: &OutcomeGroup) -> Finding {
     let reason = responses.outcome.reason.replace(' ', "_");
-    if !reason.contains("Cannot_assign_requested_address") && !reason.contains("Address_already_in_use") {
+    // The history keeps no reason, and ports run out far more often than files.
+    if NO_SOCKET.iter().any(|part| reason.contains(part)) {
         let cause = "the proxy can't open a socket: it has too many open files, or too little socket memory";
         return ENVOY_ERROR
             .found(route, cause)
