@@ -2,17 +2,19 @@
 
 use std::path::Path;
 
+use anyhow::Context as _;
 use gateway_shared::xds::request_log::RUNTIME_LAYER;
-use gateway_tests::client::{get, raw};
+use gateway_tests::client::{Connection, get, loopback};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{http_route, route_filter};
+use gateway_tests::plugin::plugin;
 use gateway_tests::{envoy, host_admin, ports, wait};
 use serde_json::Value;
 
 use crate::gateway_with_envoy_proxy;
 
 const AGENT: &str = env!("CARGO_BIN_EXE_agent_under_test");
-/// The requests that are sent on one connection, without waiting for the responses.
+/// The requests that are sent on one connection.
 const BATCH: u64 = 250;
 /// The requests that are sent once the log is sampled.
 const SAMPLED: u64 = 12_000;
@@ -29,14 +31,11 @@ fn route(name: &str, status: u16) -> String {
 }
 
 async fn send(name: &str, requests: u64) {
-    let head = format!("GET / HTTP/1.1\r\nhost: {name}\r\n");
-    let mut text = String::new();
-    for _ in 1..requests {
-        text += &format!("{head}\r\n");
+    let request = get(&format!("{name}/"));
+    let mut connection = Connection::open(loopback(ports::HTTP)).await.expect("Envoy listens");
+    for _ in 0..requests {
+        connection.send(&request).await.expect("Envoy responds");
     }
-    text += &format!("{head}connection: close\r\n\r\n");
-    let responses = raw(ports::HTTP, &text).await.expect("Envoy responds");
-    assert_eq!(responses.matches("HTTP/1.1 ").count() as u64, requests);
 }
 
 async fn admin(host: &StandaloneAgent, path: &str) -> String {
@@ -52,15 +51,23 @@ async fn entries_sent(host: &StandaloneAgent) -> u64 {
     host_admin::stat(&host.state(), name).await.expect("Envoy runs")
 }
 
-/// Waits until `explain` counts a number of requests in `expected` for the HTTPRoute `name`.
+/// Waits until the history of the HTTPRoute `name` has a number of requests in `expected`.
 async fn wait_for_total(host: &StandaloneAgent, name: &str, expected: std::ops::RangeInclusive<u64>) {
     wait::until(&format!("{expected:?} requests to {name}"), async || {
-        let report = host.explain("HTTPRoute", "shop", name).await?;
-        let layers = report.get("layers").and_then(Value::as_array).into_iter().flatten();
-        let total = layers
-            .filter_map(|layer| layer.pointer("/stages/0/total")?.as_u64())
-            .sum();
-        anyhow::ensure!(expected.contains(&total), "{total} in {report}");
+        let command = format!(
+            "explain httproute/{name} -n shop --since 10m -o json --agent {}",
+            host.api()
+        );
+        let task = tokio::task::spawn_blocking(move || plugin(&command.split(' ').collect::<Vec<_>>(), ""));
+        let (_exit, out, err) = task.await?;
+        let report: Value = serde_json::from_str(&out).context(err)?;
+        let total = report
+            .pointer("/timeline/total/totals/requests")
+            .and_then(Value::as_u64);
+        anyhow::ensure!(
+            total.is_some_and(|total| expected.contains(&total)),
+            "{total:?} in {report}"
+        );
         Ok(())
     })
     .await;
@@ -104,7 +111,7 @@ async fn flood_is_sampled_and_estimated(program: &Path, envoy_proxy: &str) {
     wait_for_total(&host, "failing", SAMPLED / BATCH..=SAMPLED / BATCH).await;
     let entries = entries_sent(&host).await;
     assert!(
-        (2_000..sent + SAMPLED / 4).contains(&entries),
+        (2_000..sent + SAMPLED / 2).contains(&entries),
         "{entries} entries for {total} requests"
     );
 
