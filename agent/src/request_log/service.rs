@@ -166,7 +166,7 @@ impl LogsService for RequestLogService {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::{CONNECTIONS, REQUESTS};
+    use gateway_shared::xds::request_log::REQUESTS;
 
     use super::*;
 
@@ -175,7 +175,7 @@ mod tests {
         let weight = |name| KnownLog::named(name).map(KnownLog::weight);
         let known = [
             REQUESTS.name,
-            CONNECTIONS.name,
+            "gateway-agent/http-connections/1",
             "gateway-agent/requests/20",
             REQUEST_SAMPLE.name,
         ];

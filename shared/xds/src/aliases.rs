@@ -50,9 +50,23 @@ pub mod request_log {
     #[deprecated]
     #[doc(hidden)]
     pub const TOKEN_BUCKET_TYPE_URL: &str = "type.googleapis.com/envoy.type.v3.TokenBucket";
+    #[deprecated]
+    #[doc(hidden)]
+    pub const CONNECTIONS: LogStream = LogStream {
+        name: "gateway-agent/http-connections/1",
+        delay: REQUESTS.delay,
+    };
 
     #[doc(hidden)]
     impl LogClass {
+        #[deprecated]
+        pub const fn of_connection(line: &ConnectionLine<'_>) -> Self {
+            if line.flags.is_empty() {
+                Self::Connection
+            } else {
+                Self::FlaggedConnection
+            }
+        }
         #[deprecated]
         pub const fn bucket_name(self) -> &'static str {
             match self {

@@ -11,7 +11,7 @@ use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_intervals};
-use gateway_evidence::questions::{Concern, Series, Symptom, judge_outcome};
+use gateway_evidence::questions::{Concern, Series, Symptom, is_fixed, judge_outcome};
 use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
 use gateway_findings::query::ExplainKind;
@@ -26,8 +26,8 @@ use super::{causes, events, history, stages};
 use crate::facts::ExplainContext;
 use crate::facts::traffic::ListenerTraffic;
 
-/// How long before or after the deletion of a Route its requests may begin to match none, in milliseconds.
-const AROUND_DELETION: u64 = 60_000;
+/// How long after the deletion of a Route its requests may begin to match none, in milliseconds.
+const AFTER_DELETION: u64 = 60_000;
 
 /// The traffic of the listeners that share a filter chain, or a port.
 #[derive(Default)]
@@ -58,10 +58,7 @@ impl Arrivals {
         for group in self.recent.judged_outcomes() {
             // Envoy's own error before a Route is chosen has no rule that would report it.
             let concern = if group.failed && self.recent.has_notable_failures() {
-                Some(Concern {
-                    symptom: Symptom::TurnsAway,
-                    spares_usual_clients: false,
-                })
+                Some(Concern::TURNS_AWAY)
             } else {
                 judge_outcome(group, &self.recent, &[series])
             };
@@ -124,7 +121,7 @@ fn count_by_listeners<'f>(context: &ExplainContext<'f>) -> CountsByListeners<'f>
 /// The listener that the counts with this `name` belong to; `None` if they are those of a rule.
 fn logged_listener(name: &str) -> Option<ListenerId<'_>> {
     if name.is_empty() {
-        // An Envoy without token buckets doesn't log the port.
+        // An outdated Envoy doesn't log the port.
         return Some(ListenerId {
             counts_connections: false,
             port: 0,
@@ -332,13 +329,28 @@ impl JudgedListeners<'_> {
 
     /// The findings for `requests` that reach no Route.
     fn request_findings(&self, requests: &Arrivals) -> Vec<Finding> {
+        let mut concerns = requests.concerns(self.context);
+        for group in &requests.recent.others {
+            let is_known = concerns.iter().any(|(known, _)| known.key() == group.key());
+            if !is_known && self.has_lost_its_route(group, &requests.recent) {
+                concerns.push((group, Concern::TURNS_AWAY));
+            }
+        }
+
         let mut findings = Vec::new();
-        for (group, concern) in requests.concerns(self.context) {
+        for (group, concern) in concerns {
             if let Some(finding) = self.unrouted(group, &concern) {
                 findings.push(self.with_counts(finding, "request", &requests.recent, group, &concern));
             }
         }
         findings
+    }
+
+    /// Whether `group` began to match no Route when one was deleted. That matters however small its share is.
+    fn has_lost_its_route(&self, group: &OutcomeGroup, requests: &RuleRequests) -> bool {
+        let goes_on = group.count >= MIN_STREAK as u64 && !is_fixed(group, requests);
+        let began = history::onset_of(self.context, group, None);
+        group.cause() == Cause::NoRoute && goes_on && !self.routes_deleted_at(began).is_empty()
     }
 
     /// The finding for requests that Envoy rejects before it knows their Route.
@@ -380,7 +392,11 @@ impl JudgedListeners<'_> {
 
     /// The Routes that had requests, and were deleted around `onset`.
     fn routes_deleted_at(&self, onset: Option<u64>) -> Vec<String> {
-        let rules = self.context.live.and_then(|live| Some(&live.history.as_ref()?.rules));
+        let (Some(history), Some(onset)) = (self.context.live.and_then(|live| live.history.as_ref()), onset) else {
+            return Vec::new();
+        };
+        // An onset from the history is the start of an interval, and the deletion may be within it.
+        let around = onset.saturating_sub(AFTER_DELETION)..=onset + history.interval_starting_at(onset).max(1_000);
         let mut names = Vec::new();
         for HistoryEvent { at, object, detail, .. } in events::for_fleet(self.context, self.ir_key) {
             let Some(kind) = ExplainKind::parse(&object.kind).and_then(ExplainKind::route) else {
@@ -392,12 +408,14 @@ impl JudgedListeners<'_> {
             };
             let is_gone =
                 *detail == EventDetail::Deleted && self.context.outcome.translation.routes.get(&route).is_none();
-            let is_around = onset.is_some_and(|onset| onset.abs_diff(*at) <= AROUND_DELETION);
-            if !is_gone || !is_around {
+            if !is_gone || !around.contains(at) {
                 continue;
             }
             // A query for the Gateway has the history of all its Routes, and one for another Route has not.
-            if history::rules_of(rules, self.ir_key, &route).next().is_some() {
+            if history::rules_of(Some(&history.rules), self.ir_key, &route)
+                .next()
+                .is_some()
+            {
                 names.push(if self.context.may_name_object(object) {
                     object.to_string()
                 } else {

@@ -1,6 +1,6 @@
 //! The classes of the log's entries. Each has its own sampling rate, so a flood of one doesn't thin out the others.
 
-use super::line::{ConnectionLine, RequestLogLine};
+use super::line::RequestLogLine;
 
 /// The gRPC statuses of [`LogClass::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that
 /// is left out.
@@ -63,15 +63,6 @@ impl LogClass {
             _ if grpc_status.is_some_and(|status| GRPC_ERRORS.contains(&status)) => Self::Failure,
             _ if line.milliseconds >= u64::from(SLOW_MILLISECONDS) => Self::Slow,
             _ => Self::Success,
-        }
-    }
-
-    /// The class of a connection, as far as its line shows it.
-    pub const fn of_connection(line: &ConnectionLine<'_>) -> Self {
-        if line.flags.is_empty() {
-            Self::Connection
-        } else {
-            Self::FlaggedConnection
         }
     }
 

@@ -250,7 +250,7 @@ impl<'l> RequestLogLine<'l> {
 }
 
 impl<'l> ConnectionLine<'l> {
-    /// Parses a line of [`CONNECTIONS`](super::CONNECTIONS) or of its samples; `None` if it has another format.
+    /// Parses a line of a listener's log; `None` if it has another format.
     pub fn parse(text: &'l str) -> Option<Self> {
         let mut fields = fields(text, 16);
         let mut next = || fields.next();

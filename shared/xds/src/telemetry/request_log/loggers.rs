@@ -33,12 +33,6 @@ pub const REQUESTS: LogStream = LogStream {
     delay: Duration::from_millis(200),
 };
 
-/// The connections of HTTP listeners, while they aren't sampled.
-pub const CONNECTIONS: LogStream = LogStream {
-    name: "gateway-agent/http-connections/1",
-    delay: REQUESTS.delay,
-};
-
 /// A random sample of all requests, from listeners that an agent of an earlier build configured.
 pub const REQUEST_SAMPLE: LogStream = LogStream {
     name: "gateway-agent/request-sample",

@@ -15,6 +15,6 @@ mod runtime;
 pub use classes::LogClass;
 pub use ladder::{LogSource, Logger, SAMPLE_ONE_IN};
 pub use line::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
-pub use loggers::{CONNECTION_SAMPLE, CONNECTIONS, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE, REQUESTS};
+pub use loggers::{CONNECTION_SAMPLE, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE, REQUESTS};
 pub(crate) use loggers::{sampled_logs, unlimited_request_logs};
 pub use runtime::{LogWeights, RUNTIME_LAYER};
