@@ -73,9 +73,11 @@ async fn explain_names_an_endpoint_that_refuses_connections_from_the_start_or_la
     status("x/", 200).await;
     wait_for_verdict("checkout", "yes", 0).await;
 
-    status("x/returns", 503).await;
-    // The other endpoint serves, so this is a warning.
-    status("x/returns", 200).await;
+    // Three failures are more than stray errors. The other endpoint serves, so they are a warning.
+    for _ in 0..3 {
+        status("x/returns", 503).await;
+        status("x/returns", 200).await;
+    }
     wait_for_verdict("returns", "yes", dead).await;
 
     drop(cart);

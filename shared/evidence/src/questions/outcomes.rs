@@ -36,6 +36,11 @@ pub struct Concern {
 }
 
 impl Concern {
+    /// An outcome that turns away usual clients, whatever its past.
+    pub const TURNS_AWAY: Self = Self {
+        symptom: Symptom::TurnsAway,
+        spares_usual_clients: false,
+    };
     /// The start of the interval in which the outcome rose, in seconds since 1970, if it did.
     pub fn onset(&self) -> Option<u64> {
         match &self.symptom {

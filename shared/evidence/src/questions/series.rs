@@ -72,6 +72,8 @@ struct Course {
     end: u64,
     /// The longest lull between high intervals, in seconds.
     longest_lull: u64,
+    /// The longest time from one high interval to the next across a likely lull, in seconds.
+    longest_period: u64,
     /// Whether a lull follows the last high interval.
     ends_in_lull: bool,
 }
@@ -156,8 +158,8 @@ impl Series<'_> {
 
         let recent_start = self.recent_start()?.max(onset);
         let (_, recent) = later.split_at(later.partition_point(|slice| slice.start < recent_start));
-        let last_lull = later.last()?.end.saturating_sub(course.end);
-        let is_over = course.ends_in_lull && 2 * last_lull > 3 * course.longest_lull;
+        let last_lull = later.last()?.end.min(self.now).saturating_sub(course.end);
+        let is_over = course.ends_in_lull && 2 * last_lull >= 3 * course.longest_period;
         if course.last_high == onset || is_over || sum(recent).fraction() <= high {
             return None;
         }
@@ -187,11 +189,12 @@ impl Series<'_> {
     /// The course of `slices`, which begin with one whose fraction is above `high`.
     fn course(&self, slices: &[Slice], high: f64) -> Course {
         let all = sum(slices);
-        let is_clear = |lull: Share| all.without(lull).evidence_above(lull, self.sampling) >= LULL_EVIDENCE;
+        let evidence_of = |lull: Share| all.without(lull).evidence_above(lull, self.sampling);
         let mut course = Course {
             last_high: 0,
             end: 0,
             longest_lull: 0,
+            longest_period: 0,
             ends_in_lull: false,
         };
         let mut lull = Share::default();
@@ -200,14 +203,18 @@ impl Series<'_> {
                 lull.add(slice.share);
                 continue;
             }
-            if is_clear(lull) {
+            let evidence = evidence_of(lull);
+            if 2.0 * evidence >= LULL_EVIDENCE {
+                course.longest_period = course.longest_period.max(slice.end.saturating_sub(course.end));
+            }
+            if evidence >= LULL_EVIDENCE {
                 course.longest_lull = course.longest_lull.max(slice.start.saturating_sub(course.end));
             }
             lull = Share::default();
             course.last_high = slice.start;
             course.end = slice.end;
         }
-        course.ends_in_lull = is_clear(lull);
+        course.ends_in_lull = evidence_of(lull) >= LULL_EVIDENCE;
         course
     }
 }

@@ -220,7 +220,8 @@ pub(super) struct Recording {
     began: u64,
     dice: Dice,
     rule: Log,
-    listener: Log,
+    /// The requests that reached no rule, each with when it ended.
+    unrouted: Vec<(u64, Reply)>,
     events: Vec<HistoryEvent>,
 }
 
@@ -233,7 +234,7 @@ impl Recording {
             began: now,
             dice: Dice(seed),
             rule: Log::default(),
-            listener: Log::default(),
+            unrouted: Vec::new(),
             events: Vec::new(),
         }
     }
@@ -266,17 +267,24 @@ impl Recording {
             .outcome
             .is_some_and(|key| matches!(key.cause, Cause::NoRoute | Cause::Malformed));
         if is_unrouted {
-            self.listener.record(self.now, reply.at(""));
+            self.unrouted.push((self.now, reply.at("")));
         } else {
             self.rule.record(self.now, reply);
-            self.listener.record(
-                self.now,
-                Reply {
-                    outcome: None,
-                    ..reply.at("")
-                },
-            );
         }
+    }
+
+    /// What the listener has counted. Requests that reached the rule are its successes, which only matter beside others.
+    fn listener_log(&self) -> Log {
+        let mut requests = self.unrouted.clone();
+        if !requests.is_empty() {
+            requests.extend(self.rule.requests.iter().map(|(at, _)| (*at, OK.at(""))));
+        }
+        requests.sort_by_key(|(at, _)| *at);
+        let mut log = Log::default();
+        for (at, reply) in requests {
+            log.record(at, reply);
+        }
+        log
     }
 
     pub(super) const fn wait(&mut self, seconds: u64) -> &mut Self {
@@ -310,7 +318,7 @@ impl Recording {
     pub(super) fn evidence(&self) -> LiveEvidence {
         let mut requests = BTreeMap::new();
         let mut rules = BTreeMap::new();
-        for (name, log) in [(RULE, &self.rule), (LISTENER, &self.listener)] {
+        for (name, log) in [(RULE, &self.rule), (LISTENER, &self.listener_log())] {
             let id = RuleId {
                 ir_key: FLEET.into(),
                 rule: name.into(),

@@ -105,12 +105,12 @@ fn a_scanner_that_arrives_beside_the_usual_clients_is_fine() {
 }
 
 #[test]
-fn requests_that_match_no_route_after_a_deletion_name_the_route() {
+fn a_small_share_that_matches_no_route_after_a_deletion_names_the_route() {
     let mut shop = shop();
     let mut traffic = healthy(30);
     shop.remove("route.yaml");
     traffic.change("HTTPRoute", "checkout", EventDetail::Deleted);
-    traffic.send_evenly(75, 200, one_in(3, OK.ending(Cause::NoRoute, 404)));
+    traffic.send_evenly(300, 50, one_in(40, OK.ending(Cause::NoRoute, 404)));
     let layer = traffic_layer(traffic.evidence(), &shop, "gateway", "infra/edge");
     let finding = layer.findings.iter().find(|finding| finding.code == "EGX-5122");
     assert!(
