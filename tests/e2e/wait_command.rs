@@ -9,6 +9,7 @@ use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use gateway_tests::wait;
@@ -74,6 +75,18 @@ impl Standalone {
             &format!("wait -f {}", self.host.objects().join(name).display()),
         )
         .await
+    }
+
+    /// The timeline in the report on `object`, whatever its verdict.
+    async fn timeline(&self, object: &str) -> serde_json::Value {
+        let command = format!(
+            "explain {object} -n shop --since 10m -o json --agent {}",
+            self.host.api()
+        );
+        let task = tokio::task::spawn_blocking(move || plugin(&command.split(' ').collect::<Vec<_>>(), ""));
+        let (_exit, out, err) = task.await.expect("the command ends");
+        let report: serde_json::Value = serde_json::from_str(&out).expect(&err);
+        report.get("timeline").expect(&err).clone()
     }
 
     async fn status_with(&self, key: &str) -> u16 {
@@ -203,23 +216,12 @@ async fn observation_fails_a_broken_backend_and_the_timeline_shows_its_change() 
     assert!(text.contains(reason), "{text}");
     load.stop().await;
 
-    // The verdict on the present doesn't matter here.
-    let api = fixture.host.api();
-    let args = [
-        "explain",
-        "httproute/split",
-        "-n",
-        "shop",
-        "--since",
-        "10m",
-        "-o",
-        "json",
-        "--agent",
-        &api,
-    ];
-    let (_exit, out, err) = gateway_tests::plugin::plugin(&args, "");
-    let report: serde_json::Value = serde_json::from_str(&out).expect(&err);
-    let timeline = &report["timeline"];
+    let of_backend = fixture.timeline("service/canary").await;
+    let totals = &of_backend["total"]["totals"];
+    assert!(totals["failures"].as_u64() > Some(0), "{of_backend}");
+    assert_eq!(totals["failures"], totals["requests"]);
+
+    let timeline = fixture.timeline("httproute/split").await;
     assert!(
         timeline["events"].to_string().contains("backendRefs[1].weight"),
         "{timeline}"

@@ -164,13 +164,8 @@ fn print_with_timelines(
     let style = printer.style;
     let mut timelines = Vec::new();
     let mut unavailable = None;
-    for ExplainQuery { kind, key, all: _ } in questions {
-        let target = target(*kind, &key.namespace, Some(&key.name));
-        let steps = timeline::steps_for(&style);
-        match client
-            .agent()
-            .and_then(|agent| agent.timeline(Some(&target), period, RowKind::Route, steps))
-        {
+    for question in questions {
+        match query_timeline(client, question, period, timeline::steps_for(&style)) {
             Ok(timeline) => timelines.push(Some(timeline)),
             Err(failure) => {
                 timelines.push(None);
@@ -195,6 +190,31 @@ fn print_with_timelines(
     }
     let has_gap = timelines.iter().flatten().any(|timeline| !timeline.gaps.is_empty());
     Ok(if has_gap { Exit::Undetermined } else { Exit::Success })
+}
+
+/// The timeline of the last `period`. If the history is much shorter, the steps cover only the history.
+fn query_timeline(
+    client: &QueryClient<'_>,
+    question: &ExplainQuery,
+    period: Duration,
+    steps: u32,
+) -> Result<Timeline, Failure> {
+    let agent = client.agent()?;
+    let target = target(question.kind, &question.key.namespace, Some(&question.key.name));
+    let timeline = agent.timeline(Some(&target), period, RowKind::Route, steps)?;
+
+    // A replica that is older than the others may know of earlier entries.
+    let has_earlier_entries = timeline.events.iter().any(|event| event.at < timeline.complete_since)
+        || timeline
+            .incidents
+            .iter()
+            .any(|incident| incident.to < timeline.complete_since);
+    // The margin shows where the history begins.
+    let shorter = Duration::from_secs(timeline.seconds.saturating_add(15));
+    if has_earlier_entries || shorter > period / 2 {
+        return Ok(timeline);
+    }
+    agent.timeline(Some(&target), shorter, RowKind::Route, steps)
 }
 
 /// Prints reports with their timelines.

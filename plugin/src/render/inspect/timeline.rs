@@ -244,14 +244,28 @@ fn incident_entry(timeline: &Timeline, incident: &Incident) -> Entry {
         text,
     } = incident;
     // An interval of the history has no order within it. A change in the first one is most likely the beginning.
-    let is_at_start = |at: &Timestamp| at >= from && seconds_between(*from, *at) < *interval_seconds;
-    let change = timeline.events.iter().map(|event| event.at).find(is_at_start);
-    let at = change.unwrap_or(*from);
+    let is_coarse = *interval_seconds >= 60;
+    let changes = || timeline.events.iter().map(|event| event.at);
+    let mut at_start = changes().filter(|at| at >= from && seconds_between(*from, *at) < *interval_seconds);
+    // A whole minute may also have the change that ended it.
+    let beginning = if is_coarse {
+        at_start.next()
+    } else {
+        at_start.next_back()
+    };
+    let at = beginning.unwrap_or(*from);
+    let is_at_end =
+        |change: &Timestamp| *change > at && change < to && seconds_between(*change, *to) <= *interval_seconds;
+    let end = if *ongoing {
+        *to
+    } else {
+        changes().rfind(is_at_end).unwrap_or(*to)
+    };
 
-    let length = age(seconds_between(at, *to).max(1));
+    let length = age(seconds_between(at, end).max(1));
     let when = if *ongoing {
         format!("for {length} so far")
-    } else if *interval_seconds >= 60 {
+    } else if is_coarse {
         format!("between {} and {}", time_of_day(*from), time_of_day(*to))
     } else {
         format!("for about {length}")
@@ -334,7 +348,7 @@ timeline from 14:00:00 UTC to 14:01:00 UTC, in steps of 10 s
   changes       ^^
 
   14:00:23 UTC  - Backend shop/app changed spec.endpoints[0].ip.port
-  14:00:23 UTC  x 26 of 30 requests got 500, for about 12 s
+  14:00:23 UTC  x 26 of 30 requests got 500, for about 11 s
   14:00:34 UTC  - Backend shop/app changed spec.endpoints[0].ip.port
   the history begins at 14:00:10 UTC, when the agent started
 ";

@@ -182,7 +182,11 @@ impl Observer<'_, '_> {
     fn compare_source(&mut self, source: &TrafficSource<'_>) -> Vec<Interval> {
         let key = format!("{} {}", source.id.ir_key, source.id.rule);
         let intervals = self.tallies.needed(source.history.intervals());
-        let whole = self.tallies.tally(key.clone(), &intervals);
+        let mut whole = self.tallies.tally(key.clone(), &intervals);
+        if source.is_listener {
+            // Latency is judged at the Routes.
+            whole.after.latencies = Latencies::default();
+        }
         let mut backends: BTreeMap<ReportedObject, Vec<Interval>> = BTreeMap::new();
         for series in self.scope.series_of(source) {
             if let Some(backend) = series.backend {

@@ -31,7 +31,9 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
 apiVersion: gateway.networking.k8s.io/v1
 kind: HTTPRoute
 metadata: {name: cart, namespace: shop}
-spec: {parentRefs: [{name: edge}], rules: [{backendRefs: [{name: stable, port: 80}, {name: canary, port: 80}]}]}
+spec:
+  parentRefs: [{name: edge}]
+  rules: [{backendRefs: [{kind: Service, name: stable, port: 80}, {kind: Service, name: canary, port: 80}]}]
 ";
 
 /// Requests of one kind, each second.
