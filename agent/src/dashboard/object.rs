@@ -18,8 +18,8 @@ use super::graph::{NODES_PER_TIER, figure};
 use super::layout::{Tab, badge, code, layout, object_link, object_url, time};
 use super::timeline::{self, Period};
 
-/// How many steps the charts have.
-const STEPS: u32 = 90;
+/// The most steps that the charts have.
+const STEPS: u32 = 96;
 
 /// Which object.
 #[derive(Debug, Deserialize)]
@@ -217,7 +217,8 @@ fn finding_details(finding: &Finding, page_object: &ReportedObject) -> Markup {
             @if path.is_some() || is_elsewhere {
                 dl { div { dt { "where" } dd {
                     @if let Some(path) = path { code { (path) } }
-                    @if is_elsewhere { " of " (object_link(object)) }
+                    @if path.is_some() && is_elsewhere { " of " }
+                    @if is_elsewhere { (object_link(object)) }
                     @if let Some(origin) = &object.origin { " (" (origin) ")" }
                 } } }
             }

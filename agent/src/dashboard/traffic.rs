@@ -25,8 +25,8 @@ use super::timeline::{self, Period};
 use crate::access::{Requester, inspection, listing};
 use crate::evidence::traffic::traffic_filter;
 
-/// How many bars a chart of the history has.
-const STEPS: u32 = 30;
+/// The most bars that a chart of the history has.
+const STEPS: u32 = 36;
 
 /// The current rate is that of the last steps that cover this many seconds.
 const RATE_SECONDS: u64 = 10;
@@ -90,6 +90,9 @@ pub(super) async fn page(
             (recording_note(&windows))
         }
         (table("Gateways", &traffic.gateways, &trends))
+        @if history.is_some() && !traffic.gateways.is_empty() {
+            p.faint { "The errors of a Gateway are those of its listeners. Each Route has its own." }
+        }
         (table("Routes", &traffic.routes, &trends))
         @if let Some(history) = &history {
             @if traffic.flows().next().is_none() { p.nothing { "No request or connection ended in this period." } }

@@ -146,7 +146,12 @@ fn read_history(
     filter: &FlowFilter<'_>,
 ) -> Result<Figures, Failure> {
     let wanted_seconds = args.since.unwrap_or(DEFAULT_HISTORY).as_secs();
-    let period = Duration::from_secs(wanted_seconds.clamp(1, HISTORY_SECONDS));
+    // A history that is shorter than the period gets all points of the charts.
+    let start = client
+        .agent()?
+        .timeline(target, Duration::from_secs(1), RowKind::Route, 0)?;
+    let kept_seconds = start.to.unix_seconds().abs_diff(start.complete_since.unix_seconds());
+    let period = Duration::from_secs(wanted_seconds.min(kept_seconds + 1).clamp(1, HISTORY_SECONDS));
     let mut kinds = vec![RowKind::Route, row_kind(args.by).unwrap_or(RowKind::Backend)];
     kinds.dedup();
 
@@ -167,17 +172,11 @@ fn read_history(
     retain_flows(&mut traffic, |object| filter.matches(object));
 
     let mut figures = Figures::new(traffic, trends);
-    if let Some(timeline) = timelines.first() {
-        let kept_seconds = timeline
-            .to
-            .unix_seconds()
-            .abs_diff(timeline.complete_since.unix_seconds());
-        if args.since.is_some() && kept_seconds < wanted_seconds {
-            figures.note = Some(format!(
-                "the history reaches back only {}: it begins when an agent replica starts, and keeps one hour",
-                age(kept_seconds)
-            ));
-        }
+    if args.since.is_some() && kept_seconds < wanted_seconds {
+        figures.note = Some(format!(
+            "the history reaches back only {}: it begins when an agent replica starts, and keeps one hour",
+            age(kept_seconds)
+        ));
     }
     Ok(figures)
 }
