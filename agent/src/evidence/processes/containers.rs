@@ -32,6 +32,7 @@ pub(in crate::evidence) type FleetContainers = BTreeMap<Arc<str>, Result<Vec<Env
 pub(in crate::evidence) struct EnvoyContainer {
     pub(super) pod: String,
     namespace: String,
+    pub(super) is_ready: bool,
     exits: usize,
     pub(super) last_exit: Option<ProxyExit>,
     /// When the run began that ended with `last_exit`.
@@ -147,6 +148,7 @@ impl EnvoyContainer {
         Some(Self {
             pod: pod.metadata.name.clone()?,
             namespace: pod.metadata.namespace.clone()?,
+            is_ready: flag("ready") == Some(true),
             exits: restarts.saturating_add(usize::from(is_between_runs)),
             last_exit,
             last_start: terminated

@@ -102,7 +102,12 @@ async fn add_to_fleet(
     }
     match listed.get(key) {
         Some(Ok(containers)) => {
+            let is_rollout_stuck = infra.rollout.as_ref().is_some_and(|failure| failure.stuck.is_some());
             for container in containers {
+                // New pods that crash get no traffic, and are reported as the stuck rollout.
+                if is_rollout_stuck && !container.is_ready {
+                    continue;
+                }
                 let is_silent = silent.contains(&container.pod.as_str());
                 infra.processes.extend(container.process(is_silent, now));
             }
