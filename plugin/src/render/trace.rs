@@ -129,6 +129,10 @@ impl Page<'_> {
 
     /// A finding, and its first fix.
     fn finding(&mut self, finding: &Finding) {
+        if finding.acknowledged.is_some() {
+            self.line("note", &format!("acknowledged: {} ({})", finding.cause, finding.code));
+            return;
+        }
         let (label, mark) = match finding.severity {
             Severity::Error => ("error", Mark::No),
             Severity::Warning | Severity::Info => ("warning", Mark::Warning),

@@ -22,8 +22,7 @@ pub struct Headline<'r> {
 }
 
 /// The predicates of the warnings that have one of their own.
-const WARNINGS: [(FindingType, &str); 12] = [
-    (catalogue::ROUTES_FAIL, "has Routes with a problem"),
+const WARNINGS: [(FindingType, &str); 11] = [
     (catalogue::CONNECTIONS_FAIL, "loses connections"),
     (catalogue::ENDPOINT_FAILS, "has a failing endpoint"),
     (catalogue::SLOWER, "is slow"),
@@ -58,7 +57,9 @@ impl<'r> Headline<'r> {
             ObjectState::Unknown | ObjectState::Valid | ObjectState::Serving | ObjectState::Unused => None,
         };
 
+        let predicate = predicate(&report.object, state, layer, finding);
         let reason = match (finding, layer) {
+            (Some(finding), _) if finding.cause == format!("{} {predicate}", report.object) => String::new(),
             (Some(finding), _) => finding.cause.clone(),
             (None, Some(layer)) if state == ObjectState::Unknown => {
                 format!("{} is unknown, because {}", layer.name.label(), layer.reason())
@@ -68,7 +69,7 @@ impl<'r> Headline<'r> {
         };
         Self {
             state,
-            predicate: predicate(&report.object, state, layer, finding),
+            predicate,
             reason,
             layer,
             finding,
@@ -111,7 +112,8 @@ fn predicate(
 fn broken_predicate(object: &ReportedObject, layer: &Layer, finding: Option<&Finding>) -> &'static str {
     let is_one_of = |types: &[FindingType]| finding.is_some_and(|finding| has_code(finding, types));
     if is_one_of(&[catalogue::NO_SUCH_OBJECT]) {
-        return "was not found";
+        let was_deleted = finding.is_some_and(|finding| finding.since.is_some());
+        return if was_deleted { "is missing" } else { "was not found" };
     }
     if is_one_of(&NOT_SERVING) {
         return "is not serving";
@@ -206,6 +208,16 @@ mod tests {
         assert_eq!(
             sentence(vec![warned(), files_only_layer(LayerName::Delivery)]),
             "has a warning: the cause"
+        );
+    }
+
+    #[test]
+    fn cause_that_only_repeats_the_headline_is_left_out() {
+        let cause = format!("{} was not found", checkout_route());
+        let findings = vec![catalogue::NO_SUCH_OBJECT.found(checkout_route(), cause)];
+        assert_eq!(
+            sentence(vec![Layer::no(LayerName::Attachment, "", findings)]),
+            "was not found: "
         );
     }
 

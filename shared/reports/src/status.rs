@@ -19,6 +19,9 @@ use crate::facts::sources::{broken_file_finding, subject_of_remark};
 use crate::filter::Filter;
 use crate::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_findings};
 
+/// The `why` of a valid object.
+pub const BASED_ON_FILES: &str = "based on files only";
+
 /// The status of every requested object.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
@@ -405,7 +408,7 @@ pub fn row(object: ReportedObject, parent: String, layers: &[Layer], is_live: bo
 
     let reason = layer.map_or("", Layer::reason);
     let mut why = if state == ObjectState::Valid {
-        "based on files only".to_owned()
+        BASED_ON_FILES.to_owned()
     } else if state == ObjectState::Warning
         && let Some(finding) = finding
     {

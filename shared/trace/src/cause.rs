@@ -171,7 +171,7 @@ fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<
         let is_listed = listed
             .iter()
             .any(|other| other.code == finding.code && other.cause == finding.cause);
-        if finding.severity != Severity::Info && !is_listed {
+        if (finding.severity != Severity::Info || finding.acknowledged.is_some()) && !is_listed {
             listed.push(finding);
             trace.findings.push(finding.clone());
         }
@@ -215,7 +215,7 @@ pub(crate) fn with_traffic_findings(ir_key: &Arc<str>, rule: &ServedRule<'_>, mu
     };
     let findings: Vec<&RuleFinding> = route_findings
         .iter()
-        .filter(|found| found.ir_key == *ir_key && found.rule == rule.index)
+        .filter(|found| found.ir_key == *ir_key && found.rule == rule.index && found.finding.acknowledged.is_none())
         .filter(|found| found.status.is_some() || !is_overruled(&found.finding, &trace))
         .collect();
 
@@ -241,8 +241,7 @@ fn add_backend_note(found: &RuleFinding, backends: &mut [TracedBackend]) {
     let names_a_backend = backends.iter().any(|backend| is_about_backend(found, backend));
     for backend in backends {
         if !names_a_backend || is_about_backend(found, backend) {
-            let prefix = found.finding.acknowledged.map_or("", |_severity| "acknowledged: ");
-            let note = format!("{prefix}{} ({})", found.finding.cause, found.finding.code);
+            let note = format!("{} ({})", found.finding.cause, found.finding.code);
             backend.notes.push(note);
         }
     }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use comfy_table::Cell;
 use gateway_shared::reports::escape::one_line;
 use gateway_shared::reports::report::{LayerName, ReportedObject};
-use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
+use gateway_shared::reports::status::{BASED_ON_FILES, ObjectState, StatusList, StatusRow};
 
 use self::causes::SharedCauses;
 use super::style::{Mark, Style, Tone};
@@ -139,6 +139,10 @@ fn with_why(line: &str, why: &str, column: usize, terminal: Option<usize>) -> St
         return format!("{line}{padding}{why}\n");
     };
 
+    // The state `valid` says the same, so this isn't worth a second line.
+    if why == BASED_ON_FILES {
+        return format!("{line}\n");
+    }
     let (mut text, indent) = if column + MIN_WHY_COLUMNS <= terminal {
         (format!("{line}{padding}"), column)
     } else {
