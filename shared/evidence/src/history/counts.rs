@@ -4,30 +4,9 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+use super::estimate::Count;
 use super::latency::Latencies;
 use crate::cause::{Cause, CauseEffect};
-
-/// A number of requests, which may come from a sample.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Count {
-    /// How many there were. Each entry of a sample stands for several.
-    pub estimated: u64,
-    /// How many entries the log had. This decides how certain the estimate is.
-    pub logged: u64,
-}
-
-impl Count {
-    /// Adds `other`.
-    pub const fn add(&mut self, other: Self) {
-        self.estimated = self.estimated.saturating_add(other.estimated);
-        self.logged = self.logged.saturating_add(other.logged);
-    }
-
-    /// Whether it is an estimate.
-    pub const fn is_sampled(self) -> bool {
-        self.estimated > self.logged
-    }
-}
 
 /// One way in which a request doesn't succeed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::counts::Count;
+use super::estimate::Count;
 
 /// How many requests took how long. Each doubling of the time has four buckets, so a value is off by at most 12 %.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,7 @@
 //! Times are since 1970, and intervals begin at multiples of their length, so the parts of agent replicas can be merged.
 
 mod counts;
+mod estimate;
 mod events;
 mod latency;
 mod packed;
@@ -12,7 +13,8 @@ mod tests;
 
 use std::collections::BTreeMap;
 
-pub use self::counts::{Count, Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
+pub use self::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
+pub use self::estimate::Count;
 pub use self::events::{EventDetail, HistoryEvent};
 pub use self::latency::Latencies;
 pub use self::packed::FORMAT;

@@ -7,7 +7,8 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::counts::{Count, Interval, OutcomeKey, TrafficCounts};
+use super::counts::{Interval, OutcomeKey, TrafficCounts};
+use super::estimate::Count;
 use super::latency::Latencies;
 use crate::cause::Cause;
 

@@ -12,7 +12,8 @@ use std::sync::Arc;
 use gateway_findings::report::ReportedObject;
 use serde::{Deserialize, Serialize};
 
-use super::counts::{Count, Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
+use super::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
+use super::estimate::Count;
 use super::packed::{LONG, MINUTE, OutcomeTable, PackedIntervals, SHORT};
 
 /// How far back the history reaches, in seconds.

@@ -1,0 +1,25 @@
+//! A count that may come from a sample.
+
+use serde::{Deserialize, Serialize};
+
+/// A number of requests, which may come from a sample.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Count {
+    /// How many there were. Each entry of a sample stands for several.
+    pub estimated: u64,
+    /// How many entries the log had. This decides how certain the estimate is.
+    pub logged: u64,
+}
+
+impl Count {
+    /// Adds `other`.
+    pub const fn add(&mut self, other: Self) {
+        self.estimated = self.estimated.saturating_add(other.estimated);
+        self.logged = self.logged.saturating_add(other.logged);
+    }
+
+    /// Whether it is an estimate.
+    pub const fn is_sampled(self) -> bool {
+        self.estimated > self.logged
+    }
+}
