@@ -195,7 +195,9 @@ impl LiveCase {
             .runtime
             .block_on(ask.send(*port))
             .map_err(|error| format!("the dashboard: {error:#}"))?;
-        let is_broken = page.body.contains(r#"<div class="answer"><p><span class="state broken">"#);
+        let is_broken = page
+            .body
+            .contains(r#"<div class="answer"><p><span class="state broken">"#);
         if page.status == 200 && is_broken == (expected != Exit::Success) {
             return Ok(());
         }

@@ -8,6 +8,9 @@ mod cause;
 #[expect(dead_code, reason = "only the classification is fuzzed")]
 #[path = "../../../shared/evidence/src/grpc_status.rs"]
 mod grpc_status;
+#[expect(dead_code, reason = "only the classification is fuzzed")]
+#[path = "../../../shared/evidence/src/login_failure.rs"]
+mod login_failure;
 #[expect(dead_code, reason = "the formats are for Envoy")]
 #[path = "../../../shared/xds/src/telemetry/request_log/line.rs"]
 mod request_log;
