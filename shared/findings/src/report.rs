@@ -274,6 +274,7 @@ pub struct Fact {
     pub text: String,
     /// When it happened, if it is a change.
     #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub at: Option<Timestamp>,
 }
 
@@ -318,6 +319,7 @@ pub struct Finding {
     /// What is wrong, in one sentence.
     pub cause: String,
     /// When it began, if traffic shows that.
+    #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub since: Option<Timestamp>,
     /// The evidence for it.
     pub evidence: Vec<Fact>,

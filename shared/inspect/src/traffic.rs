@@ -93,8 +93,10 @@ pub struct Traffic {
     /// The length of the interval, in milliseconds.
     pub milliseconds: u64,
     /// When it began, if the figures come from the agent's history or from access logs.
+    #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub from: Option<Timestamp>,
     /// When it ended, in the same cases.
+    #[cfg_attr(feature = "schemas", schemars(with = "Option<String>"))]
     pub to: Option<Timestamp>,
     /// Incoming traffic, by Gateway port.
     pub gateways: Vec<Flow>,
