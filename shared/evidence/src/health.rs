@@ -162,21 +162,37 @@ mod tests {
     }
 
     #[test]
-    fn a_few_failures_in_a_sampled_log_are_unknown_unless_a_success_is_seen() {
+    fn stray_failures_in_a_sampled_log_are_fine_if_a_success_is_seen() {
         let sampled = |history: &str| RuleRequests {
             sampling: 10,
             ..requests(history)
         };
         assert_eq!(sampled("xxxx").health(), TrafficHealth::Unknown);
         assert!(!sampled("xxxx").has_notable_failures());
-        for history in ["", ".x", "4x", "xxxx."] {
+        for history in ["", ".x", "4x", "xx."] {
             assert_eq!(sampled(history).health(), TrafficHealth::Fine, "{history}");
         }
         let with_counted_success = RuleRequests {
             successes_in_a_row: 1,
-            ..sampled("xxxx")
+            ..sampled("xx")
         };
         assert_eq!(with_counted_success.health(), TrafficHealth::Fine);
+    }
+
+    #[test]
+    fn several_failures_in_a_sampled_log_are_unknown_until_successes_show_that_they_are_rare() {
+        for (succeeded, health) in [
+            (0, TrafficHealth::Unknown),
+            (250, TrafficHealth::Unknown),
+            (5_000, TrafficHealth::Fine),
+        ] {
+            let sampled = RuleRequests {
+                succeeded,
+                sampling: 250,
+                ..requests("xxxxxxx.")
+            };
+            assert_eq!(sampled.health(), health, "{succeeded}");
+        }
     }
 
     #[test]

@@ -319,7 +319,7 @@ pub enum TrafficHealth {
     Degraded,
     /// Nearly all fail.
     Failing,
-    /// The log is a sample that has a few failures and no success, so it shows neither that they succeed nor that they fail.
+    /// The log is a sample with a few failures, and too few successes to show what share of the requests those are.
     Unknown,
 }
 

@@ -2,8 +2,8 @@
 
 use super::series::{Series, Slice, sum};
 use super::shares::{
-    LONG_RUN, NEARLY_ALL_PERCENT, Share, UNLIKELY, chance_of_at_least, chance_of_run, is_at_least_percent, surprise,
-    weight,
+    LONG_RUN, NEARLY_ALL_PERCENT, NOTABLE_PERCENT, Share, UNLIKELY, chance_of_at_least, chance_of_run,
+    is_at_least_percent, surprise, weight,
 };
 use crate::cause::CauseEffect;
 use crate::history::{Count, TrafficCounts};
@@ -70,6 +70,8 @@ pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> F
         TrafficHealth::Failing
     } else if episode.is_some() || fails_since_change(requests, 0) {
         TrafficHealth::Degraded
+    } else if has_too_few_successes(requests) {
+        TrafficHealth::Unknown
     } else if !has_only_failures {
         TrafficHealth::Fine
     } else if requests.sampling > 1 {
@@ -83,6 +85,17 @@ pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> F
         is_intermittent: episode.is_some_and(|episode| episode.longest_pause > 0),
         awaits_request: health == TrafficHealth::Failing && awaits_request(requests, past),
     }
+}
+
+/// Whether a sampled log has more than stray failures, and too few successes to show that they are rare or over.
+fn has_too_few_successes(requests: &RuleRequests) -> bool {
+    let failed = requests.failed();
+    if requests.sampling <= 1 || failed < MIN_FAILURES || requests.successes_in_a_row >= MIN_STREAK as u64 {
+        return false;
+    }
+    // One entry may be in the sample by chance, and stand only for itself.
+    let answered = requests.answered().saturating_sub(requests.sampling - 1);
+    is_at_least_percent(failed, failed + answered, NOTABLE_PERCENT)
 }
 
 /// How many milliseconds ago the last request failed.

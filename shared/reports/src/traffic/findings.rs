@@ -51,14 +51,19 @@ pub(crate) fn requests_of<'f>(
 
 /// Whether the sampled log of the rule `id` shows too little for a verdict on its `requests`.
 pub(crate) fn has_unknown_health(context: &ExplainContext<'_>, id: &RuleId, requests: &RuleRequests) -> bool {
-    if requests.health() != TrafficHealth::Unknown {
+    if requests.sampling <= 1 || requests.health() == TrafficHealth::Fine {
         return false;
     }
-    // Envoy's counters may show what the log doesn't.
     let Some(rule) = ServedRule::from_envoy_name(context, &id.ir_key, &id.rule, None) else {
-        return RuleId::route(&id.rule).is_some_and(|route| !route.kind.is_http());
+        let is_layer4 = RuleId::route(&id.rule).is_some_and(|route| !route.kind.is_http());
+        return is_layer4 && requests.health() == TrafficHealth::Unknown;
     };
-    history::with_counters(requests, &rule, &context.admin_facts(&id.ir_key)).health() == TrafficHealth::Unknown
+    // Envoy's counters and the history may show what the recent log doesn't.
+    let admins = context.admin_facts(&id.ir_key);
+    let requests = history::with_counters(requests, &rule, &admins);
+    let settings = rule.settings().into_iter().map(|(_, setting)| setting).collect();
+    let traffic = RuleTraffic::new(context, id, &requests, settings);
+    traffic.failures().health == TrafficHealth::Unknown
 }
 
 /// Adds the findings from the request log.

@@ -802,8 +802,12 @@ spec: {parentRefs: [{name: edge}], rules: [{}]}
             (Verdict::Unknown, 0),
             "{unknown:?}"
         );
-        assert!(unknown.summary.ends_with("no success for spec.rules[0]"), "{unknown:?}");
-        assert_eq!(layer_with(10).verdict, Verdict::Yes);
+        assert!(
+            unknown.summary.ends_with("too few successes for spec.rules[0]"),
+            "{unknown:?}"
+        );
+        assert_eq!(layer_with(10).verdict, Verdict::Unknown);
+        assert_eq!(layer_with(1_000).verdict, Verdict::Yes);
     }
 
     #[test]

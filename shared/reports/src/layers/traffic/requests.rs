@@ -345,7 +345,7 @@ pub(super) fn why_inconclusive(
     }
     let rules = list(unknown, "and");
     Some(format!(
-        "a sample of the busy proxies' traffic has a few failures and no success for {rules}"
+        "a sample of the busy proxies' traffic has a few failures and too few successes for {rules}"
     ))
 }
 
