@@ -120,7 +120,10 @@ pub fn judge_outcome(group: &OutcomeGroup, requests: &RuleRequests, pasts: &[Ser
     let is_steady = pasts.first().is_some_and(has_steady_past);
     let symptom = if is_main_reason(group, requests) {
         Symptom::NoSuccess
-    } else if hits_only_some_requests(group, requests) || (!is_steady && is_large_refusal(group, requests)) {
+    } else if hits_only_some_requests(group, requests)
+        || cuts_many_responses(group, requests)
+        || (!is_steady && is_large_refusal(group, requests))
+    {
         Symptom::TurnsAway
     } else {
         return None;
@@ -204,6 +207,21 @@ fn hits_only_some_requests(group: &OutcomeGroup, requests: &RuleRequests) -> boo
     }
 }
 
+/// Whether `group` is the request timeout, and that cuts a large share of the responses. Unlike an idle timeout, it is
+/// not meant to end streams, so a steady past doesn't excuse it.
+fn cuts_many_responses(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
+    let is_cut = |other: &OutcomeGroup| {
+        other.cause() == Cause::StalledStream
+            && other.outcome.status != 101
+            && Cause::timeout_in(&other.outcome.details) == Some(Cause::RouteTimeout)
+    };
+    if !is_cut(group) {
+        return false;
+    }
+    let count = count_where(requests, is_cut);
+    count >= requests.scaled(3) && is_at_least_percent(count, requests.total(), 30)
+}
+
 /// Whether a limit or check of the gateway, or the clients' own patience, ends a large share of `requests`.
 fn is_large_refusal(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
     let outcome = &group.outcome;
@@ -211,7 +229,7 @@ fn is_large_refusal(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
         // Each browser is first sent to log in, or asked for its password.
         Cause::Anonymous if outcome.status == 302 || outcome.details.contains("basic_auth") => return false,
         Cause::RateLimited | Cause::Malformed | Cause::NoRoute | Cause::Rejected | Cause::ConnectionLimit => 20,
-        Cause::Anonymous | Cause::Denied | Cause::ClientGaveUp | Cause::Cancelled => 30,
+        Cause::Anonymous | Cause::Denied | Cause::ClientGaveUp | Cause::Cancelled | Cause::StalledStream => 30,
         _ => return false,
     };
     let count = count_where(requests, |other| is_same_outcome(other.key(), group.key()));
@@ -237,4 +255,48 @@ fn is_harmless(rise: &Rise, group: &OutcomeGroup, requests: &RuleRequests) -> bo
     let strangers = group.clients.without(requests.clients).count();
     let is_from_strangers = requests.clients.count() > 0 && 2 * strangers > group.clients.count();
     is_from_strangers || rise.fraction < 0.25
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// 20 successes, and `count` responses that ended early with these `details`.
+    fn stalled(details: &str, count: u64) -> (OutcomeGroup, RuleRequests) {
+        let group = OutcomeGroup {
+            outcome: RequestOutcome {
+                status: 200,
+                details: details.to_owned(),
+                cause: Some(Cause::StalledStream),
+                ..RequestOutcome::default()
+            },
+            count,
+            ..OutcomeGroup::default()
+        };
+        let requests = RuleRequests {
+            succeeded: 20,
+            others: vec![group.clone()],
+            ..RuleRequests::default()
+        };
+        (group, requests)
+    }
+
+    #[test]
+    fn stalled_streams_without_a_past_are_a_concern_if_their_share_is_large() {
+        for details in ["response_timeout", "stream_idle_timeout"] {
+            for (count, is_concern) in [(20, true), (4, false)] {
+                let (group, requests) = stalled(details, count);
+                let concern = judge_outcome(&group, &requests, &[]);
+                assert_eq!(concern.is_some(), is_concern, "{count} of {details}");
+            }
+        }
+    }
+
+    #[test]
+    fn only_streams_that_the_request_timeout_cuts_count_whatever_their_past() {
+        for (details, counts) in [("response_timeout", true), ("stream_idle_timeout", false)] {
+            let (group, requests) = stalled(details, 20);
+            assert_eq!(cuts_many_responses(&group, &requests), counts, "{details}");
+        }
+    }
 }
