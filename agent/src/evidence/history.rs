@@ -21,18 +21,43 @@ struct GatheredTraffic {
     history_gaps: Vec<String>,
 }
 
+impl GatheredTraffic {
+    /// Counts the replicas that responded without a history among the gaps.
+    fn requiring_history(mut self) -> Self {
+        self.gaps.append(&mut self.history_gaps);
+        self
+    }
+}
+
+/// The evidence that consists of the time and `traffic`.
+fn live_evidence(traffic: Option<GatheredTraffic>) -> LiveEvidence {
+    let mut live = LiveEvidence::default();
+    if let Some(traffic) = traffic {
+        live.requests = Some(traffic.requests);
+        live.history = Some(traffic.history);
+        live.request_gaps = traffic.gaps;
+    }
+    live.now = unix_seconds();
+    live
+}
+
 impl EvidenceSources {
-    /// The evidence that needs no Envoy: the time, and the recent requests and the history of `scope`.
+    /// The evidence that needs no Envoy: the time, and the recent requests and the history of `scope`. A replica that
+    /// sends only its recent requests, as during an upgrade, is no gap: the history then says that it has just begun.
     pub(crate) async fn traffic_only(&self, scope: &RequestScope) -> LiveEvidence {
-        let mut live = LiveEvidence::default();
-        if let Some(log) = &self.request_log {
-            let traffic = self.gather_traffic(log, scope).await;
-            live.requests = Some(traffic.requests);
-            live.history = Some(traffic.history);
-            live.request_gaps = traffic.gaps;
-        }
-        live.now = unix_seconds();
-        live
+        live_evidence(self.logged_traffic(scope).await)
+    }
+
+    /// Like [`Self::traffic_only`], but a replica that sends no history is a gap.
+    pub(crate) async fn traffic_requiring_history(&self, scope: &RequestScope) -> LiveEvidence {
+        let traffic = self.logged_traffic(scope).await;
+        live_evidence(traffic.map(GatheredTraffic::requiring_history))
+    }
+
+    /// The traffic of `scope`; `None` if proxies don't report their requests.
+    async fn logged_traffic(&self, scope: &RequestScope) -> Option<GatheredTraffic> {
+        let log = self.request_log.as_ref()?;
+        Some(self.gather_traffic(log, scope).await)
     }
 
     /// The history of `scope`, and a sentence for each replica whose part is missing. It is `None` if proxies don't
@@ -41,8 +66,7 @@ impl EvidenceSources {
         let Some(log) = &self.request_log else {
             return (None, Vec::new());
         };
-        let mut traffic = self.gather_traffic(log, scope).await;
-        traffic.gaps.append(&mut traffic.history_gaps);
+        let traffic = self.gather_traffic(log, scope).await.requiring_history();
         (Some(traffic.history), traffic.gaps)
     }
 
@@ -114,4 +138,22 @@ impl EvidenceSources {
 pub(super) fn unix_seconds() -> Option<i64> {
     let since = SystemTime::UNIX_EPOCH.elapsed().ok()?;
     Some(since.as_secs().cast_signed())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replica_without_a_history_is_a_gap_only_where_the_history_is_required() {
+        let traffic = || GatheredTraffic {
+            requests: RecentRequests::new(),
+            history: TrafficHistory::default(),
+            gaps: vec!["silent".to_owned()],
+            history_gaps: vec!["old".to_owned()],
+        };
+        assert_eq!(live_evidence(Some(traffic())).request_gaps, ["silent"]);
+        let required = live_evidence(Some(traffic().requiring_history()));
+        assert_eq!(required.request_gaps, ["silent", "old"]);
+    }
 }

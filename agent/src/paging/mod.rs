@@ -137,7 +137,7 @@ async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
         fleets: outcome.translation.fleets.keys().cloned().collect(),
         routes: None,
     };
-    let live = evidence.traffic_only(&scope).await;
+    let live = evidence.traffic_requiring_history(&scope).await;
     // Those who read a Route's Events may not be allowed to list other objects.
     let visible = VisibleObjects::Only(BTreeSet::new());
     let sources = Sources::default();
