@@ -17,6 +17,7 @@ use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::report::Severity;
 use gateway_shared::reports::shell::ShellCommand;
+use gateway_shared::reports::traffic::routes_with_unknown_health;
 use kube::runtime::events::EventType;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -106,6 +107,7 @@ impl Pager {
             let round = Round {
                 problems: BTreeMap::new(),
                 has_gaps: true,
+                unknown: BTreeSet::new(),
             };
             (round, Duration::ZERO)
         })
@@ -145,6 +147,7 @@ async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
     Round {
         problems: problems::find(&context),
         has_gaps: !live.request_gaps.is_empty(),
+        unknown: routes_with_unknown_health(&context),
     }
 }
 

@@ -25,6 +25,8 @@ pub(super) struct Round {
     pub(super) problems: BTreeMap<RouteId, Problem>,
     /// Whether some traffic is missing, so that a Route without a problem may still have one.
     pub(super) has_gaps: bool,
+    /// The Routes of which a sampled log shows too little, so that they may have a problem too.
+    pub(super) unknown: BTreeSet<RouteId>,
 }
 
 /// The problem of each Route that has one. An acknowledged finding is none.

@@ -87,7 +87,8 @@ impl PagingState {
             self.routes.entry(route.clone()).or_default();
         }
         self.routes.retain(|route, state| {
-            state.update(round.problems.get(route), round.has_gaps, now);
+            let has_gaps = round.has_gaps || round.unknown.contains(route);
+            state.update(round.problems.get(route), has_gaps, now);
             exists(route) && (state.was_found || state.problem.is_some() || state.announced.is_some())
         });
     }
@@ -207,6 +208,15 @@ pub(super) mod tests {
             round.has_gaps = true;
         }
         assert_eq!(announced(rounds), [(0, ERROR)]);
+    }
+
+    #[test]
+    fn route_does_not_recover_while_its_verdict_is_unknown() {
+        let mut rounds = phases(&[(1, ERROR), (20, None)]);
+        for unsure in rounds.iter_mut().take(11) {
+            unsure.unknown = round(1, ERROR).problems.into_keys().collect();
+        }
+        assert_eq!(announced(rounds), [(0, ERROR), (170, None)]);
     }
 
     #[test]

@@ -57,7 +57,7 @@ pub mod reports {
     /// Why requests fail.
     pub mod traffic {
         pub use gateway_evidence::{cause, questions};
-        pub use gateway_reports::traffic::findings::rule_findings;
+        pub use gateway_reports::traffic::findings::{routes_with_unknown_health, rule_findings};
         pub use gateway_reports::traffic::probes;
     }
 }

@@ -66,6 +66,18 @@ pub(crate) fn has_unknown_health(context: &ExplainContext<'_>, id: &RuleId, requ
     traffic.failures().health == TrafficHealth::Unknown
 }
 
+/// The queried Routes that have a rule of which the sampled log shows too little for a verdict.
+pub fn routes_with_unknown_health(context: &ExplainContext<'_>) -> BTreeSet<RouteId> {
+    let recent = context.live.and_then(|live| live.requests.as_ref());
+    let mut routes = BTreeSet::new();
+    for (id, requests) in recent.into_iter().flatten() {
+        if has_unknown_health(context, id, requests) {
+            routes.extend(RuleId::route(&id.rule));
+        }
+    }
+    routes
+}
+
 /// Adds the findings from the request log.
 fn add_request_findings(context: &ExplainContext<'_>, live: &LiveEvidence, findings: &mut RuleFindings) {
     let Some(recent) = &live.requests else { return };
