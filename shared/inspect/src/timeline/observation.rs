@@ -286,7 +286,7 @@ impl Observer<'_, '_> {
 }
 
 /// Compares the traffic of `scope`. `gaps` say which agent replicas are missing from `history`. It updates the `state`
-/// of the previous query. Returns `None` if a time is out of range.
+/// of the previous query, unless there are gaps. Returns `None` if a time is out of range.
 pub fn observe(
     context: &ExplainContext<'_>,
     scope: &TimelineScope,
@@ -301,14 +301,16 @@ pub fn observe(
     let mut observer = Observer {
         context,
         scope,
-        tallies: Tallies::new(std::mem::take(state), &change, now, gaps.is_empty()),
+        tallies: Tallies::new(state.clone(), &change, now),
         seconds,
         judgement: Judgement::default(),
         worse_owners: BTreeSet::new(),
     };
     let total = observer.compare_all(history, &change);
     let judgement = observer.judgement;
-    *state = observer.tallies.into_state();
+    if gaps.is_empty() {
+        *state = observer.tallies.into_state();
+    }
 
     let mut notes = Vec::new();
     let mut before = None;

@@ -61,15 +61,13 @@ pub(super) struct Tallies {
 }
 
 impl Tallies {
-    /// `now` is in seconds since 1970. Requests only settle while the history `is_complete`.
-    pub(super) fn new(mut previous: ObservationState, change: &Change<'_>, now: u64, is_complete: bool) -> Self {
+    /// `now` is in seconds since 1970.
+    pub(super) fn new(mut previous: ObservationState, change: &Change<'_>, now: u64) -> Self {
         let before_until = (previous.settled == 0).then_some(change.before_until);
         previous.settled = previous.settled.max(change.after_from);
 
-        let mut settled = previous.settled;
-        if is_complete {
-            settled = settled.max(now.saturating_sub(SETTLE_SECONDS) / INTERVAL_SECONDS * INTERVAL_SECONDS);
-        }
+        let reported = now.saturating_sub(SETTLE_SECONDS) / INTERVAL_SECONDS * INTERVAL_SECONDS;
+        let settled = previous.settled.max(reported);
         Self {
             previous,
             next: ObservationState {

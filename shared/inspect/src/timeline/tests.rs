@@ -430,3 +430,33 @@ fn restarted_or_silent_agent_makes_an_observation_incomplete() {
         (ObservedResult::Incomplete, true)
     );
 }
+
+#[test]
+fn query_that_misses_a_replica_does_not_lose_the_earlier_traffic() {
+    let slow = Flow {
+        milliseconds: 2_000,
+        ..SERVED
+    };
+    let scene = Scene::new(&[(0..60, SERVED), (60..120, slow)]).with_change(60);
+    let query = ObservationQuery {
+        began: milliseconds(62),
+        waited: 1_000,
+    };
+    for missed in [62, 90] {
+        let observation = scene.with_scope("httproute/cart", |context, scope| {
+            let mut state = ObservationState::default();
+            for now in [62, 90] {
+                let mut history = scene.history(now);
+                let mut gaps = Vec::new();
+                if now == missed {
+                    history.rules.clear();
+                    gaps.push("agent-1 didn't respond".to_owned());
+                }
+                observe(context, scope, &history, &gaps, query, &mut state).unwrap();
+            }
+            observe(context, scope, &scene.history(120), &[], query, &mut state).unwrap()
+        });
+        assert_eq!(observation.result, ObservedResult::Worse, "{observation:?}");
+        assert_eq!(observation.before.unwrap().totals.requests, 600);
+    }
+}
