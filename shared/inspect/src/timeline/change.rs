@@ -26,6 +26,8 @@ pub(super) struct Change<'h> {
     pub(super) first_event: Option<&'h HistoryEvent>,
     /// When the earlier traffic ends, in seconds since 1970.
     pub(super) before_until: u64,
+    /// When the events before it happened that may be steps of a slow rollout, in seconds since 1970, the latest first.
+    pub(super) earlier_steps: Vec<u64>,
     /// When the observed traffic begins, in seconds since 1970.
     pub(super) after_from: u64,
 }
@@ -63,8 +65,20 @@ impl<'h> Change<'h> {
         }
 
         let change_began = first_event.map_or(wait_began.saturating_sub(UNSEEN_CHANGE_AGE), |event| event.at);
+        let mut earlier_steps = Vec::new();
+        for event in events.iter().rev() {
+            let is_step = !matches!(
+                event.detail,
+                EventDetail::Created { .. } | EventDetail::ProxyRestarted { .. }
+            );
+            if is_step && event.at < change_began && event.at + MAX_LENGTH >= change_began {
+                earlier_steps.push(event.at / 1000);
+            }
+        }
+        earlier_steps.dedup();
         Self {
             first_event,
+            earlier_steps,
             before_until: change_began / 1000,
             // The interval in which the wait ended may have requests that the previous version served.
             after_from: began.div_ceil(INTERVAL_SECONDS * 1000) * INTERVAL_SECONDS,

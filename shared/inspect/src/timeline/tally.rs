@@ -58,6 +58,8 @@ pub(super) struct Tallies {
     next: ObservationState,
     /// When the earlier traffic ends; `None` if `previous` has it.
     before_until: Option<u64>,
+    /// See [`Change::earlier_steps`].
+    earlier_steps: Vec<u64>,
 }
 
 impl Tallies {
@@ -75,6 +77,7 @@ impl Tallies {
                 tallies: BTreeMap::new(),
             },
             before_until,
+            earlier_steps: change.earlier_steps.clone(),
         }
     }
 
@@ -94,7 +97,7 @@ impl Tallies {
     pub(super) fn tally(&mut self, key: String, intervals: &[Interval]) -> Tally {
         let mut tally = self.previous.tallies.remove(&key).unwrap_or_default();
         let before = add_intervals(intervals.iter().filter(|interval| self.is_before(interval)));
-        let before = comparable_part(&before);
+        let before = part_before_rollout(&before, &self.earlier_steps);
         if let Some(first) = before.first() {
             let Period { seconds, counts } = period(before);
             tally.before_from = first.start;
@@ -128,6 +131,22 @@ fn period(intervals: &[Interval]) -> Period {
         seconds: intervals.last().map_or(0, Interval::end).saturating_sub(start),
         counts: sum(intervals),
     }
+}
+
+/// The comparable part of `before`. If that was already worse, one of the `earlier_steps` may be the cause, and a slow
+/// rollout must not be compared with itself. So it ends at the latest step before which the traffic had not worsened.
+fn part_before_rollout<'i>(mut before: &'i [Interval], earlier_steps: &[u64]) -> &'i [Interval] {
+    for step in earlier_steps {
+        if comparable_part(before).len() == before.len() {
+            return before;
+        }
+        let (earlier, _) = before.split_at(before.partition_point(|interval| interval.end() <= *step));
+        if !has_enough(&sum(earlier)) {
+            return before;
+        }
+        before = earlier;
+    }
+    comparable_part(before)
 }
 
 /// The intervals to compare with. A problem that began shortly before the change must not be diluted by the good time

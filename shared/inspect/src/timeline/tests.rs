@@ -460,3 +460,21 @@ fn query_that_misses_a_replica_does_not_lose_the_earlier_traffic() {
         assert_eq!(observation.before.unwrap().totals.requests, 600);
     }
 }
+
+#[test]
+fn slow_rollout_is_compared_with_the_traffic_before_its_first_step() {
+    let step = EventDetail::Endpoints { added: 1, removed: 1 };
+    let observe_with_failures_until = |end: u64| {
+        Scene::new(&[(0..425, SERVED), (180..end, FAILED), (270..end, FAILED)])
+            .with_event(180, step.clone())
+            .with_event(270, step.clone())
+            .with_event(360, step.clone())
+            .observe("httproute/cart", 365..425)
+    };
+    let failing = observe_with_failures_until(425);
+    assert_eq!(failing.result, ObservedResult::Worse, "{failing:?}");
+    assert_eq!(failing.before.unwrap().totals.failures, 0);
+
+    let undone = observe_with_failures_until(360);
+    assert_eq!(undone.result, ObservedResult::NoWorse, "{undone:?}");
+}
