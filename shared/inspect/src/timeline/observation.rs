@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::Timestamp;
-use gateway_evidence::cause::CauseEffect;
+use gateway_evidence::cause::{Cause, CauseEffect};
 use gateway_evidence::history::{Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
 use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, compare};
-use gateway_findings::catalogue::{FEWER_SUCCEED, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER};
+use gateway_findings::catalogue::{ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER};
 use gateway_findings::report::{API_VERSION, ReportedObject, Severity};
 use gateway_findings::words::{age, list};
 use gateway_reports::facts::ExplainContext;
@@ -120,6 +120,17 @@ fn too_few(name: &str, counts: &TrafficCounts) -> String {
     format!("{name} had {requests}, and the comparison needs {MIN_REQUESTS}")
 }
 
+/// The most successes that a logged one stands for at present.
+fn highest_sampling(context: &ExplainContext<'_>) -> u64 {
+    let mut highest: u64 = 1;
+    if let Some(recent) = context.live.and_then(|live| live.requests.as_ref()) {
+        for requests in recent.values() {
+            highest = highest.max(requests.sampling);
+        }
+    }
+    highest
+}
+
 /// What the comparisons of one scope have found.
 #[derive(Default)]
 struct Judgement {
@@ -138,6 +149,8 @@ struct Observer<'o, 'c> {
     tallies: Tallies,
     /// The length of the observed period.
     seconds: u64,
+    /// See [`highest_sampling`].
+    sampling: u64,
     judgement: Judgement,
     /// The Routes and Gateways that are worse.
     worse_owners: BTreeSet<ReportedObject>,
@@ -160,6 +173,20 @@ impl Observer<'_, '_> {
             }
         }
         counts
+    }
+
+    /// Whether `route` had enough requests and no success, unless it redirects or its annotation accepts that.
+    fn serves_nothing(&self, route: &ReportedObject, after: &TrafficCounts) -> bool {
+        let neutral = after.with_effect(CauseEffect::Neutral);
+        let judged = after.total().estimated.saturating_sub(neutral.estimated);
+        // A sample may have missed the successes among a few requests.
+        if after.succeeded.logged > 0 || !has_enough(after) || judged < MIN_REQUESTS.saturating_mul(self.sampling) {
+            return false;
+        }
+        let redirects = after.others.keys().any(|outcome| outcome.cause == Cause::Redirect);
+        let codes = [FEWER_SUCCEED.code(), NO_SUCCESS.code(), ALL_DENIED.code()];
+        let is_accepted = codes.iter().any(|code| is_suppressed_on(self.context, route, code));
+        fails(after, OUTAGE_PERCENT) || !(redirects || is_accepted)
     }
 
     /// Compares the traffic of `name`, which is a part of `owner`. Without a `baseline`, failures decide.
@@ -248,6 +275,13 @@ impl Observer<'_, '_> {
             if !self.worse_owners.contains(route) {
                 self.compare(route, &route.to_string(), tally.baseline(), &tally.after);
             }
+            if !self.worse_owners.contains(route) && self.serves_nothing(route, &tally.after) {
+                let requests = tally.after.total().estimated;
+                self.judgement
+                    .worse
+                    .push(format!("{route}: none of {requests} requests succeeded"));
+                self.worse_owners.insert(route.clone());
+            }
         }
         self.add_findings(change, &compared);
 
@@ -303,6 +337,7 @@ pub fn observe(
         scope,
         tallies: Tallies::new(state.clone(), &change, now),
         seconds,
+        sampling: highest_sampling(context),
         judgement: Judgement::default(),
         worse_owners: BTreeSet::new(),
     };

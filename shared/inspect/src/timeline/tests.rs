@@ -478,3 +478,29 @@ fn slow_rollout_is_compared_with_the_traffic_before_its_first_step() {
     let undone = observe_with_failures_until(360);
     assert_eq!(undone.result, ObservedResult::NoWorse, "{undone:?}");
 }
+
+#[test]
+fn route_without_a_success_is_worse_unless_it_redirects() {
+    let with_outcome = |cause, status| Flow {
+        outcome: Some(OutcomeKey { cause, status }),
+        ..SERVED
+    };
+    let cancelled = Flow {
+        per_second: 1,
+        ..with_outcome(Cause::Cancelled, 0)
+    };
+    let other_route = Flow {
+        rule: "httproute/shop/other/rule/0",
+        ..SERVED
+    };
+    let timed_out = with_outcome(Cause::RouteTimeout, 504);
+    let scene = Scene::new(&[(0..120, timed_out), (80..81, cancelled), (0..120, other_route)]).with_change(60);
+    for target in ["httproute/cart", "gateway/edge"] {
+        let observation = scene.observe(target, 62..120);
+        assert_eq!(observation.result, ObservedResult::Worse, "{observation:?}");
+    }
+
+    let redirecting = Scene::new(&[(0..120, with_outcome(Cause::Redirect, 302))]).with_change(60);
+    let observation = redirecting.observe("httproute/cart", 62..120);
+    assert_eq!(observation.result, ObservedResult::NoWorse, "{observation:?}");
+}
