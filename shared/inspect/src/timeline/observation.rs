@@ -5,8 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::cause::{Cause, CauseEffect};
 use gateway_evidence::history::{Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
-use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, compare};
-use gateway_findings::catalogue::{ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER};
+use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, compare, describe_rate};
+use gateway_findings::catalogue::{
+    ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED,
+};
 use gateway_findings::report::{API_VERSION, ReportedObject, Severity};
 use gateway_findings::words::{age, list};
 use gateway_reports::facts::ExplainContext;
@@ -16,6 +18,7 @@ use serde::{Deserialize, Serialize};
 
 use super::change::{Change, INTERVAL_SECONDS};
 use super::document::{TimelineEvent, TrafficTotals};
+use super::rules::{lost_rate, weighted_backends, with_changed_backends};
 use super::scope::{TimelineScope, TrafficSource, identity, reported_event};
 use super::series::{count_of, outcomes, timestamp, totals};
 use super::tally::{ObservationState, Tallies, Tally, has_enough};
@@ -149,6 +152,14 @@ struct Observer<'o, 'c> {
     tallies: Tallies,
     /// The length of the observed period.
     seconds: u64,
+    /// When the change began, in seconds since 1970.
+    changed: u64,
+    /// The time of the query, in seconds since 1970.
+    now: u64,
+    /// Whether the history has the part of every agent replica.
+    is_complete: bool,
+    /// The Routes that the change may have given a backend.
+    rerouted: BTreeSet<ReportedObject>,
     /// See [`highest_sampling`].
     sampling: u64,
     judgement: Judgement,
@@ -205,6 +216,22 @@ impl Observer<'_, '_> {
         self.worse_owners.insert(owner.clone());
     }
 
+    /// Judges a rule that had no request after the change. A part of the history that is missing looks the same.
+    fn judge_silence(&mut self, source: &TrafficSource<'_>) {
+        if self.is_complete
+            && !is_suppressed_on(self.context, &source.owner, &TRAFFIC_STOPPED.code())
+            && let Some(rate) = lost_rate(self.context, source, self.changed, self.now, self.sampling)
+        {
+            let reason = format!(
+                "{}: no requests arrive, after a steady {}",
+                source.name(),
+                describe_rate(rate)
+            );
+            self.judgement.worse.push(reason);
+            self.worse_owners.insert(source.owner.clone());
+        }
+    }
+
     /// Compares each backend of a rule or listener, and then all its traffic. Returns its intervals in the scope.
     fn compare_source(&mut self, source: &TrafficSource<'_>) -> Vec<Interval> {
         let key = format!("{} {}", source.id.ir_key, source.id.rule);
@@ -226,6 +253,8 @@ impl Observer<'_, '_> {
 
         let name = source.name();
         let reasons_before = self.judgement.worse.len();
+        let mut used: BTreeSet<ReportedObject> = BTreeSet::new();
+        let mut successes_of_backends: u64 = 0;
         for (backend, intervals) in &backends {
             let name = format!("{backend} of {name}");
             let tally = self.tallies.tally(format!("{key} {backend}"), intervals);
@@ -237,6 +266,10 @@ impl Observer<'_, '_> {
                 &tally.after,
             );
 
+            if tally.before.total().logged > 0 || tally.after.total().logged > 0 {
+                used.insert(backend.clone());
+            }
+            successes_of_backends = successes_of_backends.saturating_add(tally.after.succeeded.logged);
             let is_new = tally.before.total().logged == 0 && tally.after.total().logged > 0;
             if is_new && !has_enough(&tally.after) && has_enough(&whole.after) {
                 self.judgement.unproven.push(too_few(&name, &tally.after));
@@ -246,10 +279,22 @@ impl Observer<'_, '_> {
             return backends.into_values().flatten().collect();
         }
 
+        // A success whose backend is unknown may be from any.
+        let are_backends_known = successes_of_backends >= whole.after.succeeded.logged;
+        if self.rerouted.contains(&source.owner) && has_enough(&whole.after) && are_backends_known {
+            for backend in weighted_backends(self.context, source).difference(&used) {
+                let reason = too_few(&format!("{backend} of {name}"), &TrafficCounts::default());
+                self.judgement.unproven.push(reason);
+            }
+        }
+        if has_enough(&whole.before) && whole.after.total().logged == 0 {
+            self.judge_silence(source);
+        }
         if self.judgement.worse.len() == reasons_before {
             self.compare(&source.owner, &name, whole.baseline(), &whole.after);
         }
-        if source.rule.is_some() && has_enough(&whole.before) && !has_enough(&whole.after) {
+        let is_worse = self.judgement.worse.len() > reasons_before;
+        if source.rule.is_some() && !is_worse && has_enough(&whole.before) && !has_enough(&whole.after) {
             self.judgement.quiet.push(name);
         }
         intervals
@@ -330,13 +375,18 @@ pub fn observe(
     state: &mut ObservationState,
 ) -> Option<Observation> {
     let now = history.now / 1000;
-    let change = Change::find(&scope.events(context, history), query.began, query.waited);
+    let events = scope.events(context, history);
+    let change = Change::find(&events, query.began, query.waited);
     let seconds = now.saturating_sub(change.after_from);
     let mut observer = Observer {
         context,
         scope,
         tallies: Tallies::new(state.clone(), &change, now),
         seconds,
+        changed: change.before_until,
+        now,
+        is_complete: gaps.is_empty(),
+        rerouted: with_changed_backends(&events, change.before_until),
         sampling: highest_sampling(context),
         judgement: Judgement::default(),
         worse_owners: BTreeSet::new(),

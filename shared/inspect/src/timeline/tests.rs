@@ -36,6 +36,21 @@ spec:
   rules: [{backendRefs: [{kind: Service, name: stable, port: 80}, {kind: Service, name: canary, port: 80}]}]
 ";
 
+const SERVICE: &str = "\
+---
+apiVersion: v1
+kind: Service
+metadata: {name: NAME, namespace: shop}
+spec: {clusterIP: 10.96.0.1, ports: [{name: http, port: 80, protocol: TCP}]}
+---
+apiVersion: discovery.k8s.io/v1
+kind: EndpointSlice
+metadata: {name: NAME-1, namespace: shop, labels: {kubernetes.io/service-name: NAME}}
+addressType: IPv4
+ports: [{name: http, port: 8080, protocol: TCP}]
+endpoints: [{addresses: [ADDRESS], conditions: {ready: true}}]
+";
+
 /// Requests of one kind, each second.
 #[derive(Clone, Copy)]
 struct Flow {
@@ -95,6 +110,18 @@ impl Scene {
             fleets: vec!["shop/edge".into()],
             routes: Some(vec![RuleId::route(RULE).unwrap()]),
         });
+        self
+    }
+
+    /// Gives the Route a second rule and the canary this `weight`, and adds the Services.
+    fn with_canary_weight(mut self, weight: u32) -> Self {
+        let second_rule = "{matches: [{path: {value: /pay}}], backendRefs: [{name: stable, port: 80}]}";
+        let rules_end = format!("canary, port: 80, weight: {weight}}}]}}, {second_rule}]");
+        let mut manifests = MANIFESTS.replace("canary, port: 80}]}]", &rules_end);
+        for (name, address) in [("stable", "10.0.0.1"), ("canary", "10.0.0.2")] {
+            manifests.push_str(&SERVICE.replace("NAME", name).replace("ADDRESS", address));
+        }
+        self.outcome = translate(decode::manifests("f", &with_class(&manifests)));
         self
     }
 
@@ -503,4 +530,48 @@ fn route_without_a_success_is_worse_unless_it_redirects() {
     let redirecting = Scene::new(&[(0..120, with_outcome(Cause::Redirect, 302))]).with_change(60);
     let observation = redirecting.observe("httproute/cart", 62..120);
     assert_eq!(observation.result, ObservedResult::NoWorse, "{observation:?}");
+}
+
+#[test]
+fn rule_that_loses_its_steady_traffic_is_worse_unless_it_was_removed() {
+    let observe_with = |rule: &'static str, seconds: Range<u64>| {
+        Scene::new(&[(0..180, SERVED), (seconds, Flow { rule, ..SERVED })])
+            .with_canary_weight(0)
+            .with_change(120)
+            .observe("httproute/cart", 122..180)
+    };
+    let lost = observe_with("httproute/shop/cart/rule/1", 0..120);
+    assert_eq!(lost.result, ObservedResult::Worse, "{lost:?}");
+    assert!(lost.reasons[0].contains("rule 1: no requests arrive"), "{lost:?}");
+
+    let removed = observe_with("httproute/shop/cart/rule/9999", 0..120);
+    assert_eq!(removed.result, ObservedResult::NoWorse, "{removed:?}");
+    let burst = observe_with("httproute/shop/cart/rule/1", 110..120);
+    assert_eq!(burst.result, ObservedResult::NoWorse, "{burst:?}");
+}
+
+#[test]
+fn drained_backend_is_no_worse() {
+    let canary = Flow {
+        backend: "canary",
+        ..SERVED
+    };
+    let scene = Scene::new(&[(0..180, SERVED), (0..120, canary)])
+        .with_canary_weight(0)
+        .with_change(120);
+    let observation = scene.observe("httproute/cart", 122..180);
+    assert_eq!(observation.result, ObservedResult::NoWorse, "{observation:?}");
+}
+
+#[test]
+fn added_backend_without_a_request_is_too_little_traffic_unless_its_weight_is_zero() {
+    for (weight, result) in [(1, ObservedResult::TooLittleTraffic), (0, ObservedResult::NoWorse)] {
+        let fields = vec!["spec.rules[0].backendRefs[1].weight".to_owned()];
+        let mut scene = Scene::new(&[(0..90, SERVED)])
+            .with_canary_weight(weight)
+            .with_event(60, EventDetail::Changed { fields, manager: None });
+        scene.events[0].object = identity("HTTPRoute", &ObjectKey::new("shop", "cart"));
+        let observation = scene.observe("httproute/cart", 62..90);
+        assert_eq!(observation.result, result, "{observation:?}");
+    }
 }
