@@ -13,7 +13,7 @@ use kube::api::ApiResource;
 use serde::Deserialize as _;
 use serde_yaml::Value;
 
-use self::progress::{WaitProgress, WaitTarget, fails_only_by_requests, progress_of};
+use self::progress::{WaitProgress, WaitTarget, fails_only_by_requests, progress_after_observation, progress_of};
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::{FailOn, Format};
 use crate::args::selection::targets;
@@ -105,9 +105,14 @@ fn observe_traffic(
         }
         Err(failure) => return Err(failure),
     };
-    if latest.has_failure() && exit != Exit::Problem {
-        printer.error("an object has broken during the observation", &[]);
-        exit = Exit::Problem;
+    if exit != Exit::Problem {
+        // An update may be in flight at this moment.
+        let started = Instant::now();
+        while !latest.is_done() && started.elapsed() < ERROR_GRACE_PERIOD {
+            std::thread::sleep(POLL_INTERVAL);
+            latest = query.poll(false)?;
+        }
+        exit = exit.and(report_final_state(query, &latest, printer));
     }
     client.add_pod_causes(&args.agent.connection, &mut latest.reports);
 
@@ -128,6 +133,27 @@ fn observe_traffic(
         print(&latest.reports, args.output, printer)?;
     }
     Ok(exit)
+}
+
+/// Prints the targets that are broken or unknown after an observation, and returns the exit code for them.
+fn report_final_state(query: &WaitQuery<'_>, latest: &PollResult, printer: &mut Printer<'_>) -> Exit {
+    let mut exit = Exit::Success;
+    for ((target, report), progress) in query.targets.iter().zip(&latest.reports).zip(&latest.progress) {
+        let progress = progress_after_observation(target.layers(report, query.goal), progress);
+        let obstacle = describe_obstacle(&progress, report).unwrap_or_default();
+        match progress {
+            WaitProgress::Reached => {}
+            WaitProgress::Pending(..) => {
+                printer.warning(&format!("undetermined after the observation: {obstacle}"));
+                exit = exit.and(Exit::Undetermined);
+            }
+            WaitProgress::Failed => {
+                printer.error(&format!("an object has broken during the observation: {obstacle}"), &[]);
+                exit = exit.and(Exit::Problem);
+            }
+        }
+    }
+    exit
 }
 
 /// The objects that the arguments or the files name. In a cluster, each has its current generation.

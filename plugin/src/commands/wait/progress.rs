@@ -94,6 +94,24 @@ pub(super) fn progress_of(report: &Report, target: &WaitTarget, goal: Goal, fail
     }
 }
 
+/// The `progress` of an object that had reached its goal before an observation. `layers` are those that have to pass.
+/// An error that may be transient has outlasted the wait, and recent successes don't make up for proxies that are down.
+pub(super) fn progress_after_observation(layers: &[Layer], progress: &WaitProgress) -> WaitProgress {
+    let proxy_codes = [findings::NOT_ENOUGH_PROXIES.code(), findings::PROXY_HANGS.code()];
+    for finding in layers.iter().flat_map(|layer| &layer.findings) {
+        if finding.severity == Severity::Error && proxy_codes.contains(&finding.code) {
+            return WaitProgress::Failed;
+        }
+    }
+    if let WaitProgress::Pending(pending, _) = progress
+        && let (ObjectState::Broken, Some(broken)) = state_of(layers, true)
+        && broken.name == *pending
+    {
+        return WaitProgress::Failed;
+    }
+    progress.clone()
+}
+
 /// Whether `report` is broken only because of what happened to recent requests, and waiting won't help.
 pub(super) fn fails_only_by_requests(report: &Report) -> bool {
     report.first_broken().is_some_and(|layer| {
@@ -287,6 +305,32 @@ pub(super) mod tests {
             of(LayerName::Attachment, findings::ATTACHED_TO_NOTHING),
             [WaitProgress::Failed, WaitProgress::Failed]
         );
+    }
+
+    #[test]
+    fn transient_error_fails_after_an_observation_and_unknown_layer_stays_pending() {
+        let after = |report: &Report| {
+            let progress = progress_of(report, &target("httproute", None), Goal::Serving, FailOn::Error);
+            progress_after_observation(&report.layers, &progress)
+        };
+        let no_proxy = report_with_finding(LayerName::Delivery, findings::NO_PROXY, Severity::Error);
+        assert_eq!(after(&no_proxy), WaitProgress::Failed);
+        let one_unready = report_with_finding(LayerName::Warming, findings::NOT_ENOUGH_PROXIES, Severity::Warning);
+        assert_eq!(after(&one_unready), WaitProgress::Reached);
+        let unknown = report(1, vec![Layer::unknown(LayerName::Warming, "entries are missing")]);
+        assert!(matches!(after(&unknown), WaitProgress::Pending(LayerName::Warming, _)));
+
+        // The observation judges requests, but not proxies.
+        for (definition, expected) in [
+            (findings::NO_CONNECTION, WaitProgress::Reached),
+            (findings::NOT_ENOUGH_PROXIES, WaitProgress::Failed),
+        ] {
+            let broken = report_with_finding(LayerName::Warming, definition, Severity::Error);
+            assert_eq!(
+                progress_after_observation(&broken.layers, &WaitProgress::Reached),
+                expected
+            );
+        }
     }
 
     #[test]
