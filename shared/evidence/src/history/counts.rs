@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use super::estimate::Count;
+use super::estimate::SampledCount;
 use super::latency::Latencies;
 use crate::cause::{Cause, CauseEffect};
 
@@ -46,23 +46,28 @@ impl TimeSpent {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct TrafficCounts {
     /// Those that succeeded.
-    pub succeeded: Count,
+    pub succeeded: SampledCount,
     /// The others.
     #[serde(serialize_with = "serialize_pairs", deserialize_with = "deserialize_pairs")]
-    pub others: BTreeMap<OutcomeKey, Count>,
+    pub others: BTreeMap<OutcomeKey, SampledCount>,
     /// The latency of those that have one. See [`RecordedRequest::time`](super::RecordedRequest::time).
     pub latencies: Latencies,
-    /// The sum of their times, estimated like [`Count::estimated`].
+    /// The sum of their times, estimated like [`SampledCount::estimated`].
     pub time: TimeSpent,
 }
 
 /// Writes the outcomes as a list, since the keys of a JSON object are strings.
-fn serialize_pairs<S: Serializer>(outcomes: &BTreeMap<OutcomeKey, Count>, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_pairs<S: Serializer>(
+    outcomes: &BTreeMap<OutcomeKey, SampledCount>,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     serializer.collect_seq(outcomes)
 }
 
-fn deserialize_pairs<'de, D: Deserializer<'de>>(deserializer: D) -> Result<BTreeMap<OutcomeKey, Count>, D::Error> {
-    let pairs: Vec<(OutcomeKey, Count)> = Vec::deserialize(deserializer)?;
+fn deserialize_pairs<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<BTreeMap<OutcomeKey, SampledCount>, D::Error> {
+    let pairs: Vec<(OutcomeKey, SampledCount)> = Vec::deserialize(deserializer)?;
     Ok(pairs.into_iter().collect())
 }
 
@@ -84,7 +89,7 @@ impl TrafficCounts {
     }
 
     /// All of them.
-    pub fn total(&self) -> Count {
+    pub fn total(&self) -> SampledCount {
         let mut total = self.succeeded;
         for count in self.others.values() {
             total.add(*count);
@@ -93,8 +98,8 @@ impl TrafficCounts {
     }
 
     /// Those whose outcome has `effect`.
-    pub fn with_effect(&self, effect: CauseEffect) -> Count {
-        let mut sum = Count::default();
+    pub fn with_effect(&self, effect: CauseEffect) -> SampledCount {
+        let mut sum = SampledCount::default();
         for (outcome, count) in &self.others {
             if outcome.cause.effect() == effect {
                 sum.add(*count);

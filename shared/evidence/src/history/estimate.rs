@@ -4,14 +4,14 @@ use serde::{Deserialize, Serialize};
 
 /// A number of requests, which may come from a sample.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Count {
+pub struct SampledCount {
     /// How many there were. Each entry of a sample stands for several.
     pub estimated: u64,
     /// How many entries the log had. This decides how certain the estimate is.
     pub logged: u64,
 }
 
-impl Count {
+impl SampledCount {
     /// Adds `other`.
     pub const fn add(&mut self, other: Self) {
         self.estimated = self.estimated.saturating_add(other.estimated);

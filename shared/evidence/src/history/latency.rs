@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use super::estimate::Count;
+use super::estimate::SampledCount;
 
 /// How many requests took how long. Each doubling of the time has four buckets, so a value is off by at most 12 %.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -59,8 +59,8 @@ impl Latencies {
     }
 
     /// How many requests it has.
-    pub fn count(&self) -> Count {
-        Count {
+    pub fn count(&self) -> SampledCount {
+        SampledCount {
             estimated: self.at_least(0),
             logged: self.logged,
         }

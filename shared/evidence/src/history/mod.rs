@@ -14,7 +14,7 @@ mod tests;
 use std::collections::BTreeMap;
 
 pub use self::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
-pub use self::estimate::Count;
+pub use self::estimate::SampledCount;
 pub use self::events::{EventDetail, HistoryEvent};
 pub use self::latency::Latencies;
 pub use self::packed::FORMAT;

@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD_NO_PAD;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use super::counts::{Interval, OutcomeKey, TrafficCounts};
-use super::estimate::Count;
+use super::estimate::SampledCount;
 use super::latency::Latencies;
 use crate::cause::Cause;
 
@@ -214,7 +214,7 @@ fn write_counts(bytes: &mut Vec<u8>, counts: &TrafficCounts, outcomes: &mut Outc
     }
 }
 
-fn write_count(bytes: &mut Vec<u8>, count: Count, is_sampled: bool) {
+fn write_count(bytes: &mut Vec<u8>, count: SampledCount, is_sampled: bool) {
     write(bytes, count.estimated);
     if is_sampled {
         write(bytes, count.logged);
@@ -301,10 +301,10 @@ impl Reader<'_> {
         Some(counts)
     }
 
-    fn count(&mut self, is_sampled: bool) -> Option<Count> {
+    fn count(&mut self, is_sampled: bool) -> Option<SampledCount> {
         let estimated = self.number()?;
         let logged = if is_sampled { self.number()? } else { estimated };
-        Some(Count { estimated, logged })
+        Some(SampledCount { estimated, logged })
     }
 
     fn latencies(&mut self, is_sampled: bool) -> Option<Latencies> {

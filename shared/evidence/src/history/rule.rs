@@ -13,7 +13,7 @@ use gateway_findings::report::ReportedObject;
 use serde::{Deserialize, Serialize};
 
 use super::counts::{Interval, OutcomeKey, TimeSpent, TrafficCounts, add_intervals};
-use super::estimate::Count;
+use super::estimate::SampledCount;
 use super::packed::{LONG, MINUTE, OutcomeTable, PackedIntervals, SHORT};
 
 /// How far back the history reaches, in seconds.
@@ -62,7 +62,7 @@ impl RecordedRequest<'_> {
     /// An interval that has only this request.
     fn interval(&self) -> Interval {
         let weight = self.weight.max(1);
-        let count = Count {
+        let count = SampledCount {
             estimated: weight,
             logged: 1,
         };

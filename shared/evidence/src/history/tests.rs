@@ -92,7 +92,7 @@ fn weights_outcomes_and_times_survive_packing_and_json() {
 
     let decoded: RuleHistory = serde_json::from_str(&serde_json::to_string(&history).unwrap()).unwrap();
     assert_eq!(decoded, history);
-    let count = |estimated, logged| Count { estimated, logged };
+    let count = |estimated, logged| SampledCount { estimated, logged };
     let expected = Interval {
         start: START / 1000 + 5,
         seconds: 5,

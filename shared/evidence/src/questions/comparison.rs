@@ -116,11 +116,11 @@ pub fn compare(before: &Period, after: &Period) -> Comparison {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::Count;
+    use crate::history::SampledCount;
 
     /// `served` requests that took `milliseconds`, and `count` from the backend with `status`.
     fn period(served: u64, milliseconds: u64, status: u16, count: u64) -> Period {
-        let exactly = |count| Count {
+        let exactly = |count| SampledCount {
             estimated: count,
             logged: count,
         };

@@ -6,7 +6,7 @@ use super::shares::{
     is_at_least_percent, surprise, weight,
 };
 use crate::cause::CauseEffect;
-use crate::history::{Count, TrafficCounts};
+use crate::history::{SampledCount, TrafficCounts};
 use crate::requests::{MIN_STREAK, RuleRequests, TrafficHealth, WINDOW_SECONDS};
 
 /// Fewer failures than this are stray errors.
@@ -40,7 +40,7 @@ pub struct RulePast<'p> {
 
 /// The verdict on the failures of a rule.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Failures {
+pub struct FailureVerdict {
     /// How bad they are.
     pub health: TrafficHealth,
     /// The start of the interval in which they began, in seconds since 1970, if the history shows it.
@@ -51,7 +51,7 @@ pub struct Failures {
     pub awaits_request: bool,
 }
 
-impl Failures {
+impl FailureVerdict {
     /// Whether they are enough for a warning or an error.
     pub const fn are_notable(&self) -> bool {
         matches!(self.health, TrafficHealth::Degraded | TrafficHealth::Failing)
@@ -59,7 +59,7 @@ impl Failures {
 }
 
 /// Judges the failures of a rule by its recent `requests`, and by its `past` if that is known.
-pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> Failures {
+pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> FailureVerdict {
     let episode = match past {
         Some(past) => ongoing_in_history(requests, past),
         None => ongoing_in_window(requests),
@@ -79,7 +79,7 @@ pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> F
     } else {
         TrafficHealth::Degraded
     };
-    Failures {
+    FailureVerdict {
         health,
         onset: past.and(episode).map(|episode| episode.onset),
         is_intermittent: episode.is_some_and(|episode| episode.longest_pause > 0),
@@ -383,7 +383,7 @@ fn ongoing_in_history(requests: &RuleRequests, past: &RulePast<'_>) -> Option<Ep
 
 /// The episode that the recent `requests` alone show, unless it is over.
 fn ongoing_in_window(requests: &RuleRequests) -> Option<Episode> {
-    let exactly = |count: u64| Count {
+    let exactly = |count: u64| SampledCount {
         estimated: count,
         logged: count,
     };

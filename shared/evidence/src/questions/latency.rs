@@ -5,7 +5,7 @@ use std::fmt;
 use super::series::{RISE_EVIDENCE, Rise, Series};
 use super::shares::{Share, describe_milliseconds, is_at_least_percent};
 use crate::cause::{Cause, CauseEffect};
-use crate::history::{Count, Interval, Latencies, TrafficCounts};
+use crate::history::{Interval, Latencies, SampledCount, TrafficCounts};
 use crate::requests::MIN_STREAK;
 
 /// The factor by which a percentile has to rise.
@@ -84,7 +84,7 @@ fn slow_share(threshold: u64, counts: &TrafficCounts) -> Share {
     let errors =
         counts.with_effect(CauseEffect::Failure).estimated + counts.with_effect(CauseEffect::Refusal).estimated;
     let fast = timed.estimated.saturating_sub(slow).saturating_sub(errors);
-    let with_entries = |estimated: u64| Count {
+    let with_entries = |estimated: u64| SampledCount {
         estimated,
         logged: estimated.saturating_mul(timed.logged).div_ceil(timed.estimated.max(1)),
     };

@@ -10,9 +10,9 @@ pub(crate) mod shares;
 mod volume;
 
 pub use self::comparison::{Comparison, MIN_REQUESTS, Period, Regression, compare};
-pub use self::failures::{Failures, RulePast, judge_failures};
+pub use self::failures::{FailureVerdict, RulePast, judge_failures};
 pub use self::latency::{LatencyRise, NearTimeout, Slowdown, near_timeout, slowdown, slower_than_siblings};
-pub use self::outcomes::{Concern, Symptom, is_fixed, is_same_outcome, judge_outcome};
+pub use self::outcomes::{OutcomeConcern, OutcomeSymptom, is_fixed, is_same_outcome, judge_outcome};
 pub use self::series::{Rise, Series};
 pub use self::shares::{describe_milliseconds, describe_percent, describe_rate};
 pub use self::volume::{RateDrop, rate_drop};

@@ -17,7 +17,7 @@ const MAIN_REASON_PERCENT: u64 = 25;
 
 /// What is wrong with an outcome.
 #[derive(Clone, Debug)]
-pub enum Symptom {
+pub enum OutcomeSymptom {
     /// Its share is far above its earlier one.
     Rose(Box<Rise>),
     /// Hardly any request succeeds, and it is one of the main reasons.
@@ -28,24 +28,24 @@ pub enum Symptom {
 
 /// An outcome that needs a finding.
 #[derive(Clone, Debug)]
-pub struct Concern {
+pub struct OutcomeConcern {
     /// What is wrong with it.
-    pub symptom: Symptom,
+    pub symptom: OutcomeSymptom,
     /// Whether it affects only a few clients or strangers, while the others are served as before.
     pub spares_usual_clients: bool,
 }
 
-impl Concern {
+impl OutcomeConcern {
     /// An outcome that turns away usual clients, whatever its past.
     pub const TURNS_AWAY: Self = Self {
-        symptom: Symptom::TurnsAway,
+        symptom: OutcomeSymptom::TurnsAway,
         spares_usual_clients: false,
     };
     /// The start of the interval in which the outcome rose, in seconds since 1970, if it did.
     pub fn onset(&self) -> Option<u64> {
         match &self.symptom {
-            Symptom::Rose(rise) => Some(rise.onset),
-            Symptom::NoSuccess | Symptom::TurnsAway => None,
+            OutcomeSymptom::Rose(rise) => Some(rise.onset),
+            OutcomeSymptom::NoSuccess | OutcomeSymptom::TurnsAway => None,
         }
     }
 }
@@ -98,7 +98,7 @@ impl OutcomeGroup {
 
 /// Judges `group`, one of the outcomes of `requests` that is no failure. `pasts` are the series of the whole rule or
 /// listener, and then of the group's backend; none if there is no history.
-pub fn judge_outcome(group: &OutcomeGroup, requests: &RuleRequests, pasts: &[Series<'_>]) -> Option<Concern> {
+pub fn judge_outcome(group: &OutcomeGroup, requests: &RuleRequests, pasts: &[Series<'_>]) -> Option<OutcomeConcern> {
     if matches!(group.cause().effect(), CauseEffect::Failure | CauseEffect::Neutral) || is_fixed(group, requests) {
         return None;
     }
@@ -112,23 +112,23 @@ pub fn judge_outcome(group: &OutcomeGroup, requests: &RuleRequests, pasts: &[Ser
     }
 
     if let Some(rise) = rise {
-        return Some(Concern {
+        return Some(OutcomeConcern {
             spares_usual_clients: is_harmless(&rise, group, requests) && !hits_only_some_requests(group, requests),
-            symptom: Symptom::Rose(Box::new(rise)),
+            symptom: OutcomeSymptom::Rose(Box::new(rise)),
         });
     }
     let is_steady = pasts.first().is_some_and(has_steady_past);
     let symptom = if is_main_reason(group, requests) {
-        Symptom::NoSuccess
+        OutcomeSymptom::NoSuccess
     } else if hits_only_some_requests(group, requests)
         || cuts_many_responses(group, requests)
         || (!is_steady && is_large_refusal(group, requests))
     {
-        Symptom::TurnsAway
+        OutcomeSymptom::TurnsAway
     } else {
         return None;
     };
-    Some(Concern {
+    Some(OutcomeConcern {
         symptom,
         spares_usual_clients: is_of_few_clients(group, requests) && !hits_only_some_requests(group, requests),
     })

@@ -1,6 +1,6 @@
 //! Shares of requests, the tests for whether they differ by more than chance, and the words for them.
 
-use crate::history::Count;
+use crate::history::SampledCount;
 
 /// The share of requests, in percent, that is nearly all of them.
 pub const NEARLY_ALL_PERCENT: u64 = 80;
@@ -46,15 +46,15 @@ pub(super) fn chance_of_at_least(seen: u64, expected: f64) -> f64 {
 }
 
 /// How many requests each entry of `count` stands for.
-pub(super) fn weight(count: Count) -> f64 {
+pub(super) fn weight(count: SampledCount) -> f64 {
     (count.estimated as f64 / count.logged.max(1) as f64).max(1.0)
 }
 
 /// Some requests, divided into those that a question is about and the rest.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Share {
-    pub(super) part: Count,
-    pub(super) rest: Count,
+    pub(super) part: SampledCount,
+    pub(super) rest: SampledCount,
 }
 
 impl Share {
@@ -65,8 +65,8 @@ impl Share {
 
     /// It without `other`, which is among its requests.
     pub(super) const fn without(self, other: Self) -> Self {
-        const fn subtract(all: Count, some: Count) -> Count {
-            Count {
+        const fn subtract(all: SampledCount, some: SampledCount) -> SampledCount {
+            SampledCount {
                 estimated: all.estimated.saturating_sub(some.estimated),
                 logged: all.logged.saturating_sub(some.logged),
             }
@@ -158,11 +158,11 @@ mod tests {
 
     fn share(part: u64, rest: u64, rest_weight: u64) -> Share {
         Share {
-            part: Count {
+            part: SampledCount {
                 estimated: part,
                 logged: part,
             },
-            rest: Count {
+            rest: SampledCount {
                 estimated: rest,
                 logged: rest / rest_weight,
             },

@@ -2,7 +2,7 @@
 
 use super::series::Series;
 use super::shares::{surprise, weight};
-use crate::history::{Count, Interval};
+use crate::history::{Interval, SampledCount};
 
 /// For how long traffic must have been steady, in seconds. A person or a test sends a short burst, and then asks.
 const STEADY_SECONDS: u64 = 45;
@@ -29,7 +29,7 @@ pub struct RateDrop {
 /// The drop of the rate of `series`, whose last request ended at `last_request`, in milliseconds since 1970.
 pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
     let began = series.intervals.first()?.start;
-    let totals: Vec<Count> = series
+    let totals: Vec<SampledCount> = series
         .intervals
         .iter()
         .map(|interval| interval.counts.total())
@@ -37,7 +37,7 @@ pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
     let all: u64 = totals.iter().map(|total| total.estimated).sum();
 
     let mut best: Option<(f64, RateDrop)> = None;
-    let mut before = Count::default();
+    let mut before = SampledCount::default();
     for (index, (interval, total)) in series.intervals.iter().zip(&totals).enumerate() {
         before.add(*total);
         let split = interval.end().min(last_request / 1000);

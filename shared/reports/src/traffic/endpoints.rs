@@ -3,7 +3,7 @@
 use gateway_api::raw_object::RawKind::BackendTrafficPolicy;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::live::{AdminFacts, EndpointFailure};
-use gateway_evidence::questions::Failures;
+use gateway_evidence::questions::FailureVerdict;
 use gateway_evidence::requests::{EndpointAttempts, MIN_STREAK, OutcomeGroup, RuleRequests, WINDOW_SECONDS};
 use gateway_findings::catalogue::ENDPOINT_FAILS;
 use gateway_findings::fix::Fix;
@@ -27,7 +27,7 @@ const MIN_FAILURES: u64 = 3;
 fn failing(
     rule: &ServedRule<'_>,
     requests: &RuleRequests,
-    failures: Failures,
+    failures: FailureVerdict,
     admins: &[&AdminFacts],
 ) -> Vec<(String, u64)> {
     let mut logged = Vec::new();
@@ -92,7 +92,7 @@ fn endpoint_count(rule: &ServedRule<'_>, admin: &AdminFacts) -> usize {
 pub(super) fn finding<'f>(
     rule: &ServedRule<'f>,
     traffic: &RuleTraffic<'_>,
-    failures: Failures,
+    failures: FailureVerdict,
     admins: &[&AdminFacts],
 ) -> Option<(Finding, Option<RuleBackend<'f>>)> {
     let requests = traffic.requests;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::counters::LastIncrease;
 use gateway_evidence::live::AdminFacts;
-use gateway_evidence::questions::{Concern, Symptom, describe_percent, is_same_outcome};
+use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, describe_percent, is_same_outcome};
 use gateway_evidence::requests::{ObjectChange, OutcomeGroup, RuleId, RuleRequests};
 use gateway_findings::catalogue::NOT_RECOVERED;
 use gateway_findings::report::{Finding, ReportedObject};
@@ -47,8 +47,8 @@ pub(super) fn onset_of(context: &ExplainContext<'_>, responses: &OutcomeGroup, i
 }
 
 /// Adds the share that `responses` had before they rose, if they did.
-pub(super) fn with_earlier_share(mut finding: Finding, responses: &OutcomeGroup, concern: &Concern) -> Finding {
-    let Symptom::Rose(rise) = &concern.symptom else {
+pub(super) fn with_earlier_share(mut finding: Finding, responses: &OutcomeGroup, concern: &OutcomeConcern) -> Finding {
+    let OutcomeSymptom::Rose(rise) = &concern.symptom else {
         return finding;
     };
     let mut earlier = 0;

@@ -168,13 +168,13 @@ pub(in crate::traffic) fn login_loop(
 
 #[cfg(test)]
 mod tests {
-    use gateway_evidence::history::{Count, OutcomeKey};
+    use gateway_evidence::history::{OutcomeKey, SampledCount};
 
     use super::*;
 
     /// An interval with these numbers of redirects to the provider, callbacks and successes.
     fn interval([started, completed, succeeded]: [u64; 3]) -> Interval {
-        let exactly = |number| Count {
+        let exactly = |number| SampledCount {
             estimated: number,
             logged: number,
         };

@@ -11,7 +11,7 @@ use gateway_api::raw_object::RawKind::ClientTrafficPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::history::{EventDetail, HistoryEvent, Interval, add_intervals};
-use gateway_evidence::questions::{Concern, Series, Symptom, is_fixed, judge_outcome};
+use gateway_evidence::questions::{OutcomeConcern, OutcomeSymptom, Series, is_fixed, judge_outcome};
 use gateway_evidence::requests::{ListenerId, MIN_STREAK, OutcomeGroup, RuleRequests};
 use gateway_findings::catalogue::{NO_ROUTE_MATCHES, NO_SUCCESS};
 use gateway_findings::query::ExplainKind;
@@ -47,7 +47,7 @@ struct Arrivals {
 
 impl Arrivals {
     /// Each recent outcome that needs a finding, the most frequent first.
-    fn concerns(&self, context: &ExplainContext<'_>) -> Vec<(&OutcomeGroup, Concern)> {
+    fn concerns(&self, context: &ExplainContext<'_>) -> Vec<(&OutcomeGroup, OutcomeConcern)> {
         let history = context.live.and_then(|live| live.history.as_ref());
         let series = Series {
             intervals: &self.intervals,
@@ -58,7 +58,7 @@ impl Arrivals {
         for group in self.recent.judged_outcomes() {
             // Envoy's own error before a Route is chosen has no rule that would report it.
             let concern = if group.failed && self.recent.has_notable_failures() {
-                Some(Concern::TURNS_AWAY)
+                Some(OutcomeConcern::TURNS_AWAY)
             } else {
                 judge_outcome(group, &self.recent, &[series])
             };
@@ -318,7 +318,7 @@ impl JudgedListeners<'_> {
 
         let mut findings = Vec::new();
         for (group, concern) in connections.concerns(self.context) {
-            let is_confirmed = !matches!(concern.symptom, Symptom::NoSuccess)
+            let is_confirmed = !matches!(concern.symptom, OutcomeSymptom::NoSuccess)
                 || is_at_least_percent(unserved, total, NEARLY_ALL_PERCENT);
             if is_confirmed && let Some(finding) = handshakes::finding(self.context, self.listeners, group.cause()) {
                 findings.push(self.with_counts(finding, "connection", &connections.recent, group, &concern));
@@ -333,7 +333,7 @@ impl JudgedListeners<'_> {
         for group in &requests.recent.others {
             let is_known = concerns.iter().any(|(known, _)| known.key() == group.key());
             if !is_known && self.has_lost_its_route(group, &requests.recent) {
-                concerns.push((group, Concern::TURNS_AWAY));
+                concerns.push((group, OutcomeConcern::TURNS_AWAY));
             }
         }
 
@@ -354,7 +354,7 @@ impl JudgedListeners<'_> {
     }
 
     /// The finding for requests that Envoy rejects before it knows their Route.
-    fn unrouted(&self, responses: &OutcomeGroup, concern: &Concern) -> Option<Finding> {
+    fn unrouted(&self, responses: &OutcomeGroup, concern: &OutcomeConcern) -> Option<Finding> {
         if let Some(finding) = causes::at_listener(self.context, self.listeners, responses) {
             return Some(finding);
         }
@@ -434,7 +434,7 @@ impl JudgedListeners<'_> {
         unit: &str,
         counts: &RuleRequests,
         group: &OutcomeGroup,
-        concern: &Concern,
+        concern: &OutcomeConcern,
     ) -> Finding {
         let context = self.context;
         let share = stages::describe_share(unit, counts, group);

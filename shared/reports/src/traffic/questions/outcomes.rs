@@ -7,7 +7,7 @@ use gateway_api::raw_object::RawKind::SecurityPolicy;
 use gateway_evidence::cause::Cause;
 use gateway_evidence::health::{NEARLY_ALL_PERCENT, is_at_least_percent};
 use gateway_evidence::live::AdminFacts;
-use gateway_evidence::questions::{Concern, Failures, is_fixed};
+use gateway_evidence::questions::{FailureVerdict, OutcomeConcern, is_fixed};
 use gateway_evidence::requests::{ClientSet, ListenerId, OutcomeGroup, RuleRequests, TrafficHealth};
 use gateway_findings::catalogue::FEWER_SUCCEED;
 use gateway_findings::fix::Fix;
@@ -27,7 +27,7 @@ pub(in crate::traffic) struct RuleOutcomes<'a> {
     pub(in crate::traffic) rule: ServedRule<'a>,
     pub(in crate::traffic) ir_key: &'a Arc<str>,
     pub(in crate::traffic) traffic: &'a RuleTraffic<'a>,
-    pub(in crate::traffic) failures: Failures,
+    pub(in crate::traffic) failures: FailureVerdict,
     /// The requests of the Route's other rules.
     pub(in crate::traffic) other_rules: Vec<&'a RuleRequests>,
     pub(in crate::traffic) admins: &'a [&'a AdminFacts],
@@ -136,7 +136,7 @@ impl<'a> RuleOutcomes<'a> {
     }
 
     /// Whether `responses` are most likely what the Route is for.
-    fn is_intended(&self, responses: &Responses<'_>, concern: &Concern) -> bool {
+    fn is_intended(&self, responses: &Responses<'_>, concern: &OutcomeConcern) -> bool {
         let Responses {
             group,
             rule,

@@ -7,7 +7,7 @@ use gateway_evidence::history::{
     EndpointSeries, EventDetail, HistoryEvent, Interval, OutcomeKey, RuleHistory, TrafficCounts, add_intervals,
 };
 use gateway_evidence::questions::{
-    Concern, Failures, RulePast, Series, describe_percent, judge_failures, judge_outcome,
+    FailureVerdict, OutcomeConcern, RulePast, Series, describe_percent, judge_failures, judge_outcome,
 };
 use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests};
 use gateway_findings::report::{Finding, ReportedObject};
@@ -149,7 +149,7 @@ impl<'a> RuleTraffic<'a> {
     }
 
     /// The verdict on its failures.
-    pub(in crate::traffic) fn failures(&self) -> Failures {
+    pub(in crate::traffic) fn failures(&self) -> FailureVerdict {
         if self.whole.is_empty() || self.requests.last_failures.is_empty() {
             return judge_failures(self.requests, None);
         }
@@ -253,7 +253,7 @@ impl<'a> RuleTraffic<'a> {
     }
 
     /// The outcome of the outage that no request has ended, if none is recent or the configuration has changed since.
-    pub(in crate::traffic) fn unresolved_outage(&self, failures: Failures) -> Option<OutcomeGroup> {
+    pub(in crate::traffic) fn unresolved_outage(&self, failures: FailureVerdict) -> Option<OutcomeGroup> {
         let outage = if failures.awaits_request {
             self.requests.by_count().into_iter().find(|group| group.failed)
         } else {
@@ -263,7 +263,7 @@ impl<'a> RuleTraffic<'a> {
     }
 
     /// The failures that need a finding: the most frequent kind, and the others that are more than stray errors.
-    pub(in crate::traffic) fn failed_groups(&self, failures: Failures) -> Vec<OutcomeGroup> {
+    pub(in crate::traffic) fn failed_groups(&self, failures: FailureVerdict) -> Vec<OutcomeGroup> {
         if !failures.are_notable() || self.unresolved_outage(failures).is_some() {
             return Vec::new();
         }
@@ -300,7 +300,7 @@ impl<'a> RuleTraffic<'a> {
     }
 
     /// What is wrong with `group`, which is no failure.
-    pub(in crate::traffic) fn concern(&self, group: &OutcomeGroup) -> Option<Concern> {
+    pub(in crate::traffic) fn concern(&self, group: &OutcomeGroup) -> Option<OutcomeConcern> {
         let of_backend = match self.main_backend(group) {
             Some(backend) if self.settings.len() > 1 => self.with_inherited_past(backend),
             _ => Vec::new(),
@@ -318,7 +318,7 @@ impl<'a> RuleTraffic<'a> {
         &self,
         mut finding: Finding,
         unit: &str,
-        failures: Failures,
+        failures: FailureVerdict,
     ) -> Finding {
         let Some(onset) = failures.onset else { return finding };
         let counts = self.whole().between(onset, u64::MAX);
