@@ -6,7 +6,8 @@ use std::time::Instant;
 use gateway_shared::proto::logs::logs_service_server::{LogsService, LogsServiceServer};
 use gateway_shared::proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
 use gateway_shared::xds::request_log::{
-    CONNECTION_SAMPLE, ConnectionLine, ERRORS, LogClass, Logger, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN,
+    CONNECTION_SAMPLE, ConnectionLine, ERRORS, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN, SamplingClass,
+    SamplingLogger,
 };
 use tonic::{Request, Response, Status};
 
@@ -50,7 +51,7 @@ fn attribute<'b>(batch: &'b ResourceLogs, key: &str) -> &'b str {
 #[derive(Clone, Copy, Debug)]
 enum KnownLog {
     /// One of the loggers between which the agent switches.
-    Switched(Logger),
+    Switched(SamplingLogger),
     /// The sample of a listener that an agent of an earlier build configured. That listener's other log is left out,
     /// since it doesn't show how much is missing from it.
     RequestSample,
@@ -63,7 +64,7 @@ enum KnownLog {
 }
 
 /// An entry, and the classes whose sampling rates it counts towards.
-type ClassifiedEntry<'t> = (LogEntry<'t>, Option<(LogClass, Option<LogClass>)>);
+type ClassifiedEntry<'t> = (LogEntry<'t>, Option<(SamplingClass, Option<SamplingClass>)>);
 
 impl KnownLog {
     fn named(name: &str) -> Option<Self> {
@@ -75,7 +76,7 @@ impl KnownLog {
         ];
         match fixed.into_iter().find(|(stream, _)| stream.name == name) {
             Some((_, log)) => Some(log),
-            None => Logger::named(name).map(Self::Switched),
+            None => SamplingLogger::named(name).map(Self::Switched),
         }
     }
 
@@ -166,7 +167,7 @@ impl LogsService for RequestLogService {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::REQUESTS;
+    use gateway_shared::xds::request_log::COMPLETE_REQUESTS;
 
     use super::*;
 
@@ -174,7 +175,7 @@ mod tests {
     fn a_log_has_the_weight_of_its_name_and_the_rate_limited_logs_of_an_earlier_build_have_none() {
         let weight = |name| KnownLog::named(name).map(KnownLog::weight);
         let known = [
-            REQUESTS.name,
+            COMPLETE_REQUESTS.name,
             "gateway-agent/http-connections/1",
             "gateway-agent/requests/20",
             REQUEST_SAMPLE.name,

@@ -141,7 +141,7 @@ fn encode(weights: &LogWeights, variant: XdsVariant) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::LogClass;
+    use gateway_shared::xds::request_log::SamplingClass;
 
     use super::*;
 
@@ -193,7 +193,7 @@ mod tests {
         layer.subscribe(|| weights.subscribe());
         assert!(!has_response(&mut layer));
 
-        weights.send_modify(|weights| weights.raise(LogClass::Success, 20));
+        weights.send_modify(|weights| weights.raise(SamplingClass::Success, 20));
         assert!(has_response(&mut layer));
     }
 }

@@ -35,6 +35,7 @@ pub mod message {
     }
 }
 
+#[expect(deprecated, reason = "the deprecated items refer to each other")]
 pub mod request_log {
     pub use crate::request_log::*;
 
@@ -52,14 +53,47 @@ pub mod request_log {
     pub const TOKEN_BUCKET_TYPE_URL: &str = "type.googleapis.com/envoy.type.v3.TokenBucket";
     #[deprecated]
     #[doc(hidden)]
+    pub const REQUESTS: LogStream = LogStream {
+        name: "gateway-agent/requests",
+        delay: std::time::Duration::from_millis(200),
+    };
+    #[deprecated]
+    #[doc(hidden)]
     pub const CONNECTIONS: LogStream = LogStream {
-        name: "gateway-agent/http-connections/1",
+        name: "gateway-agent/connections",
         delay: REQUESTS.delay,
     };
 
+    #[deprecated(note = "proxies sort their entries by `SamplingClass`")]
     #[doc(hidden)]
+    #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+    pub enum LogClass {
+        ClientError,
+        Failure,
+        Success,
+        FlaggedConnection,
+        Connection,
+    }
+
     impl LogClass {
-        #[deprecated]
+        pub const ALL: [Self; 5] = [
+            Self::ClientError,
+            Self::Failure,
+            Self::Success,
+            Self::FlaggedConnection,
+            Self::Connection,
+        ];
+
+        pub fn of_request(line: &RequestLogLine<'_>) -> Self {
+            match SamplingClass::of_request(line) {
+                SamplingClass::ClientError => Self::ClientError,
+                SamplingClass::Failure | SamplingClass::FlaggedRequest => Self::Failure,
+                SamplingClass::Success | SamplingClass::Slow => Self::Success,
+                SamplingClass::FlaggedConnection => Self::FlaggedConnection,
+                SamplingClass::Connection | SamplingClass::RouteConnection => Self::Connection,
+            }
+        }
+
         pub const fn of_connection(line: &ConnectionLine<'_>) -> Self {
             if line.flags.is_empty() {
                 Self::Connection
@@ -67,23 +101,22 @@ pub mod request_log {
                 Self::FlaggedConnection
             }
         }
-        #[deprecated]
+
         pub const fn bucket_name(self) -> &'static str {
             match self {
                 Self::ClientError => "gateway-agent/client-errors",
-                Self::Failure | Self::FlaggedRequest => "gateway-agent/failures",
-                Self::Success | Self::Slow => "gateway-agent/successes",
+                Self::Failure => "gateway-agent/failures",
+                Self::Success => "gateway-agent/successes",
                 Self::FlaggedConnection => "gateway-agent/flagged-connections",
-                Self::Connection | Self::RouteConnection => "gateway-agent/connections",
+                Self::Connection => "gateway-agent/connections",
             }
         }
 
-        #[deprecated]
         pub fn bucket(self) -> crate::message::pb::wkt::Any {
             use crate::message::values::{seconds, uint32};
             let per_second = match self {
-                Self::ClientError | Self::Failure | Self::FlaggedRequest | Self::FlaggedConnection => 50,
-                Self::Success | Self::Slow | Self::Connection | Self::RouteConnection => 15,
+                Self::ClientError | Self::Failure | Self::FlaggedConnection => 50,
+                Self::Success | Self::Connection => 15,
             };
             crate::message::encode::pack(&crate::message::pb::types::TokenBucket {
                 max_tokens: 2_000,
@@ -106,4 +139,29 @@ pub mod table {
     #[deprecated]
     #[doc(hidden)]
     pub type TypeTable = ResourcesOfType;
+}
+
+#[cfg(test)]
+#[expect(deprecated, reason = "it tests the deprecated items")]
+mod tests {
+    use super::request_log::{LogClass, RequestLogLine};
+
+    #[test]
+    fn log_class_has_five_classes_and_takes_flagged_requests_for_failures_and_slow_ones_for_successes() {
+        let [client_error, failure, success, _, _] = LogClass::ALL;
+        for (status, flags, class) in [
+            (404, "NR", client_error),
+            (503, "", failure),
+            (200, "DC", failure),
+            (200, "", success),
+        ] {
+            let line = RequestLogLine {
+                status,
+                flags,
+                milliseconds: 5_000,
+                ..RequestLogLine::default()
+            };
+            assert_eq!(LogClass::of_request(&line), class, "{line:?}");
+        }
+    }
 }

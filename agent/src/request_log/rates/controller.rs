@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::request_log::{LogClass, LogWeights};
+use gateway_shared::xds::request_log::{LogWeights, SamplingClass};
 
 use super::meter::Meter;
 
@@ -27,11 +27,11 @@ const NAME_LIMIT: usize = 1024;
 pub(super) type ProxyId = (Arc<str>, Arc<str>);
 
 /// The requests or connections that a batch stands for, by class.
-pub type ClassCounts = BTreeMap<LogClass, u32>;
+pub type ClassCounts = BTreeMap<SamplingClass, u32>;
 
 #[derive(Debug)]
 struct ProxyLog {
-    meters: BTreeMap<LogClass, Meter>,
+    meters: BTreeMap<SamplingClass, Meter>,
     last_batch: Instant,
 }
 
@@ -50,7 +50,7 @@ impl ProxyLog {
 pub(super) struct Controller {
     logs: HashMap<ProxyId, ProxyLog>,
     /// When each weight that another replica wants expires.
-    wishes: HashMap<ProxyId, BTreeMap<(LogClass, u32), Instant>>,
+    wishes: HashMap<ProxyId, BTreeMap<(SamplingClass, u32), Instant>>,
 }
 
 fn has_room<T>(known: &HashMap<ProxyId, T>, proxy: &ProxyId) -> bool {
@@ -143,7 +143,7 @@ mod tests {
         ("infra/edge".into(), id.into())
     }
 
-    fn flooded(class: LogClass) -> LogWeights {
+    fn flooded(class: SamplingClass) -> LogWeights {
         let mut weights = LogWeights::default();
         weights.raise(class, 250);
         weights
@@ -153,12 +153,12 @@ mod tests {
     fn a_flood_thins_out_only_its_own_class_and_proxy() {
         let mut controller = Controller::default();
         let now = Instant::now();
-        let flood = [(LogClass::ClientError, 3_000), (LogClass::Failure, 20)].into();
-        assert!(!controller.record(&proxy("quiet"), &[(LogClass::ClientError, 20)].into(), now));
+        let flood = [(SamplingClass::ClientError, 3_000), (SamplingClass::Failure, 20)].into();
+        assert!(!controller.record(&proxy("quiet"), &[(SamplingClass::ClientError, 20)].into(), now));
         assert!(controller.record(&proxy("busy"), &flood, now));
         assert_eq!(
             controller.needs(),
-            [(proxy("busy"), flooded(LogClass::ClientError))].into()
+            [(proxy("busy"), flooded(SamplingClass::ClientError))].into()
         );
     }
 
@@ -166,7 +166,7 @@ mod tests {
     fn a_proxy_that_falls_silent_after_a_flood_is_complete_and_then_forgotten() {
         let mut controller = Controller::default();
         let start = Instant::now();
-        controller.record(&proxy("a"), &[(LogClass::Success, 3_000)].into(), start);
+        controller.record(&proxy("a"), &[(SamplingClass::Success, 3_000)].into(), start);
         controller.advance(start + Duration::from_secs(5));
         assert!(controller.weights(&proxy("a")).is_complete());
         controller.advance(start + IDLE);
@@ -179,9 +179,9 @@ mod tests {
             let mut controller = Controller::default();
             let now = Instant::now();
             for index in 0..proxies {
-                controller.record(&proxy(&index.to_string()), &[(LogClass::Success, 1)].into(), now);
+                controller.record(&proxy(&index.to_string()), &[(SamplingClass::Success, 1)].into(), now);
             }
-            controller.record(&proxy("0"), &[(LogClass::Success, 1_000)].into(), now)
+            controller.record(&proxy("0"), &[(SamplingClass::Success, 1_000)].into(), now)
         };
         assert_eq!([50, 500].map(is_sampled_among), [false, true]);
     }
@@ -190,9 +190,9 @@ mod tests {
     fn the_wish_of_another_replica_applies_until_it_expires_and_is_not_passed_on() {
         let mut controller = Controller::default();
         let start = Instant::now();
-        controller.wish(&proxy("a"), &flooded(LogClass::Success), start);
+        controller.wish(&proxy("a"), &flooded(SamplingClass::Success), start);
         controller.advance(start + WISH_LIFETIME / 2);
-        assert_eq!(controller.weights(&proxy("a")), flooded(LogClass::Success));
+        assert_eq!(controller.weights(&proxy("a")), flooded(SamplingClass::Success));
         assert_eq!(controller.needs(), BTreeMap::new());
 
         controller.advance(start + WISH_LIFETIME);

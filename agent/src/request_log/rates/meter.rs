@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::request_log::LogClass;
+use gateway_shared::xds::request_log::SamplingClass;
 
 /// For how many seconds' worth of its budget a complete log may be ahead: 2,000 entries, with the full budget.
 const COMPLETE_BURST_SECONDS: f64 = 20.0;
@@ -41,7 +41,7 @@ impl Stretch {
 /// The traffic and the weight of one class. `budget` is always the entries a second of a complete log.
 #[derive(Debug)]
 pub(super) struct Meter {
-    class: LogClass,
+    class: SamplingClass,
     weight: u32,
     /// The traffic since the log was last within its budget.
     burst: Stretch,
@@ -60,7 +60,7 @@ fn capacity(weight: u32, budget: f64) -> f64 {
 
 impl Meter {
     /// A meter for a complete log.
-    pub(super) const fn new(class: LogClass, now: Instant) -> Self {
+    pub(super) const fn new(class: SamplingClass, now: Instant) -> Self {
         Self {
             class,
             weight: 1,
@@ -129,7 +129,7 @@ mod tests {
     /// The weight at the end of each second, for phases of some seconds with some requests a second.
     fn weights(phases: &[(u32, u32)]) -> Vec<u32> {
         let mut now = Instant::now();
-        let mut meter = Meter::new(LogClass::Success, now);
+        let mut meter = Meter::new(SamplingClass::Success, now);
         let mut weights = Vec::new();
         for &(seconds, per_second) in phases {
             for _ in 0..seconds {

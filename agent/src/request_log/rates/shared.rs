@@ -121,7 +121,7 @@ impl LogRates {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::LogClass;
+    use gateway_shared::xds::request_log::SamplingClass;
 
     use super::super::controller::WISH_LIFETIME;
     use super::*;
@@ -135,7 +135,7 @@ mod tests {
     }
 
     fn flood() -> ClassCounts {
-        [(LogClass::Success, 3_000)].into()
+        [(SamplingClass::Success, 3_000)].into()
     }
 
     #[test]
@@ -144,7 +144,7 @@ mod tests {
         let now = Instant::now();
         let stream = rates.follow(&node());
         rates.record(&node(), &flood(), now);
-        assert_eq!(stream.borrow().of(LogClass::Success), 250);
+        assert_eq!(stream.borrow().of(SamplingClass::Success), 250);
         assert_eq!(rates.advance(now), BTreeMap::new());
 
         drop(stream);
@@ -161,7 +161,7 @@ mod tests {
 
         let json = wishes::encode(&with_log.advance(now)).unwrap();
         with_stream.receive_wishes(&json, now).unwrap();
-        assert_eq!(stream.borrow().of(LogClass::Success), 250);
+        assert_eq!(stream.borrow().of(SamplingClass::Success), 250);
 
         with_stream.advance(now + WISH_LIFETIME);
         assert!(stream.borrow().is_complete());

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::xds::request_log::{LogClass, LogWeights};
+use gateway_shared::xds::request_log::{LogWeights, SamplingClass};
 use serde::{Deserialize, Serialize};
 
 use super::controller::ProxyId;
@@ -12,7 +12,7 @@ use super::controller::ProxyId;
 struct Wish {
     ir_key: String,
     proxy: String,
-    /// By [`LogClass::name`]. A class of another release is ignored.
+    /// By [`SamplingClass::name`]. A class of another release is ignored.
     weights: BTreeMap<String, u32>,
 }
 
@@ -35,7 +35,7 @@ pub(super) fn decode(json: &[u8]) -> serde_json::Result<BTreeMap<ProxyId, LogWei
     let mut needs = BTreeMap::new();
     for Wish { ir_key, proxy, weights } in serde_json::from_slice::<Vec<Wish>>(json)? {
         let mut known = LogWeights::default();
-        for class in LogClass::ALL {
+        for class in SamplingClass::ALL {
             known.raise(class, weights.get(class.name()).copied().unwrap_or(1));
         }
         needs.insert((ir_key.into(), proxy.into()), known);
@@ -52,6 +52,6 @@ mod tests {
         let json =
             br#"[{"irKey": "infra/edge", "proxy": "a", "weights": {"successes": 64, "failures": 0, "new": 20}}]"#;
         let weights = decode(json).unwrap().into_values().next().unwrap();
-        assert_eq!(weights.sampled().collect::<Vec<_>>(), [(LogClass::Success, 20)]);
+        assert_eq!(weights.sampled().collect::<Vec<_>>(), [(SamplingClass::Success, 20)]);
     }
 }

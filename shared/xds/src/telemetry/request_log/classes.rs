@@ -2,11 +2,11 @@
 
 use super::line::RequestLogLine;
 
-/// The gRPC statuses of [`LogClass::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that
+/// The gRPC statuses of [`SamplingClass::Failure`]. Envoy takes a response without a status for UNKNOWN (2), so that
 /// is left out.
 pub(super) const GRPC_ERRORS: std::ops::RangeInclusive<u8> = 3..=16;
 
-/// The least duration of a request of [`LogClass::Slow`], in milliseconds.
+/// The least duration of a request of [`SamplingClass::Slow`], in milliseconds.
 pub(super) const SLOW_MILLISECONDS: u32 = 1_000;
 
 /// The entries that share a sampling rate.
@@ -14,7 +14,7 @@ pub(super) const SLOW_MILLISECONDS: u32 = 1_000;
 /// Envoy can't filter on the absence of response flags. So a flagged class overlaps the others: its entries are logged
 /// completely if either of their classes is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum LogClass {
+pub enum SamplingClass {
     /// Requests with a status from 400 to 499.
     ClientError,
     /// Requests with a status of 500 or more, or with a gRPC error.
@@ -33,7 +33,7 @@ pub enum LogClass {
     RouteConnection,
 }
 
-impl LogClass {
+impl SamplingClass {
     /// Every class.
     pub const ALL: [Self; 8] = [
         Self::ClientError,

@@ -2,8 +2,8 @@
 //!
 //! Envoy evaluates the filter of every logger for every request, so each begins with what rejects most requests.
 
-use super::classes::{GRPC_ERRORS, LogClass, SLOW_MILLISECONDS};
-use super::ladder::{LogSource, Logger};
+use super::classes::{GRPC_ERRORS, SLOW_MILLISECONDS, SamplingClass};
+use super::ladder::{LogSource, SamplingLogger};
 use super::runtime::switch_key;
 use crate::message::pb::accesslog::access_log_filter::FilterSpecifier;
 use crate::message::pb::accesslog::comparison_filter::Op;
@@ -16,8 +16,8 @@ use crate::message::pb::types::FractionalPercent;
 use crate::message::pb::types::fractional_percent::DenominatorType;
 
 /// The filter of `logger`.
-pub(super) fn of_logger(logger: Logger) -> AccessLogFilter {
-    let Logger {
+pub(super) fn of_logger(logger: SamplingLogger) -> AccessLogFilter {
+    let SamplingLogger {
         source,
         weight,
         is_for_flagged,
@@ -26,7 +26,7 @@ pub(super) fn of_logger(logger: Logger) -> AccessLogFilter {
         Some(flagged) if is_for_flagged => {
             // The complete log has the flagged entries of a class that isn't sampled.
             let is_sampled =
-                |class: LogClass| any_of(class.weights().iter().skip(1).map(|weight| switch(class, *weight)));
+                |class: SamplingClass| any_of(class.weights().iter().skip(1).map(|weight| switch(class, *weight)));
             all_of([
                 is_flagged(source),
                 one_in(weight),
@@ -54,33 +54,36 @@ fn complete(source: LogSource) -> AccessLogFilter {
     if source == LogSource::GrpcRequests {
         may_match.push(grpc_error(true));
     }
-    may_match.push(switch(LogClass::Success, 1));
+    may_match.push(switch(SamplingClass::Success, 1));
     all_of([any_of(may_match), unsampled])
 }
 
 /// Matches an entry if the filter for its class does. It leaves out the flagged classes, so the others don't overlap.
-fn by_class(source: LogSource, filter_for: impl Fn(LogClass) -> AccessLogFilter) -> AccessLogFilter {
+fn by_class(source: LogSource, filter_for: impl Fn(SamplingClass) -> AccessLogFilter) -> AccessLogFilter {
     if !source.has_requests() {
         return filter_for(source.main_class());
     }
 
     let mut below_400 = any_of([
-        all_of([duration(Op::Le, SLOW_MILLISECONDS - 1), filter_for(LogClass::Success)]),
-        all_of([duration(Op::Ge, SLOW_MILLISECONDS), filter_for(LogClass::Slow)]),
+        all_of([
+            duration(Op::Le, SLOW_MILLISECONDS - 1),
+            filter_for(SamplingClass::Success),
+        ]),
+        all_of([duration(Op::Ge, SLOW_MILLISECONDS), filter_for(SamplingClass::Slow)]),
     ]);
     if source == LogSource::GrpcRequests {
         below_400 = any_of([
             all_of([grpc_error(false), below_400]),
-            all_of([grpc_error(true), filter_for(LogClass::Failure)]),
+            all_of([grpc_error(true), filter_for(SamplingClass::Failure)]),
         ]);
     }
     any_of([
         all_of([status(Op::Le, 399), below_400]),
-        all_of([status(Op::Ge, 500), filter_for(LogClass::Failure)]),
+        all_of([status(Op::Ge, 500), filter_for(SamplingClass::Failure)]),
         all_of([
             status(Op::Ge, 400),
             status(Op::Le, 499),
-            filter_for(LogClass::ClientError),
+            filter_for(SamplingClass::ClientError),
         ]),
     ])
 }
@@ -161,7 +164,7 @@ fn compare(op: Op, default_value: u32, runtime_key: String) -> ComparisonFilter 
 }
 
 /// Matches while `class` has `weight`.
-fn switch(class: LogClass, weight: u32) -> AccessLogFilter {
+fn switch(class: SamplingClass, weight: u32) -> AccessLogFilter {
     let by_default = if weight == 1 { 100 } else { 0 };
     at_random(switch_key(class, weight), by_default, DenominatorType::Hundred)
 }
@@ -240,7 +243,7 @@ mod tests {
     }
 
     /// Every combination of the weights of `classes`, with its runtime layer.
-    fn combinations(classes: &[LogClass]) -> Vec<(LogWeights, wkt::Struct)> {
+    fn combinations(classes: &[SamplingClass]) -> Vec<(LogWeights, wkt::Struct)> {
         let mut all = vec![LogWeights::default()];
         for class in classes {
             for earlier in std::mem::take(&mut all) {
@@ -298,7 +301,7 @@ mod tests {
 
     #[test]
     fn each_request_counts_once_under_every_combination_of_weights() {
-        use LogClass::{ClientError, Failure, FlaggedRequest, Slow, Success};
+        use SamplingClass::{ClientError, Failure, FlaggedRequest, Slow, Success};
         let combinations = combinations(&[ClientError, Failure, Success, Slow, FlaggedRequest]);
         for status in [0, 200, 399, 400, 499, 500] {
             for flags in ["", "DC"] {
@@ -319,7 +322,7 @@ mod tests {
 
     #[test]
     fn each_connection_counts_once_under_every_combination_of_weights() {
-        use LogClass::{Connection, FlaggedConnection, RouteConnection};
+        use SamplingClass::{Connection, FlaggedConnection, RouteConnection};
         let combinations = combinations(&[Connection, RouteConnection, FlaggedConnection]);
         for flags in ["", "UF"] {
             let line = RequestLogLine {

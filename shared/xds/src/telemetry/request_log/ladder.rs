@@ -1,6 +1,6 @@
 //! The loggers that a listener has, and what an entry of each stands for.
 
-use super::classes::LogClass;
+use super::classes::SamplingClass;
 use super::line::{ConnectionLine, RequestLogLine};
 
 /// How many requests an entry of [`REQUEST_SAMPLE`](super::REQUEST_SAMPLE) or
@@ -43,26 +43,26 @@ impl LogSource {
     }
 
     /// The class of its ordinary entries.
-    pub(super) const fn main_class(self) -> LogClass {
+    pub(super) const fn main_class(self) -> SamplingClass {
         match self {
-            Self::Requests | Self::GrpcRequests => LogClass::Success,
-            Self::Connections => LogClass::Connection,
-            Self::RouteConnections => LogClass::RouteConnection,
+            Self::Requests | Self::GrpcRequests => SamplingClass::Success,
+            Self::Connections => SamplingClass::Connection,
+            Self::RouteConnections => SamplingClass::RouteConnection,
         }
     }
 
     /// The class of its flagged entries, if they have one.
-    pub(super) const fn flagged_class(self) -> Option<LogClass> {
+    pub(super) const fn flagged_class(self) -> Option<SamplingClass> {
         match self {
-            Self::Requests | Self::GrpcRequests => Some(LogClass::FlaggedRequest),
+            Self::Requests | Self::GrpcRequests => Some(SamplingClass::FlaggedRequest),
             Self::Connections => None,
-            Self::RouteConnections => Some(LogClass::FlaggedConnection),
+            Self::RouteConnections => Some(SamplingClass::FlaggedConnection),
         }
     }
 
     /// Its loggers: the complete one, one for each sampling rate, and the sample of the flagged class.
-    pub(super) fn loggers(self) -> Vec<Logger> {
-        let logger = |weight: &u32, is_for_flagged| Logger {
+    pub(super) fn loggers(self) -> Vec<SamplingLogger> {
+        let logger = |weight: &u32, is_for_flagged| SamplingLogger {
             source: self,
             weight: *weight,
             is_for_flagged,
@@ -80,7 +80,7 @@ impl LogSource {
 
 /// One access logger with a fixed sampling rate.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Logger {
+pub struct SamplingLogger {
     /// What it is attached to.
     pub source: LogSource,
     /// How many requests or connections an entry stands for.
@@ -89,7 +89,7 @@ pub struct Logger {
     pub(super) is_for_flagged: bool,
 }
 
-impl Logger {
+impl SamplingLogger {
     /// The logger with this `log_name`.
     pub fn named(name: &str) -> Option<Self> {
         let (source, _weight) = name.strip_prefix("gateway-agent/")?.split_once('/')?;
@@ -104,22 +104,22 @@ impl Logger {
     }
 
     /// The class of a request in this log, and its flagged class if it has one. `None` if another logger counts it.
-    pub fn classes_of_request(self, line: &RequestLogLine<'_>) -> Option<(LogClass, Option<LogClass>)> {
+    pub fn classes_of_request(self, line: &RequestLogLine<'_>) -> Option<(SamplingClass, Option<SamplingClass>)> {
         let grpc_status = if self.source == LogSource::GrpcRequests {
             line.grpc_status
         } else {
             None
         };
-        let is_flagged = LogClass::of_request(line) == LogClass::FlaggedRequest;
-        self.classes(LogClass::ignoring_flags(line, grpc_status), is_flagged)
+        let is_flagged = SamplingClass::of_request(line) == SamplingClass::FlaggedRequest;
+        self.classes(SamplingClass::ignoring_flags(line, grpc_status), is_flagged)
     }
 
     /// The same for a connection.
-    pub fn classes_of_connection(self, line: &ConnectionLine<'_>) -> Option<(LogClass, Option<LogClass>)> {
+    pub fn classes_of_connection(self, line: &ConnectionLine<'_>) -> Option<(SamplingClass, Option<SamplingClass>)> {
         self.classes(self.source.main_class(), !line.flags.is_empty())
     }
 
-    fn classes(self, class: LogClass, is_flagged: bool) -> Option<(LogClass, Option<LogClass>)> {
+    fn classes(self, class: SamplingClass, is_flagged: bool) -> Option<(SamplingClass, Option<SamplingClass>)> {
         let flagged = if is_flagged { self.source.flagged_class() } else { None };
         // Envoy can't keep flagged entries out of the other samples.
         let is_copy = flagged.is_some() && self.weight > 1 && !self.is_for_flagged;
@@ -134,14 +134,14 @@ mod tests {
     #[test]
     fn each_logger_is_found_by_its_name_and_no_other_weight_is() {
         for logger in LogSource::ALL.into_iter().flat_map(LogSource::loggers) {
-            assert_eq!(Logger::named(&logger.name()), Some(logger));
+            assert_eq!(SamplingLogger::named(&logger.name()), Some(logger));
         }
         for unknown in [
             "gateway-agent/requests",
             "gateway-agent/requests/0",
             "gateway-agent/requests/999",
         ] {
-            assert_eq!(Logger::named(unknown), None);
+            assert_eq!(SamplingLogger::named(unknown), None);
         }
     }
 }

@@ -201,7 +201,7 @@ impl<'l> RequestLogLine<'l> {
         })
     }
 
-    /// Parses a line of [`REQUESTS`](super::REQUESTS) or of its samples; `None` if it has another format.
+    /// Parses a line of [`COMPLETE_REQUESTS`](super::COMPLETE_REQUESTS) or of its samples; `None` if it has another format.
     pub fn parse_timed(text: &'l str) -> Option<Self> {
         let mut fields = fields(text, 8);
         let mut next = || fields.next();

@@ -28,7 +28,7 @@ pub struct LogStream {
 const SAMPLE_DELAY: Duration = Duration::from_millis(950);
 
 /// The requests of the classes that aren't sampled. They are sent soon, so that the next query sees them.
-pub const REQUESTS: LogStream = LogStream {
+pub const COMPLETE_REQUESTS: LogStream = LogStream {
     name: "gateway-agent/requests/1",
     delay: Duration::from_millis(200),
 };
@@ -68,7 +68,7 @@ pub(crate) fn sampled_logs(cluster: &str, source: LogSource) -> Vec<AccessLog> {
     let mut logs = Vec::new();
     for logger in source.loggers() {
         let delay = if logger.weight == 1 {
-            REQUESTS.delay
+            COMPLETE_REQUESTS.delay
         } else {
             SAMPLE_DELAY
         };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use envoy_types::pb::envoy::service::runtime::v3::Runtime;
 
-use super::classes::LogClass;
+use super::classes::SamplingClass;
 use crate::message::encode::pack;
 use crate::message::pb::wkt;
 
@@ -12,7 +12,7 @@ use crate::message::pb::wkt;
 pub const RUNTIME_LAYER: &str = "gateway_agent_log";
 
 /// The runtime key that has the logger with `weight` log `class`: 100 (percent) for yes, and 0 for no.
-pub(super) fn switch_key(class: LogClass, weight: u32) -> String {
+pub(super) fn switch_key(class: SamplingClass, weight: u32) -> String {
     format!("gateway_agent.{}.{weight}", class.name())
 }
 
@@ -20,7 +20,7 @@ pub(super) fn switch_key(class: LogClass, weight: u32) -> String {
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogWeights {
     /// The classes with a weight above 1.
-    sampled: BTreeMap<LogClass, u32>,
+    sampled: BTreeMap<SamplingClass, u32>,
 }
 
 impl LogWeights {
@@ -30,12 +30,12 @@ impl LogWeights {
     }
 
     /// How many requests or connections an entry of `class` stands for.
-    pub fn of(&self, class: LogClass) -> u32 {
+    pub fn of(&self, class: SamplingClass) -> u32 {
         self.sampled.get(&class).copied().unwrap_or(1)
     }
 
     /// Raises the weight of `class` to the highest one that it can have up to `weight`.
-    pub fn raise(&mut self, class: LogClass, weight: u32) {
+    pub fn raise(&mut self, class: SamplingClass, weight: u32) {
         if let Some(possible) = class.weights().iter().rfind(|possible| **possible <= weight)
             && *possible > self.of(class)
         {
@@ -44,7 +44,7 @@ impl LogWeights {
     }
 
     /// The classes with a weight above 1.
-    pub fn sampled(&self) -> impl Iterator<Item = (LogClass, u32)> {
+    pub fn sampled(&self) -> impl Iterator<Item = (SamplingClass, u32)> {
         self.sampled.iter().map(|(class, weight)| (*class, *weight))
     }
 
