@@ -29,6 +29,9 @@ const ERROR_CODES: [(&str, LoginFailure); 9] = [
     ("access_denied", LoginFailure::Other),
 ];
 
+/// What stands for an error code of the token endpoint that isn't among [`ERROR_CODES`].
+const UNLISTED_CODE: &str = "unlisted_error";
+
 /// Why a login failed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LoginFailure {
@@ -42,7 +45,7 @@ pub enum LoginFailure {
     NoToken,
     /// The client has no session, and may not be redirected to the provider.
     NoSession,
-    /// The callback is invalid, or reports an error.
+    /// The callback is invalid or reports an error, or the token endpoint refuses it for another reason.
     Other,
 }
 
@@ -51,8 +54,32 @@ fn is_sentence(details: &str) -> bool {
     details.starts_with(|first: char| first.is_ascii_uppercase())
 }
 
+fn is_token_failure(details: &str) -> bool {
+    TOKEN_FAILURES.iter().any(|start| details.starts_with(start))
+}
+
+/// The field `error` of the token endpoint's response, or what [`without_quotes`] has kept of it. The rest of the
+/// response may repeat what the client sent.
+fn provider_error(details: &str) -> Option<&str> {
+    let (_, body) = details.split_once("body:_").or_else(|| details.rsplit_once(":_"))?;
+    if let Some(form) = body.strip_prefix("error=") {
+        return form.split('&').next();
+    }
+    if body.starts_with('{') {
+        let (_, after_key) = body.split_once("\"error\"")?;
+        return after_key.split('"').nth(1);
+    }
+    let is_kept_code = body == UNLISTED_CODE || ERROR_CODES.iter().any(|(code, _)| body == *code);
+    is_kept_code.then_some(body)
+}
+
 fn error_code(details: &str) -> Option<(&'static str, LoginFailure)> {
-    ERROR_CODES.into_iter().find(|(code, _)| details.contains(code))
+    if !is_token_failure(details) {
+        return ERROR_CODES.into_iter().find(|(code, _)| details.contains(code));
+    }
+    let error = provider_error(details)?;
+    let listed = ERROR_CODES.into_iter().find(|(code, _)| error == *code);
+    Some(listed.unwrap_or((UNLISTED_CODE, LoginFailure::Other)))
 }
 
 /// The status of the token endpoint's response.
@@ -73,18 +100,22 @@ impl LoginFailure {
         if details.starts_with(NOT_REDIRECTED) {
             return Some(Self::NoSession);
         }
-        let by_code = error_code(details).map(|(_, failure)| failure);
-        if !TOKEN_FAILURES.iter().any(|start| details.starts_with(start)) {
+        let code = error_code(details);
+        if !is_token_failure(details) {
             // The client chooses the rest of these details, so they never show a failure of the provider.
-            return Some(match by_code {
-                Some(Self::ScopeRejected) => Self::ScopeRejected,
+            return Some(match code {
+                Some((_, Self::ScopeRejected)) => Self::ScopeRejected,
                 _ => Self::Other,
             });
         }
-        Some(match (by_code, provider_status(details)) {
-            (Some(failure @ (Self::ClientRejected | Self::CodeRejected)), _) => failure,
+        // The client chooses the authorization code, so it can make the provider refuse, with any error code.
+        Some(match (code, provider_status(details)) {
+            (Some((UNLISTED_CODE, _)), Some(500..)) => Self::NoToken,
+            (Some((UNLISTED_CODE, _)), _) => Self::Other,
+            (Some((_, failure @ (Self::ClientRejected | Self::CodeRejected))), _) => failure,
             (_, Some(401)) => Self::ClientRejected,
-            (Some(failure), _) => failure,
+            (Some((_, failure)), _) => failure,
+            (None, Some(400..500)) => Self::Other,
             (None, _) => Self::NoToken,
         })
     }
@@ -146,6 +177,31 @@ mod tests {
             assert_eq!(without_quotes(details), kept);
             assert_eq!(LoginFailure::of(details), Some(failure), "{details}");
             assert_eq!(LoginFailure::of(kept), Some(failure), "{kept}");
+        }
+    }
+
+    #[test]
+    fn a_refusal_that_a_client_can_cause_is_no_failure_of_the_provider() {
+        let refused =
+            |status, body| format!("Failed_to_get_access_token:_response_code:_{status},_response_body:_{body}");
+        let repeats_code = r#"{"error_description":"Bad_code:_invalid_client","error":_"invalid_grant"}"#;
+        for (details, failure) in [
+            (refused(400, r#"{"error":"expired_code"}"#), LoginFailure::Other),
+            (refused(401, r#"{"error":"expired_code"}"#), LoginFailure::Other),
+            (
+                refused(400, "error=expired_code&code=invalid_client"),
+                LoginFailure::Other,
+            ),
+            (refused(429, "Too_many_requests"), LoginFailure::Other),
+            (refused(400, repeats_code), LoginFailure::CodeRejected),
+            (
+                r#"No_access_token_found:_response_body:_{"ok":false,"error":"invalid_code"}"#.to_owned(),
+                LoginFailure::Other,
+            ),
+            (refused(500, r#"{"error":"server_error"}"#), LoginFailure::NoToken),
+        ] {
+            assert_eq!(LoginFailure::of(&details), Some(failure), "{details}");
+            assert_eq!(LoginFailure::of(&without_quotes(&details)), Some(failure), "{details}");
         }
     }
 
