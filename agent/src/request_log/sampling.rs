@@ -1,19 +1,27 @@
-//! The weights with which the successes of a fleet were logged lately.
+//! The weights with which the successes and the errors of a fleet were logged lately.
 
 use std::collections::VecDeque;
 
 use super::moment::Moment;
 use super::window::{SLOT_MILLISECONDS, WINDOW};
 
-/// How a fleet's successful requests, or its successful connections, were sampled.
+/// How a fleet's requests, or its connections, were sampled.
 #[derive(Debug, Default)]
 pub(super) struct Sampling {
+    pub(super) successes: RecentWeights,
+    /// Failures, 4xx, and whatever else shares a sampling rate with them.
+    pub(super) errors: RecentWeights,
+}
+
+/// The weights of one kind of entries.
+#[derive(Debug, Default)]
+pub(super) struct RecentWeights {
     /// The last sampled entry and the greatest weight of each few seconds that had one, the oldest first.
     weights: VecDeque<(Moment, u32)>,
 }
 
-impl Sampling {
-    /// Notes a success that stands for `weight`.
+impl RecentWeights {
+    /// Notes an entry that stands for `weight`.
     pub(super) fn note(&mut self, weight: u32, at: Moment) {
         if weight <= 1 {
             return;

@@ -6,6 +6,11 @@ use crate::questions::shares::{LONG_RUN, UNLIKELY, chance_of_run};
 pub use crate::questions::shares::{NEARLY_ALL_PERCENT, NOTABLE_PERCENT, is_at_least_percent};
 use crate::requests::{MIN_STREAK, OutcomeGroup, RuleRequests, TrafficHealth};
 
+/// The share of failures, in percent, that a sample has to exclude for a rule to be fine.
+const HIDDEN_PERCENT: u64 = 10;
+/// A sample misses this many times its weight in errors only once in 20 times.
+const MISSED_ENTRIES: u64 = 3;
+
 /// Whether a `run` of equal results is very unlikely after the results before it. `alike` is the number of all such
 /// results, including the run, and `others` the number of the opposite ones.
 fn is_significant_streak(run: u64, alike: u64, others: u64) -> bool {
@@ -35,6 +40,32 @@ impl RuleRequests {
         count.saturating_mul(self.sampling.max(1))
     }
 
+    /// A threshold of `count` errors, raised by the factor by which the log leaves out successes or errors.
+    pub fn scaled_for_errors(&self, count: u64) -> u64 {
+        self.scaled(count).max(count.saturating_mul(self.error_sampling))
+    }
+
+    /// Whether the log leaves out successes or errors.
+    pub const fn is_sampled(&self) -> bool {
+        self.sampling > 1 || self.error_sampling > 1
+    }
+
+    /// Whether errors are sampled, and the requests are too few to exclude that a large share of them fails.
+    pub fn may_hide_failures(&self) -> bool {
+        if self.error_sampling <= 1 {
+            return false;
+        }
+        let missed = MISSED_ENTRIES.saturating_mul(self.error_sampling - 1);
+        let possible_failures = self.failed().saturating_add(missed);
+        // One entry may be in the sample by chance, and stand only for itself.
+        let others = (self.total() - self.failed()).saturating_sub(self.scaled_for_errors(1) - 1);
+        is_at_least_percent(
+            possible_failures,
+            possible_failures.saturating_add(others),
+            HIDDEN_PERCENT,
+        )
+    }
+
     /// The verdict on failures of the gateway or the backend, from the recent requests alone. The history never changes
     /// whether they are [`TrafficHealth::Failing`].
     pub fn health(&self) -> TrafficHealth {
@@ -58,7 +89,7 @@ impl RuleRequests {
         let has_stopped = !streak.succeeded
             && streak.length >= self.scaled(LONG_RUN)
             && is_significant_streak(streak.length, unserved, self.succeeded);
-        unserved >= self.scaled(MIN_STREAK as u64)
+        unserved >= self.scaled_for_errors(MIN_STREAK as u64)
             && !self.has_recovered()
             && (has_stopped || is_at_least_percent(unserved, unserved + self.succeeded, NEARLY_ALL_PERCENT))
     }
@@ -193,6 +224,54 @@ mod tests {
             };
             assert_eq!(sampled.health(), health, "{succeeded}");
         }
+    }
+
+    /// The requests of `history`, where each failure and each 404 is an entry of a sample with this `weight`.
+    fn with_sampled_errors(history: &str, weight: u64) -> RuleRequests {
+        let mut sampled = requests(history);
+        sampled.error_sampling = weight;
+        for group in &mut sampled.others {
+            group.count *= weight;
+        }
+        sampled
+    }
+
+    #[test]
+    fn a_rule_without_a_logged_failure_is_unknown_in_a_sample_of_errors_unless_it_is_busy() {
+        for (weight, succeeded, health) in [
+            (1, 0, TrafficHealth::Fine),
+            (20, 0, TrafficHealth::Unknown),
+            (20, 500, TrafficHealth::Unknown),
+            (20, 600, TrafficHealth::Fine),
+            (250, 600, TrafficHealth::Unknown),
+            (250, 7_500, TrafficHealth::Fine),
+        ] {
+            let sampled = RuleRequests {
+                succeeded,
+                ..with_sampled_errors("", weight)
+            };
+            assert_eq!(sampled.health(), health, "{succeeded} at {weight}");
+        }
+    }
+
+    #[test]
+    fn one_entry_in_a_sample_of_errors_is_no_problem_and_several_are() {
+        for history in ["x", "........x", "....x....", "4", "........4"] {
+            let sampled = with_sampled_errors(history, 250);
+            assert_eq!(sampled.health(), TrafficHealth::Unknown, "{history}");
+            assert!(!sampled.serves_none(), "{history}");
+        }
+        assert_eq!(with_sampled_errors("xxxxxx", 250).health(), TrafficHealth::Failing);
+        assert!(with_sampled_errors("444444", 250).serves_none());
+    }
+
+    #[test]
+    fn completely_logged_failures_are_an_outage_while_other_errors_are_sampled() {
+        let beside_flood = RuleRequests {
+            error_sampling: 250,
+            ..requests("xxx")
+        };
+        assert_eq!(beside_flood.health(), TrafficHealth::Failing);
     }
 
     #[test]

@@ -145,6 +145,8 @@ pub struct RuleRequests {
     pub clients: ClientSet,
     /// The most successes that one entry of the fleet's log has stood for lately; 0 or 1 if the log is complete.
     pub sampling: u64,
+    /// The same for failures and 4xx. A flood of them on one Route thins out those of all Routes of its proxy.
+    pub error_sampling: u64,
     /// How many recent requests got a response from the backend only after a retry.
     pub retried: u64,
     /// The attempts at the endpoints that have failed lately.
@@ -319,7 +321,7 @@ pub enum TrafficHealth {
     Degraded,
     /// Nearly all fail.
     Failing,
-    /// The log is a sample with a few failures, and too few successes to show what share of the requests those are.
+    /// The log is a sample with too few entries to show what share of the requests fails.
     Unknown,
 }
 
@@ -384,6 +386,7 @@ impl RuleRequests {
             streak,
             clients,
             sampling,
+            error_sampling,
             retried,
             endpoints,
             outage,
@@ -400,6 +403,7 @@ impl RuleRequests {
         self.restarted = self.restarted.into_iter().chain(restarted).min();
         self.clients.0 |= clients.0;
         self.sampling = self.sampling.max(sampling);
+        self.error_sampling = self.error_sampling.max(error_sampling);
         self.last_success = match (self.last_success, last_success) {
             (Some(age), Some(other_age)) => Some(age.min(other_age)),
             (age, other_age) => age.or(other_age),

@@ -60,21 +60,23 @@ impl FailureVerdict {
 
 /// Judges the failures of a rule by its recent `requests`, and by its `past` if that is known.
 pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> FailureVerdict {
+    let is_estimate_usable = !has_few_sampled_failures(requests);
     let episode = match past {
         Some(past) => ongoing_in_history(requests, past),
-        None => ongoing_in_window(requests),
+        None if is_estimate_usable => ongoing_in_window(requests),
+        None => None,
     };
     let has_only_failures = requests.failed() > 0 && requests.answered() == 0 && requests.successes_in_a_row == 0;
 
-    let health = if is_outage(requests) {
+    let health = if is_estimate_usable && is_outage(requests) {
         TrafficHealth::Failing
     } else if episode.is_some() || fails_since_change(requests, 0) {
         TrafficHealth::Degraded
-    } else if has_too_few_successes(requests) {
+    } else if has_too_few_successes(requests) || requests.may_hide_failures() {
         TrafficHealth::Unknown
     } else if !has_only_failures {
         TrafficHealth::Fine
-    } else if requests.sampling > 1 {
+    } else if requests.sampling > 1 || !is_estimate_usable {
         TrafficHealth::Unknown
     } else {
         TrafficHealth::Degraded
@@ -85,6 +87,14 @@ pub fn judge_failures(requests: &RuleRequests, past: Option<&RulePast<'_>>) -> F
         is_intermittent: episode.is_some_and(|episode| episode.longest_pause > 0),
         awaits_request: health == TrafficHealth::Failing && awaits_request(requests, past),
     }
+}
+
+/// Whether the number of failures is estimated from so few entries that they may be stray errors.
+fn has_few_sampled_failures(requests: &RuleRequests) -> bool {
+    let last_request = last_failure(requests).min(requests.last_success.unwrap_or(u64::MAX));
+    let window_start = last_request.saturating_add(WINDOW_SECONDS * 1000);
+    let logged = requests.last_failures.iter().filter(|age| **age < window_start).count();
+    requests.error_sampling > 1 && logged < MIN_STREAK && requests.failed() > logged as u64
 }
 
 /// Whether a sampled log has more than stray failures, and too few successes to show that they are rare or over.

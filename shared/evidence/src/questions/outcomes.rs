@@ -194,13 +194,14 @@ fn hits_only_some_requests(group: &OutcomeGroup, requests: &RuleRequests) -> boo
         (Cause::PreflightRefused, _) => {
             let refused = count_where(requests, |other| other.cause() == Cause::PreflightRefused);
             let allowed = count_where(requests, |other| other.cause() == Cause::Preflight);
-            refused >= requests.scaled(MIN_STREAK as u64)
+            refused >= requests.scaled_for_errors(MIN_STREAK as u64)
                 && is_at_least_percent(refused, refused + allowed, NEARLY_ALL_PERCENT)
         }
         (Cause::RequestBody | Cause::RequestHeaders | Cause::NotUpgraded | Cause::UpgradeRefused, _)
         | (Cause::ClientError, 413 | 431)
         | (Cause::NoRoute, 421) => {
-            let is_more_than_stray = count >= requests.scaled(3) || (requests.succeeded == 0 && requests.sampling <= 1);
+            let is_more_than_stray =
+                count >= requests.scaled_for_errors(3) || (requests.succeeded == 0 && !requests.is_sampled());
             is_more_than_stray && is_at_least_percent(count, requests.total(), NOTABLE_PERCENT)
         }
         _ => false,
@@ -219,7 +220,7 @@ fn cuts_many_responses(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
         return false;
     }
     let count = count_where(requests, is_cut);
-    count >= requests.scaled(3) && is_at_least_percent(count, requests.total(), 30)
+    count >= requests.scaled_for_errors(3) && is_at_least_percent(count, requests.total(), 30)
 }
 
 /// Whether a limit or check of the gateway, or the clients' own patience, ends a large share of `requests`.
@@ -233,7 +234,7 @@ fn is_large_refusal(group: &OutcomeGroup, requests: &RuleRequests) -> bool {
         _ => return false,
     };
     let count = count_where(requests, |other| is_same_outcome(other.key(), group.key()));
-    count >= requests.scaled(2 * MIN_STREAK as u64) && is_at_least_percent(count, requests.total(), percent)
+    count >= requests.scaled_for_errors(2 * MIN_STREAK as u64) && is_at_least_percent(count, requests.total(), percent)
 }
 
 /// Whether a few clients send the requests of `group`, and at least as many others are served.

@@ -51,7 +51,7 @@ pub(crate) fn requests_of<'f>(
 
 /// Whether the sampled log of the rule `id` shows too little for a verdict on its `requests`.
 pub(crate) fn has_unknown_health(context: &ExplainContext<'_>, id: &RuleId, requests: &RuleRequests) -> bool {
-    if requests.sampling <= 1 || requests.health() == TrafficHealth::Fine {
+    if !requests.is_sampled() || requests.health() == TrafficHealth::Fine {
         return false;
     }
     let Some(rule) = ServedRule::from_envoy_name(context, &id.ir_key, &id.rule, None) else {

@@ -99,6 +99,19 @@ fn one_failing_path_with_a_small_share_warns() {
 }
 
 #[test]
+fn recurring_bursts_of_failures_warn_and_end_without_an_edit() {
+    let shop = shop();
+    let mut traffic = Recording::new(0);
+    for _ in 0..3 {
+        traffic.send_evenly(400, 25, |_| OK).send_evenly(6, 25, |_| ERROR);
+    }
+    // Each pause had more successes than these.
+    traffic.send_evenly(30, 40, |_| OK);
+    traffic.expect(&shop, "‼ EGX-5108", &["500"]);
+    assert_eq!(traffic.send_evenly(1_500, 40, |_| OK).verdict(&shop), "✓");
+}
+
+#[test]
 fn one_or_two_stray_errors_are_fine() {
     let shop = shop();
     let mut traffic = Recording::new(0);
@@ -166,6 +179,29 @@ fn without_a_history_the_recent_requests_give_the_verdict() {
         let mut live = traffic.evidence();
         live.history = None;
         assert_eq!(verdict_of(&problems_in(&live, &shop)), verdict);
+    }
+}
+
+#[test]
+fn a_quiet_rule_is_unknown_while_errors_are_sampled_and_a_busy_one_is_fine() {
+    let shop = shop();
+    let layer_of = |successes, kind, key| {
+        let mut live = Recording::new(0).send_evenly(successes, 10, |_| OK).evidence();
+        for requests in live.requests.iter_mut().flat_map(|recent| recent.values_mut()) {
+            requests.error_sampling = 20;
+        }
+        traffic_layer(live, &shop, kind, key)
+    };
+    for (kind, key) in [
+        ("httproute", "shop/checkout"),
+        ("gateway", "infra/edge"),
+        ("service", "shop/cart"),
+    ] {
+        let quiet = layer_of(30, kind, key);
+        assert_eq!(quiet.verdict, Verdict::Unknown, "{kind}: {quiet:?}");
+        assert!(quiet.summary.contains("can miss the failures of"), "{kind}: {quiet:?}");
+        let busy = layer_of(600, kind, key);
+        assert_eq!(busy.verdict, Verdict::Yes, "{kind}: {busy:?}");
     }
 }
 

@@ -327,26 +327,41 @@ pub(super) fn why_inconclusive(
     context: &ExplainContext<'_>,
     subject: &ReportedObject,
     provenance: &Provenance,
-) -> Option<String> {
-    let mut unknown = BTreeSet::new();
+) -> Vec<String> {
+    let mut with_few_successes = BTreeSet::new();
+    let mut with_few_requests = BTreeSet::new();
     for (ir_key, generated) in provenance {
         for route in routes_to_judge(context, subject, ir_key, generated) {
             for (id, requests) in requests_of(context, ir_key, &route) {
                 // A TCP or TLS Route has a single rule.
                 let index = RuleId::parse(&id.rule).map_or(0, |(_, index)| index);
-                if has_unknown_health(context, id, requests) && is_rule_of(subject, generated, id, index) {
-                    unknown.insert(describe_rule(context, subject, &route, index));
+                if !has_unknown_health(context, id, requests) || !is_rule_of(subject, generated, id, index) {
+                    continue;
+                }
+                let rule = describe_rule(context, subject, &route, index);
+                if requests.may_hide_failures() {
+                    with_few_requests.insert(rule);
+                } else {
+                    with_few_successes.insert(rule);
                 }
             }
         }
     }
-    if unknown.is_empty() {
-        return None;
+
+    let mut reasons = Vec::new();
+    if !with_few_requests.is_empty() {
+        let rules = list(with_few_requests, "and");
+        reasons.push(format!(
+            "the proxies log only a sample of a flood of errors, which can miss the failures of {rules}"
+        ));
     }
-    let rules = list(unknown, "and");
-    Some(format!(
-        "a sample of the busy proxies' traffic has a few failures and too few successes for {rules}"
-    ))
+    if !with_few_successes.is_empty() {
+        let rules = list(with_few_successes, "and");
+        reasons.push(format!(
+            "a sample of the busy proxies' traffic has a few failures and too few successes for {rules}"
+        ));
+    }
+    reasons
 }
 
 /// Whether `subject` is a Gateway, GatewayClass or ListenerSet.
@@ -371,7 +386,7 @@ fn routes_to_judge(
     let recent = context.live.and_then(|live| live.requests.as_ref());
     let mut routes = BTreeSet::new();
     for (id, requests) in recent.into_iter().flatten() {
-        if id.ir_key == *ir_key && requests.sampling > 1 {
+        if id.ir_key == *ir_key && requests.is_sampled() {
             routes.extend(RuleId::route(&id.rule).filter(|route| is_route_of(context, route, subject)));
         }
     }
