@@ -75,6 +75,7 @@ mod tests {
     use gateway_shared::translate::decision::RouteKind;
 
     use super::*;
+    use crate::access::object;
 
     const NOW: u64 = 1_800_000_000_000;
 
@@ -99,16 +100,6 @@ kind: HTTPRoute
 metadata: {name: vault, namespace: bank}
 spec: {parentRefs: [{name: edge, namespace: infra}]}
 ";
-
-    fn object(kind: &str, namespace: &str, name: &str) -> ReportedObject {
-        ReportedObject {
-            kind: kind.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            generation: None,
-            origin: None,
-        }
-    }
 
     /// Both Routes had a request and were changed, and so was their Gateway.
     fn history() -> TrafficHistory {

@@ -128,16 +128,7 @@ mod tests {
     use gateway_shared::inspect::traffic::{Counts, ProxySample, TrafficPoint};
 
     use super::*;
-
-    fn subject(kind: &str, namespace: &str, name: &str) -> ReportedObject {
-        ReportedObject {
-            kind: kind.to_owned(),
-            namespace: namespace.to_owned(),
-            name: name.to_owned(),
-            generation: None,
-            origin: None,
-        }
-    }
+    use crate::access::object;
 
     /// The traffic that a user with the `allowed` permissions gets of two namespaces, for a query that names `named`.
     async fn visible_traffic(allowed: &'static [&'static str], named: Option<&ReportedObject>) -> Vec<String> {
@@ -147,12 +138,12 @@ mod tests {
             route,
             counts: Counts::default(),
         };
-        let cart = subject("HTTPRoute", "shop", "cart");
-        let vault = subject("HTTPRoute", "bank", "vault");
+        let cart = object("HTTPRoute", "shop", "cart");
+        let vault = object("HTTPRoute", "bank", "vault");
         let all = vec![
-            series(subject("Gateway", "infra", "edge"), None),
-            series(subject("Service", "bank", "cart"), Some(cart.clone())),
-            series(subject("Service", "bank", "vault"), Some(vault.clone())),
+            series(object("Gateway", "infra", "edge"), None),
+            series(object("Service", "bank", "cart"), Some(cart.clone())),
+            series(object("Service", "bank", "vault"), Some(vault.clone())),
             series(cart, None),
             series(vault, None),
         ];
@@ -183,7 +174,7 @@ mod tests {
         assert_eq!(visible_traffic(&[], None).await, ["hidden"]);
         let own = visible_traffic(&["list httproutes.gateway.networking.k8s.io in namespace shop"], None).await;
         assert_eq!(own, ["Service bank/cart", "HTTPRoute shop/cart", "hidden"]);
-        let vault = subject("HTTPRoute", "bank", "vault");
+        let vault = object("HTTPRoute", "bank", "vault");
         let named = visible_traffic(
             &["get httproutes.gateway.networking.k8s.io vault in namespace bank"],
             Some(&vault),

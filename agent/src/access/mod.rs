@@ -163,6 +163,18 @@ impl Requester {
     }
 }
 
+/// The object with this kind and name, for tests.
+#[cfg(test)]
+fn object(kind: &str, namespace: &str, name: &str) -> ReportedObject {
+    ReportedObject {
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        generation: None,
+        origin: None,
+    }
+}
+
 #[cfg(test)]
 impl Requester {
     /// A user who has exactly the permissions for which `is_allowed` is true.
