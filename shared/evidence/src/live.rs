@@ -45,11 +45,14 @@ pub struct LiveEvidence {
     pub rate_limits: Option<RateLimitFacts>,
     /// The recent requests of the queried Routes; `None` if proxies don't report them.
     pub requests: Option<RecentRequests>,
-    /// Why `requests` may lack some: the agent replicas that didn't respond, one sentence each.
+    /// Why `requests` or `history` may lack some: the agent replicas that didn't respond or sent no history, one
+    /// sentence each.
     pub request_gaps: Vec<String>,
     /// The last hour of the queried Routes; `None` if proxies don't report their requests.
     pub history: Option<TrafficHistory>,
-    /// The latest changes of objects, for evidence without a `history`. The agent leaves it empty.
+    /// The latest changes of objects, for callers of this library that have no `history`. Only then `gateway-reports`
+    /// reads it, for the fact `changed` of a finding on traffic. Neither program fills it: the agent has the events of
+    /// `history`, and older agents and support bundles give the plugin finished reports.
     pub changes: Vec<ObjectChange>,
     /// What the agent found at failing endpoints, by address.
     pub probes: BTreeMap<String, EndpointProbe>,
