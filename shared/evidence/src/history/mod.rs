@@ -29,7 +29,8 @@ pub const REMOVED_RULES: usize = 9999;
 pub struct TrafficHistory {
     /// The time of the query, in milliseconds.
     pub now: u64,
-    /// From when on it is complete, in milliseconds: the start of the youngest replica, or an hour ago.
+    /// From when on it is complete, in milliseconds: when a replica last started or left, or an hour ago. Earlier
+    /// intervals may lack requests, so they show no silence.
     pub since: u64,
     /// Each rule and listener that had traffic, named as in [`RecentRequests`](crate::requests::RecentRequests). It
     /// includes the rules of deleted Routes. A rule that has moved has its past under its present index, and removed

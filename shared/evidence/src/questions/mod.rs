@@ -15,4 +15,4 @@ pub use self::latency::{LatencyRise, NearTimeout, Slowdown, near_timeout, slowdo
 pub use self::outcomes::{OutcomeConcern, OutcomeSymptom, is_fixed, is_same_outcome, judge_outcome};
 pub use self::series::{Rise, Series};
 pub use self::shares::{describe_milliseconds, describe_percent, describe_rate};
-pub use self::volume::{RateDrop, rate_drop};
+pub use self::volume::{RateDrop, rate_drop, rate_drop_since};

@@ -28,6 +28,19 @@ pub struct RateDrop {
 
 /// The drop of the rate of `series`, whose last request ended at `last_request`, in milliseconds since 1970.
 pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
+    rate_drop_since(series, last_request, 0)
+}
+
+/// Like [`rate_drop`], for a series that may lack requests before `complete_since`, in milliseconds since 1970. Only
+/// the time after that can show a low rate.
+pub fn rate_drop_since(series: &Series<'_>, last_request: u64, complete_since: u64) -> Option<RateDrop> {
+    let complete_from = complete_since / 1000;
+    let mut in_complete_part = 0;
+    for interval in series.intervals {
+        if interval.end() > complete_from {
+            in_complete_part += interval.counts.total().estimated;
+        }
+    }
     let began = series.intervals.first()?.start;
     let totals: Vec<SampledCount> = series
         .intervals
@@ -41,14 +54,16 @@ pub fn rate_drop(series: &Series<'_>, last_request: u64) -> Option<RateDrop> {
     for (index, (interval, total)) in series.intervals.iter().zip(&totals).enumerate() {
         before.add(*total);
         let split = interval.end().min(last_request / 1000);
-        let low_seconds = series.now.saturating_sub(split);
-        if split < began + STEADY_SECONDS || !(MIN_LOW_SECONDS..=MAX_LOW_SECONDS).contains(&low_seconds) {
+        let low_from = split.max(complete_from);
+        let low_seconds = series.now.saturating_sub(low_from);
+        let is_usual = series.now.saturating_sub(split) > MAX_LOW_SECONDS;
+        if split < began + STEADY_SECONDS || low_seconds < MIN_LOW_SECONDS || is_usual {
             continue;
         }
         let drop = RateDrop {
-            onset: split * 1000,
+            onset: low_from * 1000,
             before: before.estimated as f64 / (split - began) as f64,
-            after: (all - before.estimated) as f64 / low_seconds as f64,
+            after: (all - before.estimated).min(in_complete_part) as f64 / low_seconds as f64,
         };
         if drop.after * MIN_FACTOR > drop.before {
             continue;

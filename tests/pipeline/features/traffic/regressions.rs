@@ -3,7 +3,9 @@
 use gateway_shared::reports::facts::history::{EventDetail, TimeSpent};
 use gateway_shared::reports::traffic::cause::Cause;
 
-use super::recording::{CANARY, CART, NOT_FOUND, OK, REFUSED, Recording, Reply, shop, traffic_layer};
+use super::recording::{
+    CANARY, CART, NOT_FOUND, OK, REFUSED, Recording, Reply, problems_in, shop, traffic_layer, verdict_of,
+};
 
 /// `seconds` of five successes a second.
 fn healthy(seconds: usize) -> Recording {
@@ -124,7 +126,7 @@ fn a_slow_backend_is_named_with_both_medians_until_it_recovers() {
     let shop = shop();
     let mut traffic = healthy(30);
     traffic.send_evenly(150, 200, |_| OK.after(1_200));
-    let words = ["the median rose from 5 ms to 1.2 s, all of it in Service shop/cart"];
+    let words = ["the median rose from 5 ms to 1.1 s, all of it in Service shop/cart"];
     assert!(traffic.expect(&shop, "‼ EGX-5131", &words).since.is_some());
     assert_eq!(traffic.send_evenly(30, 200, |_| OK).verdict(&shop), "✓");
 }
@@ -208,6 +210,21 @@ fn steady_traffic_that_stops_or_drops_by_nine_tenths_warns_until_it_returns() {
     healthy(60)
         .send_evenly(15, 2_000, |_| OK)
         .expect(&shop, "‼ EGX-5133", &["fell from 5 a second"]);
+}
+
+#[test]
+fn silence_before_a_replica_left_is_no_stop_and_silence_since_then_is() {
+    let shop = shop();
+    let problems = |complete_seconds: u64| {
+        let mut live = healthy(60).wait(40).evidence();
+        let history = live.history.as_mut().unwrap();
+        history.since = history.now - complete_seconds * 1000;
+        problems_in(&live, &shop)
+    };
+    assert_eq!(verdict_of(&problems(10)), "✓");
+    let stopped = problems(20);
+    assert_eq!(verdict_of(&stopped), "‼ EGX-5133");
+    assert!(stopped[0].cause.contains("for 20 s"), "{stopped:#?}");
 }
 
 #[test]

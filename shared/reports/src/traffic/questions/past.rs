@@ -27,6 +27,8 @@ pub(in crate::traffic) struct RuleTraffic<'a> {
     events: Vec<&'a HistoryEvent>,
     /// The time of the query, in milliseconds since 1970; 0 without a history.
     now: u64,
+    /// From when on the history is complete, in milliseconds since 1970.
+    pub(super) complete_since: u64,
     /// Its intervals; none without a history.
     whole: Vec<Interval>,
     endpoints: Vec<EndpointSeries>,
@@ -72,6 +74,7 @@ impl<'a> RuleTraffic<'a> {
             settings,
             events,
             now: history.map_or(0, |history| history.now),
+            complete_since: history.map_or(0, |history| history.since),
             whole: recorded.map(RuleHistory::intervals).unwrap_or_default(),
             endpoints: recorded.map(RuleHistory::series).unwrap_or_default(),
             last_request: recorded.and_then(RuleHistory::last_request),

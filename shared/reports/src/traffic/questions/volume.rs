@@ -1,6 +1,6 @@
 //! The finding for steady traffic that has stopped.
 
-use gateway_evidence::questions::{describe_rate, rate_drop};
+use gateway_evidence::questions::{describe_rate, rate_drop_since};
 use gateway_findings::catalogue::TRAFFIC_STOPPED;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::age;
@@ -10,7 +10,7 @@ use super::past::RuleTraffic;
 /// The finding on `route`, if the requests or connections of one of its rules have stopped. `what` names them.
 pub(in crate::traffic) fn finding(route: ReportedObject, what: &str, traffic: &RuleTraffic<'_>) -> Option<Finding> {
     let series = traffic.whole();
-    let drop = rate_drop(&series, traffic.last_request?)?;
+    let drop = rate_drop_since(&series, traffic.last_request?, traffic.complete_since)?;
     let before = describe_rate(drop.before);
     let cause = if drop.after > 0.0 {
         format!("{what} fell from {before} to {}", describe_rate(drop.after))
