@@ -4,6 +4,7 @@ use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::inspect::timeline::{IncidentKind, RowKind, Timeline, TrafficTotals};
 use gateway_shared::inspect::traffic::share;
 use gateway_shared::proto::v1::{Target, TimelineRequest};
+use gateway_shared::reports::traffic::questions::describe_milliseconds;
 use gateway_shared::reports::words::age;
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -11,7 +12,7 @@ use tonic::Status;
 
 use super::api_client::PageClient;
 use super::charts::{latency_chart, peak_latency, peak_rate, rate_chart};
-use super::layout::{badge, duration, object_link, time};
+use super::layout::{badge, object_link, time};
 
 /// How far back a page looks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -61,7 +62,7 @@ pub(super) fn coverage(timeline: &Timeline, period: Period) -> Markup {
     let start = timeline.to.unix_seconds().saturating_sub_unsigned(period.seconds());
     html! {
         "Last " (age(timeline.seconds))
-        @if timeline.complete_since.unix_seconds() > start { ", since the agent started" }
+        @if timeline.complete_since.unix_seconds() > start { ", since an agent replica started or left" }
         @if timeline.total.totals.estimated { ", estimated from a sample" }
         "."
     }
@@ -121,10 +122,11 @@ fn charts(timeline: &Timeline) -> Markup {
         @if let Some((peak, latency)) = peak_latency(steps).zip(totals.latency) {
             figure {
                 figcaption {
-                    b { "Latency" } span { "up to " (duration(peak)) }
+                    b { "Latency" } span { "up to " (describe_milliseconds(peak)) }
                     span.key.p50 { "median" } span.key.p99 { "99th percentile" }
                 }
-                @let label = format!("median {}, 99th percentile {}", duration(latency.p50), duration(latency.p99));
+                @let median = describe_milliseconds(latency.p50);
+                @let label = format!("median {median}, 99th percentile {}", describe_milliseconds(latency.p99));
                 (latency_chart(steps, &changes, &label))
             }
         }

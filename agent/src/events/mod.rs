@@ -196,8 +196,8 @@ impl Publisher {
         }
     }
 
-    /// Writes `event` on its Route in `outcome`.
-    pub(crate) async fn report_traffic(&mut self, event: RouteEvent, outcome: &PipelineOutput) {
+    /// Writes `event` on its Route in `outcome`. Returns whether that failed, and may succeed later.
+    pub(crate) async fn report_traffic(&mut self, event: RouteEvent, outcome: &PipelineOutput) -> bool {
         let RouteEvent {
             route,
             event_type,
@@ -208,7 +208,8 @@ impl Publisher {
         let uid = metadata.and_then(|metadata| metadata.uid.as_deref());
         let event = PendingEvent::on_route(&route, uid, reason, note);
         // `publish_as` logs the Event and a failure to write it.
-        drop(self.publish_as(event, event_type, SERVE).await);
+        let written = self.publish_as(event, event_type, SERVE).await;
+        written.is_err_and(|error| !is_permanent(&error))
     }
     /// Writes the Events for `problem`.
     async fn report(&mut self, problem: EventCause, translated: &PublishedTranslation) {

@@ -1,7 +1,8 @@
 //! Gathers the recent requests and the history from all agent replicas. Each worker thread of a proxy may report to
 //! another replica.
 
-use std::time::{Instant, SystemTime};
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant, SystemTime};
 
 use gateway_shared::reports::facts::evidence::LiveEvidence;
 use gateway_shared::reports::facts::history::TrafficHistory;
@@ -9,55 +10,24 @@ use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope};
 
 use super::EvidenceSources;
 use super::peers::{PeerResponses, TrafficQuery};
+use crate::request_log::replica_history::ReplicaHistory;
 use crate::request_log::store::RequestLog;
 
-/// The traffic of a scope at all replicas.
-struct GatheredTraffic {
-    requests: RecentRequests,
-    history: TrafficHistory,
-    /// A sentence for each replica that didn't respond.
-    gaps: Vec<String>,
-    /// A sentence for each replica that responded without a history.
-    history_gaps: Vec<String>,
-}
-
-impl GatheredTraffic {
-    /// Counts the replicas that responded without a history among the gaps.
-    fn requiring_history(mut self) -> Self {
-        self.gaps.append(&mut self.history_gaps);
-        self
-    }
-}
-
-/// The evidence that consists of the time and `traffic`.
-fn live_evidence(traffic: Option<GatheredTraffic>) -> LiveEvidence {
-    let mut live = LiveEvidence::default();
-    if let Some(traffic) = traffic {
-        live.requests = Some(traffic.requests);
-        live.history = Some(traffic.history);
-        live.request_gaps = traffic.gaps;
-    }
-    live.now = unix_seconds();
-    live
-}
-
 impl EvidenceSources {
-    /// The evidence that needs no Envoy: the time, and the recent requests and the history of `scope`. A replica that
-    /// sends only its recent requests, as during an upgrade, is no gap: the history then says that it has just begun.
+    /// The evidence that needs no Envoy: the time, and the recent requests and the history of `scope`.
     pub(crate) async fn traffic_only(&self, scope: &RequestScope) -> LiveEvidence {
-        live_evidence(self.logged_traffic(scope).await)
-    }
-
-    /// Like [`Self::traffic_only`], but a replica that sends no history is a gap.
-    pub(crate) async fn traffic_requiring_history(&self, scope: &RequestScope) -> LiveEvidence {
-        let traffic = self.logged_traffic(scope).await;
-        live_evidence(traffic.map(GatheredTraffic::requiring_history))
-    }
-
-    /// The traffic of `scope`; `None` if proxies don't report their requests.
-    async fn logged_traffic(&self, scope: &RequestScope) -> Option<GatheredTraffic> {
-        let log = self.request_log.as_ref()?;
-        Some(self.gather_traffic(log, scope).await)
+        let mut live = LiveEvidence::default();
+        if let Some(log) = &self.request_log {
+            let scope = log.with_fleets_of_deleted_routes(scope);
+            let query = TrafficQuery::new(scope.clone()).with_history();
+            let (requests, peers) = self.requests_and_peers(log, &query).await;
+            let (history, gaps) = merge_history(self.own_history(log, &scope), peers);
+            live.requests = Some(requests);
+            live.history = Some(history);
+            live.request_gaps = gaps;
+        }
+        live.now = unix_seconds();
+        live
     }
 
     /// The history of `scope`, and a sentence for each replica whose part is missing. It is `None` if proxies don't
@@ -66,8 +36,31 @@ impl EvidenceSources {
         let Some(log) = &self.request_log else {
             return (None, Vec::new());
         };
-        let traffic = self.gather_traffic(log, scope).await.requiring_history();
-        (Some(traffic.history), traffic.gaps)
+        let scope = log.with_fleets_of_deleted_routes(scope);
+        let query = TrafficQuery::new(scope.clone()).only_history();
+        let ((), peers) = tokio::join!(log.flush(&scope), self.query_peers(&query));
+        let (history, gaps) = merge_history(self.own_history(log, &scope), peers);
+        (Some(history), gaps)
+    }
+
+    /// Whether every replica reports that no Route has had traffic for `period`. It reads no rule.
+    pub(crate) async fn has_been_silent_for(&self, period: Duration) -> bool {
+        let Some(log) = &self.request_log else {
+            return true;
+        };
+        if log.silence(Instant::now()).is_some_and(|silence| silence < period) {
+            return false;
+        }
+        let Some(peers) = &self.peers else {
+            return true;
+        };
+        let no_fleet = RequestScope {
+            fleets: BTreeSet::new(),
+            routes: None,
+        };
+        let responses = peers.query_all(Some(&TrafficQuery::new(no_fleet).only_history())).await;
+        let has_all = responses.gaps.is_empty() && responses.history_gaps.is_empty();
+        has_all && responses.histories.iter().all(|part| part.has_been_silent_for(period))
     }
 
     /// The recent requests of `scope`, and a sentence for each replica whose requests are missing.
@@ -90,48 +83,57 @@ impl EvidenceSources {
         };
         let scope = query.scope();
 
-        let requests = Vec::from_iter(log.read_after_flush(&scope).await);
+        let mut requests = Vec::new();
+        if query.without_requests {
+            log.flush(&scope).await;
+        } else {
+            requests = serde_json::to_vec(&Vec::from_iter(log.read_after_flush(&scope).await))?;
+        }
         let mut history = Vec::new();
         if query.with_history {
-            history = serde_json::to_vec(&log.history(&scope, Instant::now(), SystemTime::now()))?;
+            history = serde_json::to_vec(&self.own_history(log, &scope))?;
         }
-        Ok((serde_json::to_vec(&requests)?, history))
+        Ok((requests, history))
     }
 
-    async fn gather_traffic(&self, log: &RequestLog, scope: &RequestScope) -> GatheredTraffic {
+    /// This replica's part of the history of `scope`.
+    fn own_history(&self, log: &RequestLog, scope: &RequestScope) -> ReplicaHistory {
         self.record_host_restarts();
-        let scope = log.with_fleets_of_deleted_routes(scope);
-        let query = TrafficQuery::new(scope.clone()).with_history();
-        let (requests, peers) = self.requests_and_peers(log, &query).await;
-
-        let own = log.history(&scope, Instant::now(), SystemTime::now());
-        let mut history = own.merge(peers.histories);
-        if !peers.history_gaps.is_empty() {
-            history.since = history.now;
+        let part = log.history(scope, Instant::now(), SystemTime::now());
+        match &self.peers {
+            Some(peers) => part.among_replicas(peers.own_name(), peers.departures()),
+            None => part,
         }
-        GatheredTraffic {
-            requests,
-            history,
-            gaps: peers.gaps,
-            history_gaps: peers.history_gaps,
+    }
+
+    /// What the other replicas respond to `query`; nothing if it names no fleet.
+    async fn query_peers(&self, query: &TrafficQuery) -> PeerResponses {
+        match &self.peers {
+            Some(peers) if !query.scope().fleets.is_empty() => peers.query_all(Some(query)).await,
+            _ => PeerResponses::default(),
         }
     }
 
     /// The recent requests at all replicas, and the rest of what the other replicas responded.
     async fn requests_and_peers(&self, log: &RequestLog, query: &TrafficQuery) -> (RecentRequests, PeerResponses) {
         let scope = query.scope();
-        let query_peers = async {
-            match &self.peers {
-                Some(peers) if !scope.fleets.is_empty() => peers.query_all(Some(query)).await,
-                _ => PeerResponses::default(),
-            }
-        };
-        let (mut requests, mut peers) = tokio::join!(log.read_after_flush(&scope), query_peers);
+        let (mut requests, mut peers) = tokio::join!(log.read_after_flush(&scope), self.query_peers(query));
         for (rule, of_peer) in std::mem::take(&mut peers.requests) {
             requests.entry(rule).or_default().merge(of_peer);
         }
         (requests, peers)
     }
+}
+
+/// The history of all replicas, and a sentence for each one that didn't respond, or responded without a history.
+fn merge_history(own: ReplicaHistory, peers: PeerResponses) -> (TrafficHistory, Vec<String>) {
+    let mut history = own.merge(peers.histories);
+    if !peers.history_gaps.is_empty() {
+        history.since = history.now;
+    }
+    let mut gaps = peers.gaps;
+    gaps.extend(peers.history_gaps);
+    (history, gaps)
 }
 
 /// The time in seconds since 1970; unknown with a clock before that.
@@ -143,17 +145,17 @@ pub(super) fn unix_seconds() -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::request_log::replica_history::tests::{NOW, part};
 
     #[test]
-    fn replica_without_a_history_is_a_gap_only_where_the_history_is_required() {
-        let traffic = || GatheredTraffic {
-            requests: RecentRequests::new(),
-            history: TrafficHistory::default(),
+    fn replica_without_a_history_is_a_gap_and_leaves_no_complete_past() {
+        let peers = PeerResponses {
             gaps: vec!["silent".to_owned()],
             history_gaps: vec!["old".to_owned()],
+            ..PeerResponses::default()
         };
-        assert_eq!(live_evidence(Some(traffic())).request_gaps, ["silent"]);
-        let required = live_evidence(Some(traffic().requiring_history()));
-        assert_eq!(required.request_gaps, ["silent", "old"]);
+        let (history, gaps) = merge_history(part("a", 600, &[]), peers);
+        assert_eq!(gaps, ["silent", "old"]);
+        assert_eq!(history.since, NOW);
     }
 }

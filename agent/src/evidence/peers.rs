@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, SystemTime};
 
 use futures::future::join_all;
 use gateway_shared::api::kubernetes::endpoint_slice::SERVICE_NAME_LABEL;
@@ -28,8 +28,10 @@ use super::pods::is_ready;
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::generate::SERVICE;
 use crate::request_log::replica_history::ReplicaHistory;
+use crate::request_log::roster::{Departures, Roster};
 use crate::tls::client::{Trust, authorities, client};
 use crate::tls::server_config::TlsFiles;
+use crate::translation::journal::milliseconds;
 
 /// The timeout for another agent. It is short because a user is waiting.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
@@ -48,6 +50,9 @@ pub(super) struct TrafficQuery {
     /// Whether the history is wanted beside the recent requests.
     #[serde(default)]
     pub(super) with_history: bool,
+    /// Whether the recent requests aren't wanted.
+    #[serde(default)]
+    pub(super) without_requests: bool,
 }
 
 impl TrafficQuery {
@@ -56,6 +61,7 @@ impl TrafficQuery {
             fleets,
             routes,
             with_history: false,
+            without_requests: false,
         }
     }
 
@@ -63,6 +69,13 @@ impl TrafficQuery {
         Self {
             with_history: true,
             ..self
+        }
+    }
+
+    pub(super) fn only_history(self) -> Self {
+        Self {
+            without_requests: true,
+            ..self.with_history()
         }
     }
 
@@ -131,7 +144,7 @@ impl PeerResponses {
         Ok(Self {
             proxies,
             rate_limit_services: usize::try_from(rate_limit_services)?,
-            // An agent without a request log sends none.
+            // An agent sends none if it has no request log, or isn't asked for them.
             requests: if requests.is_empty() {
                 Vec::new()
             } else {
@@ -184,6 +197,8 @@ pub struct Peers {
     pod: String,
     certificates: PathBuf,
     cache: Arc<Mutex<Option<CachedResponses>>>,
+    /// Every query updates it, including the periodic one for older proxies.
+    roster: Arc<Mutex<Roster>>,
 }
 
 impl std::fmt::Debug for Peers {
@@ -204,7 +219,25 @@ impl Peers {
             pod,
             certificates,
             cache: Arc::default(),
+            roster: Arc::default(),
         }
+    }
+
+    /// The name under which the other agents know this one.
+    pub(super) fn own_name(&self) -> &str {
+        &self.pod
+    }
+
+    /// The agents that have left, as of the last query.
+    pub(super) fn departures(&self) -> Departures {
+        let roster = self.roster.lock().unwrap_or_else(PoisonError::into_inner);
+        roster.departures().clone()
+    }
+
+    fn update_roster(&self, replicas: &[Replica]) {
+        let names = replicas.iter().map(|replica| replica.name.clone()).collect();
+        let mut roster = self.roster.lock().unwrap_or_else(PoisonError::into_inner);
+        roster.update(names, milliseconds(SystemTime::now()));
     }
 
     /// The proxies and rate limit services connected to the other agents. An agent that doesn't respond is left out,
@@ -252,6 +285,8 @@ impl Peers {
                 return PeerResponses::missing(format!("the agent can't list its other replicas: {why}"));
             }
         };
+
+        self.update_roster(&replicas);
 
         let mut merged = PeerResponses {
             is_complete: true,

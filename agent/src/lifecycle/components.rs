@@ -122,13 +122,13 @@ impl<'s> Components<'s> {
         this.start_remote_infrastructure(cluster.as_ref(), remote_results);
 
         let evidence = this
-            .evidence_sources(cluster.as_ref(), host, remote_status, peers)
+            .evidence_sources(cluster.as_ref(), host, remote_status, peers.clone())
             .with_rate_limits(rate_limits)
             .with_request_log(this.request_log.clone());
         this.start_paging(&evidence, cluster.as_ref());
         this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
         this.serve_topology_webhook();
-        this.start_translation(modules, cluster.as_ref(), outputs)?;
+        this.start_translation(modules, cluster.as_ref(), peers, outputs)?;
 
         info!(
             xds = this.address_or_socket(addresses.xds, HOST_XDS_SOCKET),
@@ -489,11 +489,12 @@ impl<'s> Components<'s> {
         &self,
         modules: TcpListener,
         cluster: Option<&ClusterHandles>,
+        peers: Option<Peers>,
         outputs: TranslationOutputs,
     ) -> anyhow::Result<()> {
         let objects = self.start_provider(cluster);
         translation::metrics::register(&self.metrics, objects.clone(), &self.latest);
-        let externals = self.start_external_inputs(modules)?;
+        let externals = self.start_external_inputs(modules, peers)?;
         let quarantine = self.start_quarantine();
 
         let config = Arc::clone(&self.config);
@@ -504,7 +505,7 @@ impl<'s> Components<'s> {
 
     /// Starts the sources of what a translation needs besides objects: OIDC documents and Wasm modules, the responses
     /// of extension servers, and the versions of older proxies.
-    fn start_external_inputs(&self, modules: TcpListener) -> anyhow::Result<ExternalChannels> {
+    fn start_external_inputs(&self, modules: TcpListener, peers: Option<Peers>) -> anyhow::Result<ExternalChannels> {
         let Self {
             settings,
             latest,
@@ -529,7 +530,7 @@ impl<'s> Components<'s> {
         let (version_sender, older_proxies) = watch::channel(Arc::default());
         tasks.spawn_endless(
             "Envoy version tracker",
-            older_proxies::run(self.ledger.clone(), self.peers(), version_sender),
+            older_proxies::run(self.ledger.clone(), peers, version_sender),
         );
 
         Ok(ExternalChannels {

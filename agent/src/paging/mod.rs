@@ -12,12 +12,14 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::facts::history::HISTORY_SECONDS;
 use gateway_shared::reports::facts::requests::RequestScope;
 use gateway_shared::reports::facts::sources::Sources;
 use gateway_shared::reports::facts::visibility::VisibleObjects;
 use gateway_shared::reports::report::Severity;
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::traffic::routes_with_unknown_health;
+use gateway_shared::reports::words::age;
 use kube::runtime::events::EventType;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -36,6 +38,8 @@ const MIN_PAUSE: Duration = Duration::from_secs(10);
 const MAX_PAUSE: Duration = Duration::from_mins(2);
 /// How many times longer than a round's work the pause after it is.
 const PAUSE_PER_WORK: u32 = 40;
+/// For how long rounds go on after the last request, to find traffic that has stopped.
+const JUDGED_SILENCE: Duration = Duration::from_mins(1);
 
 /// The task and its inputs.
 pub(crate) struct Pager {
@@ -75,11 +79,20 @@ impl Pager {
     async fn lead(&mut self, gauges: &watch::Sender<GaugeValues>) {
         let mut state = PagingState::default();
         let mut pause = MIN_PAUSE;
+        // When the last round began, if it saw all traffic and left nothing open.
+        let mut calm_round: Option<Instant> = None;
         loop {
             tokio::time::sleep(pause).await;
             let Some(translated) = self.latest.borrow().clone() else {
                 continue;
             };
+            if let Some(silence) = calm_round.and_then(|began| silence_to_skip_round(began.elapsed()))
+                && self.evidence.has_been_silent_for(silence).await
+            {
+                continue;
+            }
+
+            let began = Instant::now();
             let outcome = &translated.outcome;
             let (round, work) = self.round(outcome).await;
             pause = work.saturating_mul(PAUSE_PER_WORK).clamp(MIN_PAUSE, MAX_PAUSE);
@@ -88,8 +101,14 @@ impl Pager {
             state.update(&round, |route| outcome.translation.routes.contains_key(route), now);
             gauges.send_replace(GaugeValues::of(&state));
             for announcement in state.take_announcements(now) {
-                self.announce(announcement, outcome).await;
+                let route = announcement.route.clone();
+                let event = route_event(announcement, round.short_history);
+                let needs_retry = self.announce(event, outcome).await;
+                if needs_retry {
+                    state.announce_again(&route);
+                }
             }
+            calm_round = (state.is_empty() && !round.has_gaps).then_some(began);
         }
     }
 
@@ -108,16 +127,16 @@ impl Pager {
                 problems: BTreeMap::new(),
                 has_gaps: true,
                 unknown: BTreeSet::new(),
+                short_history: None,
             };
             (round, Duration::ZERO)
         })
     }
 
-    async fn announce(&mut self, announcement: Announcement, outcome: &PipelineOutput) {
-        let event = route_event(announcement);
+    /// Writes or logs `event`. Returns whether that failed, and may succeed later.
+    async fn announce(&mut self, event: RouteEvent, outcome: &PipelineOutput) -> bool {
         if let Some(events) = &mut self.events {
-            events.report_traffic(event, outcome).await;
-            return;
+            return events.report_traffic(event, outcome).await;
         }
         let RouteEvent {
             route,
@@ -130,7 +149,14 @@ impl Pager {
             EventType::Warning => warn!(kind, route = %route.key, reason, "{note}"),
             EventType::Normal => info!(kind, route = %route.key, reason, "{note}"),
         }
+        false
     }
+}
+
+/// For how long all Routes must have had no traffic for a round to be left out, `elapsed` after one that found nothing.
+/// It is `None` if a round is due anyway: that the traffic of a quiet Route has stopped shows only after minutes.
+fn silence_to_skip_round(elapsed: Duration) -> Option<Duration> {
+    (elapsed < MAX_PAUSE).then(|| elapsed + JUDGED_SILENCE)
 }
 
 /// Gathers the traffic of all fleets from all replicas, and finds its problems.
@@ -139,7 +165,9 @@ async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
         fleets: outcome.translation.fleets.keys().cloned().collect(),
         routes: None,
     };
-    let live = evidence.traffic_requiring_history(&scope).await;
+    let live = evidence.traffic_only(&scope).await;
+    let history = live.history.as_ref();
+    let complete_seconds = history.map(|history| history.now.saturating_sub(history.since) / 1000);
     // Those who read a Route's Events may not be allowed to list other objects.
     let visible = VisibleObjects::Only(BTreeSet::new());
     let sources = Sources::default();
@@ -148,6 +176,7 @@ async fn judge(evidence: &EvidenceSources, outcome: &PipelineOutput) -> Round {
         problems: problems::find(&context),
         has_gaps: !live.request_gaps.is_empty(),
         unknown: routes_with_unknown_health(&context),
+        short_history: complete_seconds.filter(|seconds| *seconds < HISTORY_SECONDS),
     }
 }
 
@@ -165,7 +194,16 @@ async fn timed<T>(future: impl Future<Output = T>) -> (T, Duration) {
     (output, busy)
 }
 
-fn route_event(Announcement { route, problem }: Announcement) -> RouteEvent {
+/// The note on a recovery. The healthy past that showed a problem may have left with an agent replica.
+fn recovery_note(short_history: Option<u64>) -> String {
+    let note = "the Route's traffic has had no error or warning for a minute";
+    match short_history {
+        Some(seconds) => format!("{note}; the history to compare it with goes back {}", age(seconds)),
+        None => note.to_owned(),
+    }
+}
+
+fn route_event(Announcement { route, problem }: Announcement, short_history: Option<u64>) -> RouteEvent {
     let Some(Problem {
         severity,
         code,
@@ -177,7 +215,7 @@ fn route_event(Announcement { route, problem }: Announcement) -> RouteEvent {
             route,
             event_type: EventType::Normal,
             reason: "TrafficRecovered",
-            note: "the Route's traffic has had no error or warning for a minute".to_owned(),
+            note: recovery_note(short_history),
         };
     };
     let reason = match severity {
@@ -190,5 +228,22 @@ fn route_event(Announcement { route, problem }: Announcement) -> RouteEvent {
         event_type: EventType::Warning,
         reason,
         note: format!("{cause} ({code}). Run: {explain}"),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn round_is_left_out_only_after_a_judged_minute_of_silence_and_for_two_minutes() {
+        let silence = |elapsed| silence_to_skip_round(Duration::from_secs(elapsed)).map(|silence| silence.as_secs());
+        assert_eq!([10, 110, 120].map(silence), [Some(70), Some(170), None]);
+    }
+
+    #[test]
+    fn recovery_with_a_short_history_says_how_far_that_goes_back() {
+        assert!(recovery_note(Some(40)).ends_with("goes back 40 s"));
+        assert!(recovery_note(None).ends_with("for a minute"));
     }
 }

@@ -27,6 +27,8 @@ pub(super) struct Round {
     pub(super) has_gaps: bool,
     /// The Routes of which a sampled log shows too little, so that they may have a problem too.
     pub(super) unknown: BTreeSet<RouteId>,
+    /// For how many seconds the history is complete, if that is less than an hour.
+    pub(super) short_history: Option<u64>,
 }
 
 /// The problem of each Route that has one. An acknowledged finding is none.

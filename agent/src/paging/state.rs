@@ -42,6 +42,8 @@ struct RouteState {
     better_since: Option<Instant>,
     /// The severity that was last announced, and when; `None` after a recovery.
     announced: Option<(Severity, Instant)>,
+    /// Whether the last announcement couldn't be written.
+    is_unwritten: bool,
 }
 
 impl RouteState {
@@ -71,7 +73,7 @@ impl RouteState {
     }
 
     fn has_changed(&self) -> bool {
-        self.severity() != self.announced.map(|(severity, _)| severity)
+        self.is_unwritten || self.severity() != self.announced.map(|(severity, _)| severity)
     }
 
     fn is_due_again(&self, now: Instant) -> bool {
@@ -89,8 +91,20 @@ impl PagingState {
         self.routes.retain(|route, state| {
             let has_gaps = round.has_gaps || round.unknown.contains(route);
             state.update(round.problems.get(route), has_gaps, now);
-            exists(route) && (state.was_found || state.problem.is_some() || state.announced.is_some())
+            exists(route) && (state.was_found || state.problem.is_some() || state.has_changed())
         });
+    }
+
+    /// Whether no Route has a problem, is suspected of one, or has an announcement to come.
+    pub(super) fn is_empty(&self) -> bool {
+        self.routes.is_empty()
+    }
+
+    /// Notes that the announcement of `route` wasn't written. The next round announces the state that it has then.
+    pub(super) fn announce_again(&mut self, route: &RouteId) {
+        if let Some(state) = self.routes.get_mut(route) {
+            state.is_unwritten = true;
+        }
     }
 
     /// The problems that count.
@@ -112,6 +126,7 @@ impl PagingState {
         let mut announcements = Vec::new();
         for (route, state) in due {
             state.announced = state.severity().map(|severity| (severity, now));
+            state.is_unwritten = false;
             self.announced_at.push(now);
             announcements.push(Announcement {
                 route: route.clone(),
@@ -154,6 +169,11 @@ pub(super) mod tests {
 
     /// The second and the severity of each announcement, for `rounds` that are 10 s apart.
     fn announced(rounds: impl IntoIterator<Item = Round>) -> Vec<(u64, Option<Severity>)> {
+        announced_despite(&[], rounds)
+    }
+
+    /// Like [`announced`], but the writes at the seconds `failures` fail, and are left out.
+    fn announced_despite(failures: &[u64], rounds: impl IntoIterator<Item = Round>) -> Vec<(u64, Option<Severity>)> {
         let start = Instant::now();
         let mut state = PagingState::default();
         let mut announced = Vec::new();
@@ -161,7 +181,11 @@ pub(super) mod tests {
             let now = start + Duration::from_secs(second);
             state.update(&round, |_route| true, now);
             for announcement in state.take_announcements(now) {
-                announced.push((second, announcement.problem.map(|problem| problem.severity)));
+                if failures.contains(&second) {
+                    state.announce_again(&announcement.route);
+                } else {
+                    announced.push((second, announcement.problem.map(|problem| problem.severity)));
+                }
             }
         }
         announced
@@ -179,6 +203,21 @@ pub(super) mod tests {
     #[test]
     fn outage_is_announced_at_once_and_its_end_after_a_good_minute() {
         assert_eq!(announced(phases(&[(3, ERROR), (20, None)])), [(0, ERROR), (90, None)]);
+    }
+
+    #[test]
+    fn outage_and_recovery_whose_writes_fail_are_announced_in_later_rounds() {
+        let rounds = phases(&[(3, ERROR), (20, None)]);
+        assert_eq!(announced_despite(&[0, 10, 90], rounds), [(20, ERROR), (100, None)]);
+    }
+
+    #[test]
+    fn state_is_empty_only_without_a_suspected_problem() {
+        let mut state = PagingState::default();
+        state.update(&round(1, WARNING), |_route| true, Instant::now());
+        assert!(!state.is_empty());
+        state.update(&round(1, None), |_route| true, Instant::now());
+        assert!(state.is_empty());
     }
 
     #[test]

@@ -7,7 +7,7 @@ use gateway_shared::reports::facts::history::RuleHistory;
 use gateway_shared::reports::facts::requests::{ListenerId, RecentRequests, RuleId};
 use gateway_shared::reports::traffic::cause::Cause;
 use gateway_shared::translate::routes::rules::rule_of;
-use gateway_shared::xds::request_log::{ConnectionLine, RequestLogLine};
+use gateway_shared::xds::request_log::{ConnectionLine, RequestLogLine, SamplingClass};
 use gateway_shared::xds::table::ResourceType;
 
 use super::moment::Moment;
@@ -93,6 +93,13 @@ fn versions(counts_connections: bool, ir_key: &str, current: CurrentTranslation<
     snapshot.table.of(ResourceType::Listener).version_info() + &snapshot.table.of(kind).version_info()
 }
 
+/// The key of the traffic of a listener or a Route.
+#[derive(Debug)]
+pub(super) enum TrafficKey {
+    Listener(Arc<str>),
+    Route(Arc<str>),
+}
+
 /// The traffic of one fleet.
 #[derive(Debug)]
 pub(super) struct FleetTraffic {
@@ -107,6 +114,8 @@ pub(super) struct FleetTraffic {
     clocks: HashMap<Arc<str>, ProxyClock>,
     /// When the last entry without a listener arrived.
     last_short_entry: Option<Moment>,
+    /// When the last entry of a Route arrived.
+    pub(super) last_route_entry: Option<Moment>,
 }
 
 impl FleetTraffic {
@@ -119,6 +128,7 @@ impl FleetTraffic {
             connection_sampling: Sampling::default(),
             clocks: HashMap::new(),
             last_short_entry: None,
+            last_route_entry: None,
         }
     }
 
@@ -160,8 +170,12 @@ impl FleetTraffic {
             time: time_spent(&line, cause),
             at,
         };
-        if (1..400).contains(&line.status) && !cause.is_some_and(Cause::is_failure) {
-            self.request_sampling.note(weight, at);
+        let is_failure = cause.is_some_and(Cause::is_failure);
+        if (1..400).contains(&line.status) && !is_failure {
+            self.request_sampling.successes.note(weight, at);
+        }
+        if is_failure || line.status >= 400 || !line.flags.is_empty() {
+            self.request_sampling.errors.note(weight, at);
         }
         let listener = ListenerId {
             counts_connections: false,
@@ -208,7 +222,10 @@ impl FleetTraffic {
             ..RequestLogLine::default()
         };
         if connection.flags.is_empty() {
-            self.connection_sampling.note(weight, at);
+            self.connection_sampling.successes.note(weight, at);
+        } else if SamplingClass::FlaggedConnection.weights().contains(&weight) {
+            // Any other weight is that of an HTTP listener, whose connections belong to no Route.
+            self.connection_sampling.errors.note(weight, at);
         }
 
         let listener = ListenerId {
@@ -242,6 +259,9 @@ impl FleetTraffic {
             ..at_listener
         };
         if at_listener.cause.is_none() || at_route.cause == Some(Cause::Denied) {
+            if at_route.cause.is_some_and(Cause::is_failure) {
+                self.connection_sampling.errors.note(weight, at);
+            }
             self.add_to_rule(current, 0, &at_route);
         }
     }
@@ -259,6 +279,7 @@ impl FleetTraffic {
         }
         if let Some(route) = self.routes.get_mut(name.as_str()) {
             route.add(current, index, event);
+            self.last_route_entry = Some(current.now);
         }
     }
 
@@ -306,13 +327,19 @@ impl FleetTraffic {
         self.last_short_entry.is_some()
     }
 
-    /// Adds the recent requests of all listeners and of `routes` (`None` for all) to `found`.
-    pub(super) fn read(
-        &mut self,
-        current: CurrentTranslation<'_>,
-        routes: Option<&BTreeSet<String>>,
-        found: &mut RecentRequests,
-    ) {
+    /// The keys of all listeners and of `routes` (`None` for all), as far as they have had traffic.
+    pub(super) fn keys(&self, routes: Option<&BTreeSet<String>>) -> Vec<TrafficKey> {
+        let mut keys: Vec<TrafficKey> = self.listeners.keys().cloned().map(TrafficKey::Listener).collect();
+        for name in self.routes.keys() {
+            if routes.is_none_or(|routes| routes.contains(&**name)) {
+                keys.push(TrafficKey::Route(Arc::clone(name)));
+            }
+        }
+        keys
+    }
+
+    /// Adds the recent requests of `key` to `found`.
+    pub(super) fn read(&mut self, current: CurrentTranslation<'_>, key: &TrafficKey, found: &mut RecentRequests) {
         let sampling = |counts_connections: bool| {
             if counts_connections {
                 &self.connection_sampling
@@ -320,52 +347,100 @@ impl FleetTraffic {
                 &self.request_sampling
             }
         };
-        for (name, listener) in &mut self.listeners {
-            listener.sync(&self.ir_key, current);
-            let sampling = sampling(listener.counts_connections);
-            if let Some(requests) = listener.traffic.recent(sampling, listener.changed, current.now) {
-                found.insert(rule_id(&self.ir_key, name), requests);
+        match key {
+            TrafficKey::Listener(name) => {
+                let Some(listener) = self.listeners.get_mut(name) else {
+                    return;
+                };
+                listener.sync(&self.ir_key, current);
+                let sampling = sampling(listener.counts_connections);
+                if let Some(requests) = listener.traffic.recent(sampling, listener.changed, current.now) {
+                    found.insert(rule_id(&self.ir_key, name), requests);
+                }
+            }
+            TrafficKey::Route(name) => {
+                let Some(route) = self.routes.get_mut(name) else {
+                    return;
+                };
+                for (index, requests) in route.recent(current, sampling(!route.is_http())) {
+                    found.insert(rule_id(&self.ir_key, &rule_name(name, route, index)), requests);
+                }
             }
         }
-        for (name, route) in selected(&mut self.routes, routes) {
-            for (index, requests) in route.recent(current, sampling(!route.is_http())) {
-                found.insert(rule_id(&self.ir_key, &rule_name(name, route, index)), requests);
-            }
-        }
-
-        // An entry shows that the fleet's proxies report their requests, even if none was for these Routes.
-        let whole_fleet = found.entry(rule_id(&self.ir_key, "")).or_default();
-        whole_fleet.sampling = self.request_sampling.weight(current.now);
     }
 
-    /// Adds the history of all listeners and of `routes` (`None` for all) to `found`. A rule may be added several times.
+    /// Adds the entry that shows that the fleet's proxies report their requests, even if none was for the queried Routes.
+    pub(super) fn read_sampling(&self, now: Moment, found: &mut RecentRequests) {
+        let whole_fleet = found.entry(rule_id(&self.ir_key, "")).or_default();
+        whole_fleet.sampling = self.request_sampling.successes.weight(now);
+    }
+
+    /// While errors are sampled, notes that in `found` for each rule of `routes` (`None` for all). A rule without any entry
+    /// gets one, since all its requests may have failed.
+    pub(super) fn read_error_sampling(
+        &self,
+        current: CurrentTranslation<'_>,
+        routes: Option<&BTreeSet<String>>,
+        found: &mut RecentRequests,
+    ) {
+        let Some(ir) = current.outcome.translation.xds.get(&self.ir_key) else {
+            return;
+        };
+        let mut note = |name: &str, weight: u64| {
+            let Some(id) = RuleId::route(name) else {
+                return;
+            };
+            let route = RuleId::of_route(id.kind.kind(), &id.key);
+            if routes.is_none_or(|routes| routes.contains(&route)) {
+                let rule = if id.kind.is_http() {
+                    RuleId::prefix(name)
+                } else {
+                    route.as_str()
+                };
+                let requests = found.entry(rule_id(&self.ir_key, rule)).or_default();
+                requests.error_sampling = requests.error_sampling.max(weight);
+            }
+        };
+
+        let request_weight = self.request_sampling.errors.weight(current.now);
+        if request_weight > 1 {
+            for route in ir.http.iter().flat_map(|listener| listener.routes.iter()) {
+                note(&route.name, request_weight);
+            }
+        }
+        let connection_weight = self.connection_sampling.errors.weight(current.now);
+        if connection_weight > 1 {
+            for route in ir.tcp.iter().flat_map(|listener| &listener.routes) {
+                note(&route.name, connection_weight);
+            }
+        }
+    }
+
+    /// Adds the history of `key` to `found`. A rule may be added several times.
     pub(super) fn read_history(
         &mut self,
         current: CurrentTranslation<'_>,
-        routes: Option<&BTreeSet<String>>,
+        key: &TrafficKey,
         found: &mut Vec<(RuleId, RuleHistory)>,
     ) {
-        for (name, listener) in &mut self.listeners {
-            if let Some(history) = listener.traffic.history(current.now) {
-                found.push((rule_id(&self.ir_key, name), history));
+        match key {
+            TrafficKey::Listener(name) => {
+                if let Some(listener) = self.listeners.get_mut(name)
+                    && let Some(history) = listener.traffic.history(current.now)
+                {
+                    found.push((rule_id(&self.ir_key, name), history));
+                }
             }
-        }
-        for (name, route) in selected(&mut self.routes, routes) {
-            for (index, history) in route.histories(current) {
-                found.push((rule_id(&self.ir_key, &rule_name(name, route, index)), history));
+            TrafficKey::Route(name) => {
+                let Some(route) = self.routes.get_mut(name) else {
+                    return;
+                };
+                for (index, history) in route.histories(current) {
+                    found.push((rule_id(&self.ir_key, &rule_name(name, route, index)), history));
+                }
             }
         }
     }
-}
-
-/// Those of `routes` that are `wanted`; all for `None`.
-fn selected<'r>(
-    routes: &'r mut BTreeMap<Arc<str>, RouteTraffic>,
-    wanted: Option<&'r BTreeSet<String>>,
-) -> impl Iterator<Item = (&'r Arc<str>, &'r mut RouteTraffic)> {
-    routes
-        .iter_mut()
-        .filter(move |(name, _)| wanted.is_none_or(|wanted| wanted.contains(&***name)))
 }
 
 /// The [`RuleId::rule`] of the rule with this `index`, where `name` is its Route's.

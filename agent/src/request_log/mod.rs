@@ -7,6 +7,7 @@ pub mod probe;
 mod proxy_clock;
 pub mod rates;
 pub mod replica_history;
+pub mod roster;
 mod route_traffic;
 mod rule_identity;
 mod sampling;

@@ -8,13 +8,14 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::Object as _;
 use gateway_shared::reports::facts::history::{EventDetail, FORMAT, HISTORY_SECONDS, HistoryEvent};
 use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope, RuleId};
-use gateway_shared::xds::request_log::{OTHERS, REQUESTS};
+use gateway_shared::xds::request_log::{COMPLETE_REQUESTS, OTHERS};
 
-use super::fleet_traffic::FleetTraffic;
 pub use super::fleet_traffic::LogEntry;
+use super::fleet_traffic::{FleetTraffic, TrafficKey};
 use super::moment::Moment;
 use super::rates::LogRates;
 use super::replica_history::ReplicaHistory;
+use super::roster::Departures;
 use super::route_traffic::CurrentTranslation;
 use crate::translation::changes::{ChangeLog, reported_object};
 use crate::translation::journal::{Journal, milliseconds};
@@ -27,6 +28,9 @@ const MAX_RESTARTS: usize = 1_000;
 const SWEEP_INTERVAL: u64 = 10 * 1000;
 /// The time that a batch of lines may take from Envoy's buffer to the store.
 const TRANSIT: Duration = Duration::from_millis(40);
+
+/// The most Routes and listeners that are read before their fleet is unlocked for the log's intake.
+const READS_PER_LOCK: usize = 32;
 
 /// The store. Clones share their content.
 #[derive(Clone, Debug)]
@@ -54,6 +58,26 @@ struct Fleets {
 
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Calls `read` for each listener of a fleet, and for each of its Routes in `scope`. It locks the fleet for a few at a
+/// time, so a batch of the log doesn't wait for thousands.
+fn read_in_steps(
+    traffic: &Mutex<FleetTraffic>,
+    scope: &RequestScope,
+    mut read: impl FnMut(&mut FleetTraffic, &TrafficKey),
+) {
+    let keys = lock(traffic).keys(scope.routes.as_ref());
+    for (index, step) in keys.chunks(READS_PER_LOCK).enumerate() {
+        if index > 0 {
+            // The lock isn't fair: a thread that waits for it needs time to take it.
+            std::thread::yield_now();
+        }
+        let mut locked = lock(traffic);
+        for key in step {
+            read(&mut locked, key);
+        }
+    }
 }
 
 impl RequestLog {
@@ -116,17 +140,29 @@ impl RequestLog {
 
     /// The requests of `scope` that have ended by now. It waits for the entries that proxies still buffer.
     pub async fn read_after_flush(&self, scope: &RequestScope) -> RecentRequests {
-        let started = tokio::time::Instant::now();
+        let asked = tokio::time::Instant::now();
+        self.flush(scope).await;
+        self.read(scope, asked.into_std())
+    }
+
+    /// Waits for the entries that the proxies of `scope` still buffer.
+    pub async fn flush(&self, scope: &RequestScope) {
         if scope.fleets.is_empty() {
-            return RecentRequests::new();
+            return;
         }
         let delay = if scope.fleets.iter().any(|ir_key| self.has_unlimited_log(ir_key)) {
             OTHERS.delay
         } else {
-            REQUESTS.delay
+            COMPLETE_REQUESTS.delay
         };
-        tokio::time::sleep_until(started + delay + TRANSIT).await;
-        self.read(scope, started.into_std())
+        tokio::time::sleep(delay + TRANSIT).await;
+    }
+
+    /// For how long no log entry of any Route has arrived at `now`; `None` if there is none.
+    pub fn silence(&self, now: Instant) -> Option<Duration> {
+        let all: Vec<SharedTraffic> = lock(&self.fleets).by_ir_key.values().cloned().collect();
+        let last = all.iter().filter_map(|traffic| lock(traffic).last_route_entry).max()?;
+        Some(Duration::from_millis(last.age_at(self.moment(now))))
     }
 
     /// The recent requests of the Routes of `scope`, and of all listeners of its fleets, with ages as of `asked`.
@@ -137,7 +173,9 @@ impl RequestLog {
         };
         let current = self.current(&translated, self.moment(asked));
         for traffic in scope.fleets.iter().filter_map(|ir_key| self.find_fleet(ir_key)) {
-            lock(&traffic).read(current, scope.routes.as_ref(), &mut found);
+            read_in_steps(&traffic, scope, |fleet, key| fleet.read(current, key, &mut found));
+            lock(&traffic).read_sampling(current.now, &mut found);
+            lock(&traffic).read_error_sampling(current, scope.routes.as_ref(), &mut found);
         }
         found
     }
@@ -150,11 +188,16 @@ impl RequestLog {
             self.sweep_if_due(&translated, self.moment(now));
             let current = self.current(&translated, self.moment(now));
             for traffic in scope.fleets.iter().filter_map(|ir_key| self.find_fleet(ir_key)) {
-                lock(&traffic).read_history(current, scope.routes.as_ref(), &mut rules);
+                read_in_steps(&traffic, scope, |fleet, key| {
+                    fleet.read_history(current, key, &mut rules)
+                });
             }
         }
         let mut part = ReplicaHistory {
             format: FORMAT,
+            replica: String::new(),
+            departures: Departures::new(),
+            silence: self.silence(now),
             started: self.changes.clock.started_at,
             now: self.changes.clock.read(now),
             rules,
@@ -510,6 +553,18 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
     }
 
     #[test]
+    fn a_rule_without_an_entry_is_unknown_until_30_seconds_after_a_flood_of_errors_on_another_route() {
+        for status in [404, 503] {
+            let fixture = Fixture::new();
+            let error = format!("{status} - 0 httproute/shop/busy/rule/0/match/0/* c 10.0.0.2:80 via_upstream -");
+            fixture.record_line(FLEET, &error, 1, 250, 1);
+            assert_eq!(fixture.read(2).health(), TrafficHealth::Unknown, "{status}");
+            fixture.record(1, 200, 40);
+            assert_eq!(fixture.read(40).health(), TrafficHealth::Fine, "{status}");
+        }
+    }
+
+    #[test]
     fn a_rule_keeps_its_past_when_it_moves_is_removed_and_returns() {
         let with_paths = |paths: &[&str]| {
             let rule = |path| format!("{{matches: [{{path: {{value: {path}}}}}]}}");
@@ -617,6 +672,39 @@ spec: {parentRefs: [{name: edge}], rules: [{matches: [{path: {value: /cart}}]}]}
         assert_eq!((totals(&merged), merged.since), (vec![(0, 10)], START));
         assert_eq!(merged.events.len(), 2);
         assert_eq!(merged.events, replicas[1].history(4).events);
+    }
+
+    #[test]
+    fn more_routes_than_are_read_under_one_lock_are_all_read_once() {
+        let (_, route) = MANIFESTS.rsplit_once("---").unwrap();
+        let names: Vec<String> = (0..=READS_PER_LOCK).map(|index| format!("cart-{index}")).collect();
+        let routes: Vec<String> = names.iter().map(|name| route.replace("cart", name)).collect();
+        let fixture = Fixture::with(&format!("{MANIFESTS}---{}", routes.join("---")));
+        for name in &names {
+            let text = format!("200 - 0 httproute/shop/{name}/rule/0/match/0/* c 10.0.0.1:80 via_upstream -");
+            fixture.record_line(FLEET, &text, 1, 1, 1);
+        }
+
+        assert_eq!(totals(&fixture.history(2)), vec![(0, 1); names.len()]);
+        let recent = fixture.log.read(&scope(), fixture.at(2));
+        let rules = recent.keys().filter(|id| RuleId::route(&id.rule).is_some());
+        assert_eq!(rules.count(), names.len());
+    }
+
+    #[test]
+    fn a_part_without_a_fleet_tells_for_how_long_all_routes_have_been_silent() {
+        let fixture = Fixture::new();
+        let no_fleet = RequestScope {
+            fleets: [].into(),
+            routes: None,
+        };
+        let is_silent_at = |second| {
+            let part = fixture.part(&no_fleet, second);
+            part.has_been_silent_for(Duration::from_mins(1))
+        };
+        assert!(is_silent_at(1));
+        fixture.record(1, 200, 5);
+        assert_eq!([64, 65].map(is_silent_at), [false, true]);
     }
 
     #[test]

@@ -48,7 +48,9 @@ pub fn notes(timeline: &Timeline) -> Vec<String> {
     let known_seconds = seconds_between(timeline.complete_since, timeline.to);
     if timeline.complete_since > timeline.from && known_seconds < 3599 {
         let start = time_with_seconds(timeline.complete_since);
-        notes.push(format!("the history begins at {start}, when the agent started"));
+        notes.push(format!(
+            "the history begins at {start}, when an agent replica started or left"
+        ));
     }
     for gap in &timeline.gaps {
         notes.push(format!("requests may be missing: {gap}"));
@@ -350,7 +352,7 @@ timeline from 14:00:00 UTC to 14:01:00 UTC, in steps of 10 s
   14:00:23 UTC  - Backend shop/app changed spec.endpoints[0].ip.port
   14:00:23 UTC  x 26 of 30 requests got 500, for about 11 s
   14:00:34 UTC  - Backend shop/app changed spec.endpoints[0].ip.port
-  the history begins at 14:00:10 UTC, when the agent started
+  the history begins at 14:00:10 UTC, when an agent replica started or left
 ";
         assert_eq!(timeline(&undone_change(), &ASCII, false), expected);
     }
