@@ -45,11 +45,18 @@ use crate::infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
 use crate::program::clock::Clock;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::milliseconds;
-use crate::xds::cache::SnapshotCache;
+use crate::xds::cache::{Snapshot, SnapshotCache};
 use crate::xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
 
 /// The timeout for all admin requests to one Envoy on this host.
 const ADMIN_TIMEOUT: Duration = Duration::from_secs(4);
+
+/// How long a query waits for the proxies to acknowledge an update that is in flight, and how often it checks.
+const ACK_TIMEOUT: Duration = Duration::from_secs(1);
+const ACK_POLL: Duration = Duration::from_millis(50);
+
+/// An update that is this many seconds old is overdue, so no query waits for it.
+const OVERDUE_SECONDS: u64 = 2;
 
 /// How long proxies may take to reconnect after the agent restarts: the backoff in their bootstrap on this host,
 /// elsewhere Envoy's default maximum of 30 seconds, plus a moment to connect.
@@ -83,12 +90,46 @@ pub struct EvidenceSources {
     started: Instant,
 }
 
-/// What is gathered once for all fleets of a query.
-struct FleetInputs {
+/// What fleets are served and what their proxies have, at one moment.
+struct DeliveryState {
+    /// By IR key.
+    snapshots: BTreeMap<Arc<str>, Arc<Snapshot>>,
     /// The proxies that are connected to any agent.
     proxies: Vec<FleetProxy>,
     /// A sentence for each agent whose proxies are missing.
     gaps: Vec<String>,
+}
+
+impl DeliveryState {
+    /// Whether a proxy has yet to respond to an update that isn't overdue at `now`.
+    fn has_update_in_flight(&self, now: SystemTime) -> bool {
+        for (key, proxy) in &self.proxies {
+            let Some(snapshot) = self.snapshots.get(key) else {
+                continue;
+            };
+            for delivery in &proxy.deliveries {
+                let resources = snapshot.table.of(delivery.kind);
+                if delivery.kind == ResourceType::Runtime || resources.is_empty() || delivery.rejected.is_some() {
+                    continue;
+                }
+                let is_current =
+                    delivery.acked == Some(resources.version_info()) && !proxy.unsettled.contains(&delivery.kind);
+
+                // Another replica may have sent a change that this one is still translating.
+                let last_sent = delivery.passages.last().map_or(0, |timing| timing.sent);
+                let changed = last_sent.max(milliseconds(snapshot.published_at));
+                if !is_current && milliseconds(now).saturating_sub(changed) < OVERDUE_SECONDS * 1000 {
+                    return true;
+                }
+            }
+        }
+        false
+    }
+}
+
+/// What is gathered once for all fleets of a query.
+struct FleetInputs {
+    delivery: DeliveryState,
     ready_pods: ReadyPods,
     host: Option<HostStatus>,
 }
@@ -188,6 +229,30 @@ impl EvidenceSources {
         (proxies, gaps)
     }
 
+    /// The delivery to the fleets in `concern`, after a short wait for the updates that are in flight. Snapshots and
+    /// ACKs are read together: a snapshot that is published later would make every proxy look late.
+    async fn settled_delivery(&self, concern: &EvidenceScope) -> DeliveryState {
+        let started = tokio::time::Instant::now();
+        loop {
+            let (proxies, gaps) = self.proxies_and_gaps(concern).await;
+            let mut snapshots = BTreeMap::new();
+            for key in concern.keys() {
+                if let Some(snapshot) = self.cache.get(key) {
+                    snapshots.insert(Arc::clone(key), snapshot);
+                }
+            }
+            let state = DeliveryState {
+                snapshots,
+                proxies,
+                gaps,
+            };
+            if started.elapsed() >= ACK_TIMEOUT || !state.has_update_in_flight(SystemTime::now()) {
+                return state;
+            }
+            tokio::time::sleep(ACK_POLL).await;
+        }
+    }
+
     /// Gathers evidence on the fleets in `concern`. Queries their Envoys concurrently, and only for what `concern`
     /// names. Recent requests are gathered for `scope`.
     pub async fn gather(
@@ -222,14 +287,13 @@ impl EvidenceSources {
                 None => ReadyPods::new(),
             }
         };
-        let (containers, (proxies, gaps), ready_pods) = tokio::join!(
+        let (containers, delivery, ready_pods) = tokio::join!(
             self.containers(outcome, concern),
-            self.proxies_and_gaps(concern),
+            self.settled_delivery(concern),
             list_ready_pods
         );
         let inputs = FleetInputs {
-            proxies,
-            gaps,
+            delivery,
             ready_pods,
             host,
         };
@@ -255,7 +319,7 @@ impl EvidenceSources {
         inputs: &FleetInputs,
     ) -> (Arc<str>, FleetEvidence) {
         let mut connected = Vec::new();
-        for (fleet, proxy) in &inputs.proxies {
+        for (fleet, proxy) in &inputs.delivery.proxies {
             if fleet == key {
                 connected.push(proxy.clone());
             }
@@ -272,7 +336,7 @@ impl EvidenceSources {
             infra,
             incomplete,
         } = match (&self.remote, &self.pods) {
-            (Some(remote), _) => remote_fleet(remote, key, connected, &inputs.gaps),
+            (Some(remote), _) => remote_fleet(remote, key, connected, &inputs.delivery.gaps),
             (None, Some(pods)) => pod_fleet(pods, outcome, key, connected, &query, inputs).await,
             (None, None) => self.host_fleet(inputs.host.as_ref(), key, connected, &query).await,
         };
@@ -282,7 +346,7 @@ impl EvidenceSources {
             None => MaybeKnown::Is(proxies),
         };
         let evidence = FleetEvidence {
-            snapshot: self.snapshot(key, snapshot),
+            snapshot: snapshot_facts(&inputs.delivery, key, snapshot),
             proxies,
             infra,
         };
@@ -354,16 +418,17 @@ impl EvidenceSources {
         };
         Some(facts)
     }
+}
 
-    fn snapshot(&self, key: &str, made: &pipeline::Snapshot) -> MaybeKnown<SnapshotFacts> {
-        let Some(served) = self.cache.get(key) else {
-            return MaybeKnown::unknown("the snapshot is not in the cache yet");
-        };
-        MaybeKnown::Is(SnapshotFacts {
-            table: (*served.table).clone(),
-            held_back: made.stale_reason(),
-        })
-    }
+/// What the fleet `key` is served, for which the last translation `made` a snapshot.
+fn snapshot_facts(delivery: &DeliveryState, key: &str, made: &pipeline::Snapshot) -> MaybeKnown<SnapshotFacts> {
+    let Some(served) = delivery.snapshots.get(key) else {
+        return MaybeKnown::unknown("the snapshot is not in the cache yet");
+    };
+    MaybeKnown::Is(SnapshotFacts {
+        table: (*served.table).clone(),
+        held_back: made.stale_reason(),
+    })
 }
 
 /// The state of a fleet that a remote provider runs, given its connected `proxies`.
@@ -400,7 +465,7 @@ async fn pod_fleet(
     let incomplete = match &infra {
         // Neither the names of the ready pods nor their number is known.
         MaybeKnown::Unknown(why) if ready.is_none() && connected > 0 => Some(why.clone()),
-        _ => none_connected(connected, proxies.len(), &inputs.gaps),
+        _ => none_connected(connected, proxies.len(), &inputs.delivery.gaps),
     };
     FleetState {
         proxies,
@@ -604,7 +669,42 @@ fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [Proxy
 
 #[cfg(test)]
 mod tests {
+    use gateway_shared::xds::table::{Resource, XdsResources};
+
     use super::*;
+    use crate::xds::node::NodeIdentity;
+
+    #[tokio::test]
+    async fn query_waits_for_the_ack_of_an_update_unless_that_is_overdue() {
+        let key: Arc<str> = Arc::from("infra/edge");
+        let kind = ResourceType::Endpoints;
+        let mut table = XdsResources::default();
+        table.of_mut(kind).insert(Arc::new(Resource::new("cart", &b"new"[..])));
+        let version = table.of(kind).version_info();
+        let concern = EvidenceScope::from([(Arc::clone(&key), ClusterSelection::Unasked)]);
+        let long_ago = SystemTime::UNIX_EPOCH;
+        // A time in the future stays recent, however slow the test is.
+        let recently = SystemTime::now() + Duration::from_secs(600);
+
+        for (published, expected) in [(recently, version.as_str()), (long_ago, "old")] {
+            let sources = EvidenceSources::new(SnapshotCache::new(), Ledger::new(), None);
+            let node = NodeIdentity {
+                id: Arc::from("edge-1"),
+                ir_key: Arc::clone(&key),
+                envoy: None,
+            };
+            let stream = sources.ledger.connect(node, true, long_ago);
+            stream.update(kind, |delivery| delivery.acknowledge("old".to_owned(), long_ago));
+            sources.cache.publish(&key, Arc::new(table.clone()), published);
+
+            let acknowledge = async {
+                tokio::task::yield_now().await;
+                stream.update(kind, |delivery| delivery.acknowledge(version.clone(), long_ago));
+            };
+            let (state, ()) = tokio::join!(sources.settled_delivery(&concern), acknowledge);
+            assert_eq!(state.proxies[0].1.deliveries[0].acked.as_deref(), Some(expected));
+        }
+    }
 
     #[test]
     fn ready_proxies_are_unknown_if_a_replica_does_not_respond() {
