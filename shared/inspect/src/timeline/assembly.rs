@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use gateway_evidence::cause::CauseEffect;
 use gateway_evidence::history::{
-    Count, EndpointSeries, Interval, Latencies, TimeSpent, TrafficCounts, TrafficHistory, add_intervals,
+    EndpointSeries, Interval, Latencies, SampledCount, TimeSpent, TrafficCounts, TrafficHistory, add_intervals,
 };
 use gateway_findings::report::{API_VERSION, ReportedObject};
 use gateway_reports::facts::ExplainContext;
@@ -154,7 +154,7 @@ fn sum_by_time(intervals: impl Iterator<Item = Interval>) -> Vec<Interval> {
 
 /// Reduces the `counts` of a listener to what it stopped.
 fn keep_stopped(counts: &mut TrafficCounts) {
-    counts.succeeded = Count::default();
+    counts.succeeded = SampledCount::default();
     counts.latencies = Latencies::default();
     counts.time = TimeSpent::default();
     counts

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_evidence::cause::{Cause, CauseEffect};
-use gateway_evidence::history::{Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals};
+use gateway_evidence::history::{
+    EventDetail, HistoryEvent, Interval, Latencies, TrafficCounts, TrafficHistory, add_intervals,
+};
 use gateway_evidence::questions::{Comparison, MIN_REQUESTS, Period, compare, describe_rate};
 use gateway_findings::catalogue::{
     ALL_DENIED, FEWER_SUCCEED, NO_SUCCESS, REQUESTS_HANG, REQUESTS_QUEUE, SLOWER, TRAFFIC_STOPPED,
@@ -13,6 +15,7 @@ use gateway_findings::report::{API_VERSION, ReportedObject, Severity};
 use gateway_findings::words::{age, list};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::suppression::is_suppressed_on;
+use gateway_reports::traffic::events::describe;
 use gateway_reports::traffic::findings::rule_findings;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +24,7 @@ use super::document::{TimelineEvent, TrafficTotals};
 use super::rules::{lost_rate, weighted_backends, with_changed_backends};
 use super::scope::{TimelineScope, TrafficSource, identity, reported_event};
 use super::series::{count_of, outcomes, timestamp, totals};
-use super::tally::{ObservationState, Tallies, Tally, has_enough};
+use super::tally::{BEFORE_SECONDS, ObservationState, Tallies, Tally, has_enough};
 use crate::traffic::Unit;
 
 /// Without earlier traffic, failures count from this many logged ones.
@@ -142,6 +145,8 @@ struct Judgement {
     unproven: Vec<String>,
     /// The rules that had enough requests before the change, and too few after it.
     quiet: Vec<String>,
+    /// The restarts of proxies that already restarted before the change. The requests that they lost are in no log.
+    restarts: Vec<String>,
     is_outage: bool,
 }
 
@@ -341,6 +346,32 @@ impl Observer<'_, '_> {
         total
     }
 
+    /// Judges the proxies that restarted since the observation `began`, in seconds since 1970. `events` are the oldest
+    /// first. A planned replacement of a proxy is no event.
+    fn judge_restarts(&mut self, events: &[&HistoryEvent], began: u64) {
+        let earlier = self.changed.saturating_sub(BEFORE_SECONDS)..self.changed;
+        let mut unstable: BTreeSet<&ReportedObject> = BTreeSet::new();
+        for event in events {
+            if !matches!(event.detail, EventDetail::ProxyRestarted { .. }) {
+                continue;
+            }
+            let second = event.at / 1000;
+            if earlier.contains(&second) {
+                unstable.insert(&event.object);
+            }
+            if second < began {
+                continue;
+            }
+            let restart = describe(self.context, event);
+            if unstable.contains(&event.object) {
+                let reason = format!("{restart}, as one did before the change, so requests may be missing");
+                self.judgement.restarts.push(reason);
+            } else {
+                self.judgement.worse.push(restart);
+            }
+        }
+    }
+
     /// Adds what only the verdict shows: requests that hang, and the warnings of the Routes that weren't `compared`.
     fn add_findings(&mut self, change: &Change<'_>, compared: &BTreeSet<ReportedObject>) {
         for (id, findings) in rule_findings(self.context) {
@@ -392,6 +423,7 @@ pub fn observe(
         worse_owners: BTreeSet::new(),
     };
     let total = observer.compare_all(history, &change);
+    observer.judge_restarts(&events, query.began / 1000);
     let judgement = observer.judgement;
     if gaps.is_empty() {
         *state = observer.tallies.into_state();
@@ -419,7 +451,8 @@ pub fn observe(
         (ObservedResult::Incomplete, gaps.to_vec())
     } else if has_restarted {
         let ago = age(history.now.saturating_sub(history.since) / 1000);
-        let reason = format!("an agent started {ago} ago, during the observation, so the history has a gap");
+        let reason =
+            format!("an agent replica started or left {ago} ago, during the observation, so the history has a gap");
         (ObservedResult::Incomplete, vec![reason])
     } else {
         conclude(judgement, &total.after, gaps)
@@ -454,6 +487,7 @@ fn conclude(judgement: Judgement, after: &TrafficCounts, gaps: &[String]) -> (Ob
         mut worse,
         unproven,
         quiet: _,
+        mut restarts,
         is_outage: _,
     } = judgement;
     if !worse.is_empty() {
@@ -461,6 +495,9 @@ fn conclude(judgement: Judgement, after: &TrafficCounts, gaps: &[String]) -> (Ob
         (ObservedResult::Worse, worse)
     } else if !gaps.is_empty() {
         (ObservedResult::Incomplete, gaps.to_vec())
+    } else if !restarts.is_empty() {
+        restarts.dedup();
+        (ObservedResult::Incomplete, restarts)
     } else if !has_enough(after) {
         (
             ObservedResult::TooLittleTraffic,

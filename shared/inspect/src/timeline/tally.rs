@@ -11,7 +11,7 @@ use super::change::{Change, INTERVAL_SECONDS};
 use super::series::sum;
 
 /// How much traffic before the change is compared, in seconds.
-const BEFORE_SECONDS: u64 = 10 * 60;
+pub(super) const BEFORE_SECONDS: u64 = 10 * 60;
 
 /// If the last so many seconds before the change were already worse, only they are compared. The shortest applies.
 const LAST_SECONDS: [u64; 3] = [15, 60, 180];

@@ -459,6 +459,36 @@ fn restarted_or_silent_agent_makes_an_observation_incomplete() {
 }
 
 #[test]
+fn proxy_that_restarts_during_an_observation_is_worse_or_incomplete_if_it_did_so_before() {
+    for (restarts, result) in [
+        (&[30][..], ObservedResult::NoWorse),
+        (&[80][..], ObservedResult::Worse),
+        (&[30, 80, 85][..], ObservedResult::Incomplete),
+    ] {
+        let mut scene = Scene::new(&[(0..90, SERVED)]).with_change(60);
+        for second in restarts {
+            scene.events.push(HistoryEvent {
+                at: milliseconds(*second),
+                object: identity("Gateway", &ObjectKey::new("shop", "edge")),
+                detail: EventDetail::ProxyRestarted {
+                    proxy: "edge-1".to_owned(),
+                    reason: "OOMKilled".to_owned(),
+                },
+                fleets: vec!["shop/edge".into()],
+                routes: None,
+            });
+        }
+        scene.events.sort_by_key(|event| event.at);
+        for target in ["httproute/cart", "gateway/edge"] {
+            let observation = scene.observe(target, 62..90);
+            assert_eq!(observation.result, result, "{observation:?}");
+            let names_restart = observation.reasons.concat().contains("restarted (OOMKilled)");
+            assert_eq!(names_restart, result != ObservedResult::NoWorse, "{observation:?}");
+        }
+    }
+}
+
+#[test]
 fn query_that_misses_a_replica_does_not_lose_the_earlier_traffic() {
     let slow = Flow {
         milliseconds: 2_000,
