@@ -77,14 +77,19 @@ impl Counts {
 
     /// The latency at the percentile `percent`.
     pub fn percentile(&self, percent: u64) -> Option<u64> {
-        let measured: u64 = self.times.values().sum();
-        let mut remaining = measured.saturating_mul(percent).div_ceil(100).max(1);
-        for (&time, &count) in &self.times {
-            if count >= remaining {
-                return Some(time);
-            }
-            remaining -= count;
-        }
-        None
+        percentile_of(&self.times, percent)
     }
+}
+
+/// The lowest key of `histogram` that, with those below it, has `percent` of the counts; `None` without counts.
+pub(crate) fn percentile_of<K: Copy>(histogram: &BTreeMap<K, u64>, percent: u64) -> Option<K> {
+    let total = histogram.values().copied().fold(0, u64::saturating_add);
+    let mut remaining = total.saturating_mul(percent).div_ceil(100).max(1);
+    for (&key, &count) in histogram {
+        if count >= remaining {
+            return Some(key);
+        }
+        remaining -= count;
+    }
+    None
 }

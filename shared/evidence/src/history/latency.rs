@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::estimate::SampledCount;
+use crate::traffic_counts::percentile_of;
 
 /// How many requests took how long. Each doubling of the time has four buckets, so a value is off by at most 12 %.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,14 +75,7 @@ impl Latencies {
 
     /// The time within which `percent` of the requests were answered, in milliseconds; `None` without requests.
     pub fn percentile(&self, percent: u64) -> Option<u64> {
-        let mut remaining = self.at_least(0).saturating_mul(percent).div_ceil(100).max(1);
-        for (&bucket, &count) in &self.buckets {
-            if count >= remaining {
-                return Some(middle_of(bucket));
-            }
-            remaining -= count;
-        }
-        None
+        percentile_of(&self.buckets, percent).map(middle_of)
     }
 
     /// The time of each bucket in milliseconds, with its count, the fastest first.
