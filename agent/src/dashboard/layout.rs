@@ -111,15 +111,6 @@ pub(super) fn time(at: Timestamp) -> Markup {
     html! { time datetime=(at) { (text) } }
 }
 
-/// `76 ms`, `1.2 s`.
-pub(super) fn duration(milliseconds: u64) -> String {
-    match milliseconds {
-        0 => "< 1 ms".to_owned(),
-        1..=999 => format!("{milliseconds} ms"),
-        _ => format!("{}.{} s", milliseconds / 1000, milliseconds % 1000 / 100),
-    }
-}
-
 /// A finding's code, linked to its catalogue entry.
 pub(super) fn code(code: &str) -> Markup {
     html! { a.code href=(link("finding", &[("code", code)])) { (code) } }

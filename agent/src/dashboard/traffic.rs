@@ -12,6 +12,7 @@ use gateway_shared::inspect::trends::{self, Trends};
 use gateway_shared::proto::v1::StatusRequest;
 use gateway_shared::proto::v1::agent_server::Agent as _;
 use gateway_shared::reports::status::StatusList;
+use gateway_shared::reports::traffic::questions::describe_milliseconds;
 use gateway_shared::reports::words::age;
 use maud::{Markup, html};
 use serde::Deserialize;
@@ -19,7 +20,7 @@ use tonic::Code;
 
 use super::api_client::{ErrorPage, PageClient, read};
 use super::charts::{Steps, rate_chart};
-use super::layout::{Tab, badge, duration, hidden_note, layout, object_link, state};
+use super::layout::{Tab, badge, hidden_note, layout, object_link, state};
 use super::recorder::TrafficRecorder;
 use super::timeline::{self, Period};
 use crate::access::{Requester, inspection, listing};
@@ -180,8 +181,8 @@ fn line(flow: &Flow, steps: Steps<'_>) -> Markup {
                 @else if count > 0 { "none" }
                 @else if flow.why.is_none() { span.faint { "idle" } }
             }
-            td role="cell" data-label="p50" { @if let Some((p50, _)) = latency { (duration(p50)) } }
-            td role="cell" data-label="p99" { @if let Some((_, p99)) = latency { (duration(p99)) } }
+            td role="cell" data-label="p50" { @if let Some((p50, _)) = latency { (describe_milliseconds(p50)) } }
+            td role="cell" data-label="p99" { @if let Some((_, p99)) = latency { (describe_milliseconds(p99)) } }
             td role="cell" { (rate_chart(steps, &[], &format!("{count} {unit}, {errors} errors"))) }
         }
     }

@@ -4,12 +4,12 @@ use comfy_table::Cell;
 use gateway_shared::inspect::timeline::{RowKind, TrafficStep};
 use gateway_shared::inspect::traffic::{Flow, Latency, PathFlow, Traffic, Unit, share};
 use gateway_shared::inspect::trends::Trends;
+use gateway_shared::reports::traffic::questions::describe_milliseconds;
 use gateway_shared::reports::words::{count, list};
 
 use super::requests::{period, shortened};
 use super::resources::unresponsive_lines;
 use super::timeline::sparkline;
-use crate::render::journey::duration;
 use crate::render::status::mark;
 use crate::render::style::Style;
 use crate::render::table::{state, table as rows};
@@ -242,12 +242,12 @@ fn delay_line(flow: &Flow) -> Option<String> {
         (flow.mean_queue_milliseconds, "for a connection"),
     ] {
         if let Some(time @ 1..) = time {
-            waits.push(format!("{} {place}", duration(time)));
+            waits.push(format!("{} {place}", describe_milliseconds(time)));
         }
     }
     Some(format!(
         "{name}: responds in {} on average, after requests wait {}",
-        milliseconds(backend),
+        describe_milliseconds(backend),
         list(waits, "and")
     ))
 }
@@ -342,7 +342,7 @@ fn rate_cell(per_second: f64, unit: Unit) -> Cell {
 
 /// One percentile; empty if none was measured.
 fn latency_cell(latency: Option<Latency>, percentile: fn(Latency) -> u64) -> Cell {
-    Cell::new(latency.map(percentile).map(milliseconds).unwrap_or_default())
+    Cell::new(latency.map(percentile).map(describe_milliseconds).unwrap_or_default())
 }
 
 /// `12`, `0.4`.
@@ -352,11 +352,6 @@ fn decimal(value: f64) -> String {
     } else {
         format!("{value:.1}")
     }
-}
-
-/// `76 ms`, `1.2 s`.
-fn milliseconds(time: u64) -> String {
-    if time == 0 { "< 1 ms".to_owned() } else { duration(time) }
 }
 
 #[cfg(test)]
@@ -455,10 +450,7 @@ mod tests {
             [share(1, 100_000), share(21, 1_000), share(5, 0)],
             ["< 0.1 %", "2.1 %", "100.0 %"]
         );
-        assert_eq!(
-            [milliseconds(0), milliseconds(76), milliseconds(1_280)],
-            ["< 1 ms", "76 ms", "1.2 s"]
-        );
+        assert_eq!([0, 76, 1_280].map(describe_milliseconds), ["< 1 ms", "76 ms", "1.2 s"]);
     }
 
     const TERMINAL: Style = Style {

@@ -134,12 +134,12 @@ pub fn describe_percent(part: u64, whole: u64) -> String {
     }
 }
 
-/// `12 ms` or `4.1 s`.
+/// `< 1 ms`, `12 ms` or `4.1 s`, rounded down.
 pub fn describe_milliseconds(milliseconds: u64) -> String {
     match milliseconds {
-        0 => "under 1 ms".to_owned(),
+        0 => "< 1 ms".to_owned(),
         1..1000 => format!("{milliseconds} ms"),
-        _ => format!("{:.1} s", milliseconds as f64 / 1000.0),
+        _ => format!("{}.{} s", milliseconds / 1000, milliseconds % 1000 / 100),
     }
 }
 
