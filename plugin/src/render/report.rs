@@ -507,7 +507,7 @@ HTTPRoute shop/checkout (generation 7)
     }
 
     #[test]
-    fn long_cause_is_said_once() {
+    fn long_cause_is_printed_once() {
         let cause = "Service shop/cart refuses connections at 10.0.0.1:8080, and all 20 requests got 503";
         let finding = findings::NO_CONNECTION.found(subject(), cause);
         let layers = vec![Layer::no(LayerName::Warming, cause, vec![finding])];

@@ -1,4 +1,4 @@
-//! Finds the rows of a status list that have the same cause, so that a table says it once.
+//! Finds the rows of a status list that have the same cause, so that a table prints it once.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -9,12 +9,12 @@ use gateway_shared::reports::status::StatusRow;
 /// A finding's code and cause.
 type Cause<'l> = (&'l str, &'l str);
 
-/// Which object's row says each cause.
+/// Which object's row prints each cause.
 #[derive(Default)]
 pub(super) struct SharedCauses<'l> {
     /// The causes of Gateways, backends, policies and the like.
     of_others: BTreeSet<Cause<'l>>,
-    said_by: BTreeMap<Cause<'l>, &'l ReportedObject>,
+    printed_by: BTreeMap<Cause<'l>, &'l ReportedObject>,
 }
 
 impl<'l> SharedCauses<'l> {
@@ -34,15 +34,15 @@ impl<'l> SharedCauses<'l> {
         }
         for (cause, group) in groups {
             if let Some(row) = row_that_says(&group) {
-                causes.said_by.insert(cause, &row.object);
+                causes.printed_by.insert(cause, &row.object);
             }
         }
         causes
     }
 
     /// The other object whose row says the cause of `row`.
-    pub(super) fn said_by(&self, row: &'l StatusRow) -> Option<&'l ReportedObject> {
-        let object = *self.said_by.get(&self.cause_of(row)?)?;
+    pub(super) fn printed_by(&self, row: &'l StatusRow) -> Option<&'l ReportedObject> {
+        let object = *self.printed_by.get(&self.cause_of(row)?)?;
         (*object != row.object).then_some(object)
     }
 

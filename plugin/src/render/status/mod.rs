@@ -121,7 +121,7 @@ fn header_and_rows(selected: &[&StatusRow], list: &StatusList, state: &str, styl
 
 /// The cause of `row` and its code, or which row has that cause.
 fn why<'l>(row: &'l StatusRow, causes: &SharedCauses<'l>) -> String {
-    match (&row.code, causes.said_by(row)) {
+    match (&row.code, causes.printed_by(row)) {
         (Some(code), Some(other)) => format!("same as {other} ({code})"),
         (Some(code), None) => format!("{} ({code})", row.why),
         (None, _) => row.why.clone(),
@@ -374,7 +374,7 @@ HTTPRoute  shop       returns  infra/other           ✓ serving
     }
 
     #[test]
-    fn shared_cause_is_said_on_its_only_route_or_on_what_routes_share() {
+    fn shared_cause_is_printed_on_its_only_route_or_on_what_routes_share() {
         assert_eq!(
             causes_of(&["Backend", "HTTPRoute"], LayerName::Warming, false),
             ["same as HTTPRoute shop/1", "it is down"]
