@@ -127,7 +127,9 @@ pub(super) fn application_500_on_one_path() -> Result<()> {
         6..7,
     )?;
     fixture.expect_diagnosis(ROUTE, &APPLICATION_500)?;
-    // Successes of another path don't end failures that recur, so the Route stops serving the broken one.
+    // On a slow machine the fixture repeats the traffic, so the failures recur. Successes then end the warning only
+    // once they outlast the pauses between the failures, which may exceed the limit for a verdict. After an edit they
+    // end it at once. `tests/pipeline/features/traffic/failures.rs` has the recovery without an edit.
     fixture.edit(
         "- backendRefs:",
         "- matches: [{path: {value: /cart}}]\n    backendRefs:",
