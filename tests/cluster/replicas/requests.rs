@@ -78,7 +78,7 @@ spec: {{parentRefs: [{{name: edge, sectionName: udp}}], rules: [{{backendRefs: [
                 scene.expect(0, "explain httproute/three", &endpoint)
             )?;
         }
-        let counted_once = format!("  {REQUESTS}, ");
+        let counted_once = format!(" {REQUESTS}, ");
         scene
             .expect(0, "explain httproute/rewritten --since 10m", &counted_once)
             .await?;
