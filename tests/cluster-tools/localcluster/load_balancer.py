@@ -9,6 +9,8 @@ from typing import Any
 
 from .settings import IPV4, IPV6, KUBECONFIG, NODE, PKI
 
+LOAD_BALANCERS = "/api/v1/services?fieldSelector=spec.type%3DLoadBalancer"
+
 
 class ApiServer:
     """One connection to the API server, as the admin user."""
@@ -34,27 +36,31 @@ def assign_addresses() -> None:
     server = ApiServer()
     while True:
         try:
-            give_addresses(server)
+            # This list comes from the API server's cache. One from etcd is slow with thousands of Services.
+            if any(map(needs_address, server.request("GET", f"{LOAD_BALANCERS}&resourceVersion=0")["items"])):
+                give_addresses(server)
         except (OSError, http.client.HTTPException) as problem:  # the API server is down, or the Service changed
             print(problem, flush=True)
             server.connection.close()
         time.sleep(0.25)
 
 
+def addresses_of(service: Mapping[str, Any]) -> list[str]:
+    return [ingress.get("ip") for ingress in service["status"].get("loadBalancer", {}).get("ingress", [])]
+
+
+def needs_address(service: Mapping[str, Any]) -> bool:
+    has, asked = addresses_of(service), service["spec"].get("loadBalancerIP")
+    if asked:
+        return has[:1] != [asked] and bool(asked.startswith((IPV4.pool, IPV6.pool)))
+    return not has
+
+
 def give_addresses(server: ApiServer) -> None:
-    balanced = [
-        s for s in server.request("GET", "/api/v1/services")["items"] if s["spec"].get("type") == "LoadBalancer"
-    ]
-    current = {
-        s["metadata"]["uid"]: [i.get("ip") for i in s["status"].get("loadBalancer", {}).get("ingress", [])]
-        for s in balanced
-    }
-    used = {address for addresses in current.values() for address in addresses}
-    for service in balanced:
+    balanced = server.request("GET", LOAD_BALANCERS)["items"]
+    used = {address for service in balanced for address in addresses_of(service)}
+    for service in filter(needs_address, balanced):
         meta, asked = service["metadata"], service["spec"].get("loadBalancerIP")
-        has = current[meta["uid"]]
-        if (has and has[0] == (asked or has[0])) or (asked and not asked.startswith((IPV4.pool, IPV6.pool))):
-            continue
         pools = [(IPV6 if family == "IPv6" else IPV4).pool for family in service["spec"]["ipFamilies"]]
         free = [next(f"{pool}{n}" for n in range(1, 255) if f"{pool}{n}" not in used) for pool in pools]
         addresses = [asked] if asked else free
