@@ -6,6 +6,7 @@
 #
 # The arguments are those of `tests/cluster-tools/bench --help`. They override `--routes 1000,5000,20000 --parallel 3`.
 # A relative --output path starts at the root of the repository. KEEP=1 leaves the cluster up.
+# PROXY_PROFILE=Lean installs the agent with the lean profile, and labels the results "gateway-agent, lean".
 set -euo pipefail
 case ${1:-} in
   -h | --help) sed -n -e '/^set/q' -e '1d' -e 's/^# \{0,1\}//p' "$0"; exit ;;
@@ -17,8 +18,14 @@ fail() {
   exit 1
 }
 
+profile=${PROXY_PROFILE:-Compatible}
+case $profile in
+  Compatible) label=gateway-agent ;;
+  Lean) label="gateway-agent, lean" ;;
+  *) fail "PROXY_PROFILE is Compatible or Lean, not $profile" ;;
+esac
 class=bench
-arguments=(--class "$class" --process gateway-agent --routes "1000,5000,20000" --parallel 3 "$@")
+arguments=(--class "$class" --process gateway-agent --label "$label" --routes "1000,5000,20000" --parallel 3 "$@")
 # Rejects bad arguments before the cluster starts.
 PYTHONPATH=tests/cluster-tools python3 -c 'from benchmark.arguments import parse; parse()' "${arguments[@]}"
 
@@ -58,7 +65,9 @@ trap 'exit 143' TERM
   hack/cluster.sh images
   hack/cluster.sh agent "$release/gateway-agent"
   definitions=$(hack/cluster.sh definitions)
+  config=$(dirname "$definitions")/bench-config.yaml
+  printf '%s\n' "apiVersion: gateway.envoyproxy.io/v1alpha1" "kind: EnvoyGateway" "proxyProfile: $profile" >"$config"
   hack/cluster.sh exec "$release/kubectl-gateway" install --yes --image "$AGENT_IMAGE" --gateway-class "$class" \
-    --gateway-api-crds "$definitions"
+    --gateway-api-crds "$definitions" --config "$config"
 } >&2
 hack/cluster.sh exec tests/cluster-tools/bench "${arguments[@]}"

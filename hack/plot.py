@@ -2,7 +2,7 @@
 """Draw benchmark results as an SVG bar chart.
 
 RESULTS.json is a JSON list of results of tests/cluster-tools/bench. They must have the same size. A bar is the
-median of the results with its label. A panel that needs a scenario is left out if no result has that scenario.
+median of the results with its label. A panel is left out if no result has the scenario or object that it needs.
 """
 
 import argparse
@@ -20,16 +20,20 @@ class Panel:
     title: str
     field: str  # Dots separate the keys of nested objects.
     unit: str
-    scenario: str | None = None  # The scenario that measures the field, unless every run does.
+    needs: str | None = None  # The scenario or object with the field, unless every result has it.
 
 
 PANELS = [
-    Panel("CPU for one changed route", "cpu_ms_per_change", "ms"),
-    Panel("CPU while the routes are created", "load_cpu_s", "s"),
-    Panel("Resident memory", "rss_mib", "MiB"),
     Panel("Median time until a change is served", "change_to_served_ms.p50", "ms"),
-    Panel("Envoy's CPU for one request", "requests.envoy_cpu_us_per_request", "µs", scenario="requests"),
+    Panel("Resident memory of the control plane and the proxies", "total_memory.rss_mib", "MiB", needs="total_memory"),
+    Panel("Control plane's CPU for one changed route", "cpu_ms_per_change", "ms"),
+    Panel("Envoy's CPU for one changed route", "envoy_cpu_ms_per_change", "ms", needs="envoy_cpu_ms_per_change"),
+    Panel("Control plane's CPU while the routes are created", "load_cpu_s", "s"),
+    Panel("Envoy's CPU to start", "startup.envoy_cpu_s", "s", needs="startup"),
+    Panel("Control plane's resident memory", "rss_mib", "MiB"),
+    Panel("Envoy's CPU for one scrape", "scrape.envoy_cpu_s", "s", needs="scrape"),
     Panel("Time to create the routes", "create_s", "s"),
+    Panel("Envoy's CPU for one request", "requests.envoy_cpu_us_per_request", "µs", needs="requests"),
 ]
 COLORS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00"]
 
@@ -75,9 +79,9 @@ def text(x: float, y: float, content: str, attributes: str = "") -> str:
 
 
 def is_measured(panel: Panel, results: dict[str, list[object]]) -> bool:
-    if panel.scenario is None:
+    if panel.needs is None:
         return True
-    return any(isinstance(run, dict) and panel.scenario in run for runs in results.values() for run in runs)
+    return any(isinstance(run, dict) and run.get(panel.needs) for runs in results.values() for run in runs)
 
 
 def draw_panel(panel: Panel, results: dict[str, list[object]], start: int, top: int, label_width: int) -> list[str]:

@@ -32,6 +32,10 @@ class Arguments:
     label: str
     output: Path | None
     scenarios: list[str]
+    own_services: bool
+    reuse_backends: bool
+    proxies: int | None
+    envoy_image: str | None
 
 
 def positive(text: str) -> int:
@@ -82,5 +86,22 @@ def parse() -> Arguments:
         metavar="all|NAME,...",
         help=f"after the last size: {', '.join(SCENARIOS)}",
     )
+    add("--own-services", action="store_true", help="give each route its own Service, with two endpoints")
+    add("--reuse-backends", action="store_true", help="use the namespace and the Services of an earlier run")
+    add("--proxies", type=positive, metavar="N", help="the number of proxies, set with an EnvoyProxy")
+    add("--envoy-image", metavar="IMAGE", help="the image of the proxies, set with an EnvoyProxy")
     a = parser.parse_args()
-    return Arguments(a.cls, a.process, a.routes, a.changes, a.parallel, a.label or a.process, a.output, a.scenarios)
+    return Arguments(
+        gateway_class=a.cls,
+        process=a.process,
+        sizes=a.routes,
+        changes=a.changes,
+        parallel=a.parallel,
+        label=a.label or a.process,
+        output=a.output,
+        scenarios=a.scenarios,
+        own_services=a.own_services,
+        reuse_backends=a.reuse_backends,
+        proxies=a.proxies,
+        envoy_image=a.envoy_image,
+    )

@@ -6,12 +6,16 @@ import sys
 
 from . import api_server
 from .arguments import Arguments, parse
+from .backends import ECHO_PODS, create_services, start_echo_server
 from .changes import measure_changes
-from .load import measure_load, serve_first_route
+from .fleet import Fleet
+from .load import create_namespace, measure_load, serve_first_route
+from .objects import bench_route, gateway_objects, kubectl
 from .report import Result, result, table
 from .scenarios import SCENARIOS
 from .scenarios.setup import Setup
 from .usage import pids, rss
+from .waiting import settled
 
 
 def control_plane(name: str) -> list[int]:
@@ -27,10 +31,25 @@ def save(arguments: Arguments, results: list[Result]) -> None:
         arguments.output.write_text(json.dumps(results, indent=1) + "\n")
 
 
-def run_scenarios(arguments: Arguments, address: str, results: list[Result]) -> None:
+def add_services(numbers: range) -> None:
+    with api_server.connect() as api:
+        create_services(api, numbers)
+
+
+def start_gateway(arguments: Arguments) -> Fleet:
+    kubectl("get", "gatewayclass", arguments.gateway_class)
+    create_namespace(arguments.reuse_backends)
+    start_echo_server(ECHO_PODS if arguments.own_services else 1)
+    if arguments.own_services:
+        add_services(range(1))
+    gateway = gateway_objects(arguments.gateway_class, arguments.proxies, arguments.envoy_image)
+    return serve_first_route([*gateway, bench_route(0, arguments.own_services)], arguments.proxies or 1)
+
+
+def run_scenarios(arguments: Arguments, fleet: Fleet, results: list[Result]) -> None:
     """Adds the figures of each scenario to the last result."""
     with api_server.connect() as api:
-        setup = Setup(api, arguments.gateway_class, arguments.process, address, arguments.sizes[-1])
+        setup = Setup(api, arguments.gateway_class, arguments.process, fleet, arguments.sizes[-1])
         for name in arguments.scenarios:
             print(f"scenario {name}", file=sys.stderr)
             results[-1][name] = SCENARIOS[name](setup)
@@ -43,20 +62,25 @@ def main() -> None:
     if not shutil.which("kubectl"):
         sys.exit("error: kubectl is not on PATH")
     control_plane(arguments.process)  # Fails before any object is created.
-    address = serve_first_route(arguments.gateway_class)
+    fleet = start_gateway(arguments)
     processes = control_plane(arguments.process)
     idle_rss = rss(processes)
     loads, results = [], []
     existing = 1
     for size in arguments.sizes:
+        numbers = range(existing, size)
+        if arguments.own_services:
+            add_services(numbers)
+            settled(processes)
         print(f"creating routes: {existing:,} to {size:,}", file=sys.stderr)
-        loads.append(measure_load(address, processes, range(existing, size), arguments.parallel))
+        loads.append(measure_load(fleet, processes, numbers, arguments.parallel, arguments.own_services))
         existing = size
         print(f"changing {arguments.changes:,} of {size:,} routes", file=sys.stderr)
-        changes = measure_changes(address, processes, size, arguments.changes)
-        results.append(result(arguments.label, size, idle_rss, loads, changes))
+        changes = measure_changes(fleet, processes, size, arguments.changes)
+        proxies = len(fleet.proxies)
+        results.append(result(arguments.label, size, proxies, arguments.own_services, idle_rss, loads, changes))
         print(json.dumps(results[-1], indent=1 if len(arguments.sizes) == 1 else None), flush=True)
         save(arguments, results)
     print(table(results), file=sys.stderr)
     if arguments.scenarios:
-        run_scenarios(arguments, address, results)
+        run_scenarios(arguments, fleet, results)

@@ -11,9 +11,9 @@ STEADY_TIMEOUT_SECONDS = 3
 STEADY_PAUSE_SECONDS = 0.005
 
 
-def get(address: str, host: str) -> tuple[int, str | None]:
+def get(address: str, host: str, port: int = PORT) -> tuple[int, str | None]:
     """Sends one request on a new connection. Returns the status and the x-bench header, or 0 and the error."""
-    with contextlib.closing(Connection(address, PORT, PROBE_TIMEOUT_SECONDS)) as connection:
+    with contextlib.closing(Connection(address, port, PROBE_TIMEOUT_SECONDS)) as connection:
         response = connection.get("/", {"Host": host})
     if isinstance(response, NoResponse):
         return 0, str(response.error)

@@ -7,7 +7,8 @@ from concurrent.futures import ThreadPoolExecutor, as_completed
 from dataclasses import dataclass
 
 from .clients import get
-from .objects import gateway_and_backend, kubectl, route, submit, writes
+from .fleet import Fleet, find_fleet
+from .objects import Manifest, bench_route, kubectl, submit, writes
 from .usage import cpu, rss
 from .waiting import settled, until
 
@@ -27,13 +28,18 @@ class Load:
     settled: bool
 
 
-def serve_first_route(gateway_class: str) -> str:
-    """Creates the Gateway with one route and returns its address."""
-    if kubectl("get", "namespace", "bench", "--ignore-not-found", "-o", "name"):
+def create_namespace(reuse_backends: bool) -> None:
+    if not kubectl("get", "namespace", "bench", "--ignore-not-found", "-o", "name"):
+        kubectl("create", "namespace", "bench")
+    elif not reuse_backends:
         sys.exit("error: namespace bench already exists: run `kubectl delete namespace bench`, or use a new cluster")
-    kubectl("get", "gatewayclass", gateway_class)
-    kubectl("create", "namespace", "bench")
-    submit("apply", [*gateway_and_backend(gateway_class), route(0)])
+    elif kubectl("get", "gateways,httproutes", "-n", "bench", "-o", "name"):
+        sys.exit("error: namespace bench is in use: run `kubectl delete gateways,httproutes --all -n bench`")
+
+
+def serve_first_route(objects: list[Manifest], proxies: int) -> Fleet:
+    """Creates the Gateway with one route, and waits until that many proxies serve it."""
+    submit("apply", objects)
     address = ""
 
     def ready() -> bool:
@@ -43,7 +49,9 @@ def serve_first_route(gateway_class: str) -> str:
 
     if not until(ready, 180, 0.5):
         sys.exit("error: HTTPRoute bench/r0 was not served in 180 s: check `kubectl get gateways,pods -A`")
-    return address
+    if not until(lambda: len((fleet := find_fleet(address)).proxies) >= proxies and fleet.serves(0), 180, 0.5):
+        sys.exit(f"error: {proxies} proxies were not ready in 180 s: check `kubectl get pods -A`")
+    return find_fleet(address)
 
 
 def batches(numbers: range, parallel: int) -> list[range]:
@@ -51,11 +59,11 @@ def batches(numbers: range, parallel: int) -> list[range]:
     return [numbers[at : at + size] for at in range(0, len(numbers), size)]
 
 
-def create_routes(numbers: range, parallel: int) -> int:
+def create_routes(numbers: range, parallel: int, own_services: bool) -> int:
     """Returns the number of the route that was created last."""
 
     def create(batch: range) -> int:
-        submit("create", [route(i) for i in batch])
+        submit("create", [bench_route(i, own_services) for i in batch])
         return batch[-1]
 
     pool = ThreadPoolExecutor(parallel)
@@ -67,14 +75,14 @@ def create_routes(numbers: range, parallel: int) -> int:
     return finished[-1]
 
 
-def measure_load(address: str, processes: list[int], numbers: range, parallel: int) -> Load:
+def measure_load(fleet: Fleet, processes: list[int], numbers: range, parallel: int, own_services: bool) -> Load:
     writes_before, cpu_before, started = writes(), cpu(processes), time.monotonic()
-    last = create_routes(numbers, parallel)
+    last = create_routes(numbers, parallel, own_services)
     created = time.monotonic()
 
     def is_served() -> bool:
         cpu(processes)  # Exits if the control plane has crashed.
-        return get(address, f"r{last}.example.com")[0] == 200
+        return fleet.serves(last)
 
     if not until(is_served, 900, 0.05):
         sys.exit(f"error: HTTPRoute bench/r{last} was not served in 900 s: check its status and the proxy's log")

@@ -19,17 +19,35 @@ def submit(verb: str, items: list[Manifest]) -> None:
     kubectl(verb, "-f", "-", stdin=json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
 
 
-def gateway_and_backend(gateway_class: str) -> list[Manifest]:
+def gateway_objects(gateway_class: str, proxies: int | None, envoy_image: str | None) -> list[Manifest]:
+    """The Gateway, after an EnvoyProxy if the number of proxies or their image is given."""
+    spec: Manifest = {
+        "gatewayClassName": gateway_class,
+        "listeners": [{"name": "http", "protocol": "HTTP", "port": 80}],
+    }
+    metadata = {"name": "bench", "namespace": "bench"}
+    gateway: Manifest = {"apiVersion": "gateway.networking.k8s.io/v1", "kind": "Gateway", "metadata": metadata}
+    deployment: Manifest = {}
+    if proxies:
+        deployment["replicas"] = proxies
+    if envoy_image:
+        deployment["container"] = {"image": envoy_image}
+    if not deployment:
+        return [gateway | {"spec": spec}]
+    spec["infrastructure"] = {
+        "parametersRef": {"group": "gateway.envoyproxy.io", "kind": "EnvoyProxy", "name": "bench"}
+    }
+    envoy_proxy: Manifest = {
+        "apiVersion": "gateway.envoyproxy.io/v1alpha1",
+        "kind": "EnvoyProxy",
+        "metadata": metadata,
+        "spec": {"provider": {"type": "Kubernetes", "kubernetes": {"envoyDeployment": deployment}}},
+    }
+    return [envoy_proxy, gateway | {"spec": spec}]
+
+
+def echo_server(pods: int) -> list[Manifest]:
     return [
-        {
-            "apiVersion": "gateway.networking.k8s.io/v1",
-            "kind": "Gateway",
-            "metadata": {"name": "bench", "namespace": "bench"},
-            "spec": {
-                "gatewayClassName": gateway_class,
-                "listeners": [{"name": "http", "protocol": "HTTP", "port": 80}],
-            },
-        },
         {
             "apiVersion": "v1",
             "kind": "Service",
@@ -41,7 +59,7 @@ def gateway_and_backend(gateway_class: str) -> list[Manifest]:
             "kind": "Deployment",
             "metadata": {"name": "echo", "namespace": "bench"},
             "spec": {
-                "replicas": 1,
+                "replicas": pods,
                 "selector": {"matchLabels": {"app": "echo"}},
                 "template": {
                     "metadata": {"labels": {"app": "echo"}},
@@ -83,6 +101,10 @@ def route(i: int, namespace: str = "bench", gateway: str = "bench", service: str
             ],
         },
     }
+
+
+def bench_route(i: int, own_service: bool) -> Manifest:
+    return route(i, service=f"s{i}" if own_service else "echo")
 
 
 def change_route(i: int, value: str) -> None:

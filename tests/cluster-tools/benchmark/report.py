@@ -15,16 +15,21 @@ ROWS: dict[str, Callable[[Result], float | None]] = {
     "working set (MiB)": lambda r: r["working_set_mib"],
     "change until served, median (ms)": lambda r: r["change_to_served_ms"]["p50"],
     "Envoy CPU per change (ms)": lambda r: r["envoy_cpu_ms_per_change"],
+    "resident memory with the proxies (MiB)": lambda r: (r["total_memory"] or {}).get("rss_mib"),
 }
 
 
-def result(label: str, routes: int, idle_rss_mib: float, loads: list[Load], changes: Changes) -> Result:
+def result(
+    label: str, routes: int, proxies: int, own_services: bool, idle_rss_mib: float, loads: list[Load], changes: Changes
+) -> Result:
     """`loads` has every step up to this size."""
     load, latencies, envoy = loads[-1], changes.latencies_s, changes.envoy_median_cpu_s
     count = len(latencies)
     return {
         "label": label,
         "routes": routes,
+        "proxies": proxies,
+        "own_services": own_services,
         "create_s": round(sum(step.create_s for step in loads), 1),
         "last_served_after_create_s": round(load.last_served_s, 2),
         "load_cpu_s": round(sum(step.cpu_s for step in loads), 2),
@@ -34,6 +39,7 @@ def result(label: str, routes: int, idle_rss_mib: float, loads: list[Load], chan
         "rss_mib": round(load.rss_mib, 1),
         "rss_after_mib": round(changes.rss_mib, 1),
         "working_set_mib": changes.working_set_mib,
+        "total_memory": changes.total_memory,
         "change_to_served_ms": {
             "p50": round(latencies[count // 2] * 1e3),
             "p90": round(latencies[int(count * 0.9)] * 1e3),

@@ -9,19 +9,38 @@ from pathlib import Path
 HZ = os.sysconf("SC_CLK_TCK")
 
 
+def all_processes() -> list[int]:
+    return [int(entry) for entry in os.listdir("/proc") if entry.isdigit()]
+
+
+def read_if_running(pid: int, file: str) -> str:
+    try:
+        return Path(f"/proc/{pid}/{file}").read_text(errors="replace")
+    except OSError:
+        return ""
+
+
+def runs(pid: int, name: str) -> bool:
+    """Whether the process runs the binary `name`, and not one of its helper commands."""
+    argv = read_if_running(pid, "cmdline").split("\0")
+    return os.path.basename(argv[0]) == name and not {"shutdown-manager", "shutdown", "certgen"} & set(argv)
+
+
+def in_pod(pid: int) -> bool:
+    return "kubepods" in read_if_running(pid, "cgroup")
+
+
 def pids(name: str) -> list[int]:
     """The processes of the binary `name`. If some run in pods, the others are ignored."""
-    found, in_pods = [], []
-    for pid in (int(entry) for entry in os.listdir("/proc") if entry.isdigit()):
-        try:
-            argv = Path(f"/proc/{pid}/cmdline").read_text(errors="replace").split("\0")
-            if os.path.basename(argv[0]) == name and not {"shutdown-manager", "shutdown", "certgen"} & set(argv):
-                found.append(pid)
-                if "kubepods" in Path(f"/proc/{pid}/cgroup").read_text():
-                    in_pods.append(pid)
-        except OSError:
-            pass
-    return in_pods or found
+    found = [pid for pid in all_processes() if runs(pid, name)]
+    return [pid for pid in found if in_pod(pid)] or found
+
+
+def pod_processes(uid: str, name: str | None = None) -> list[int]:
+    """The processes of a pod, or those of them that run the binary `name`."""
+    candidates = [pid for pid in all_processes() if name is None or runs(pid, name)]
+    # The systemd cgroup driver writes a UID with underscores.
+    return [pid for pid in candidates if uid in read_if_running(pid, "cgroup").replace("_", "-")]
 
 
 def read(pid: int, file: str) -> str:
@@ -78,5 +97,6 @@ def working_set(processes: list[int]) -> float | None:
                 return int(usage.read_text()) - int(stat[inactive])
         return None
 
-    known = [size for size in map(of_container, processes) if size is not None]
-    return round(sum(known) / 2**20, 1) if len(known) == len(processes) else None
+    one_per_container = {read(pid, "cgroup"): pid for pid in processes}.values()
+    known = [size for size in map(of_container, one_per_container) if size is not None]
+    return round(sum(known) / 2**20, 1) if len(known) == len(one_per_container) else None

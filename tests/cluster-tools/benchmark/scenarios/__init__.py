@@ -4,15 +4,18 @@ from collections.abc import Callable
 
 from .endpoints import endpoint_churn
 from .gateways import many_gateways
-from .proxy import requests
+from .proxy import first_requests, requests, scrape, startup
 from .routes import deletion, foreign_routes, one_policy, restart
 from .setup import Figures, Setup
 
 # In the order in which they run. Those before `deletion` need the routes.
 SCENARIOS: dict[str, Callable[[Setup], Figures]] = {
     "requests": requests,
+    "scrape": scrape,
     "policy": one_policy,
     "restart": restart,
+    "first_requests": first_requests,
+    "startup": startup,
     "deletion": deletion,
     "endpoints": endpoint_churn,
     "gateways": many_gateways,

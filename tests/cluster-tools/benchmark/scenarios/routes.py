@@ -5,10 +5,10 @@ import signal
 import time
 
 from ..changes import time_change
-from ..clients import get, start_steady_client
+from ..clients import start_steady_client
 from ..objects import Manifest, kubectl, route, submit
-from ..usage import cpu, pids
-from ..waiting import settled
+from ..usage import cpu, in_pod, pids
+from ..waiting import WINDOW_SECONDS, settled
 from .setup import GATEWAY_API, HTTP_ROUTES, Figures, Setup, milliseconds_until
 
 FOREIGN_ROUTES_PER_ROUTE = 8
@@ -27,8 +27,8 @@ def one_policy(setup: Setup) -> Figures:
     }
 
     def time_status(status: int) -> int:
-        host = f"r{setup.routes - 1}.example.com"
-        return milliseconds_until(lambda: get(setup.address, host)[0] == status, f"{host} returns {status}")
+        last = setup.routes - 1
+        return milliseconds_until(lambda: setup.fleet.serves(last, status), f"route r{last} returns {status}")
 
     def apply() -> Figures:
         submit("create", [policy])
@@ -44,15 +44,23 @@ def one_policy(setup: Setup) -> Figures:
 def restart(setup: Setup) -> Figures:
     """The control plane is killed. The time runs from its new process until Envoy serves a change."""
     old = pids(setup.process)
-    traffic = start_steady_client(setup.address)
+    was_in_pod = any(map(in_pod, old))
+
+    def has_restarted() -> bool:
+        new = [pid for pid in pids(setup.process) if in_pod(pid) == was_in_pod]
+        return bool(new) and not {*old} & {*new}
+
+    traffic = start_steady_client(setup.fleet.address)
     for pid in old:
         os.kill(pid, signal.SIGKILL)
-    milliseconds_until(lambda: bool(new := pids(setup.process)) and not {*old} & {*new}, "a restart", 0.02)
+    milliseconds_until(has_restarted, "a restart", 0.02)
     started = time.monotonic()
-    time_change(setup.address, 1, "restarted")
+    time_change(setup.fleet, 1, "restarted")
     served_ms = round((time.monotonic() - started) * 1e3)
-    figures = setup.cost(lambda: {"served_ms": served_ms})
+    # Requests can also fail after the first change. The control plane may not be idle while the client runs.
+    time.sleep(WINDOW_SECONDS)
     tally = traffic.finish()
+    figures = setup.cost(lambda: {"served_ms": served_ms})
     # All of the new process's time counts.
     return {**figures, "cpu_s": round(cpu(pids(setup.process)), 3), "client_not_200": tally.failure_count()}
 

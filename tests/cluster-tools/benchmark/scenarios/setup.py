@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from ..api_server import ApiServer, collection
+from ..fleet import Fleet
 from ..usage import cpu, pids, rss, working_set
 from ..waiting import settled, until
 
@@ -20,8 +21,8 @@ class Setup:
     api: ApiServer
     gateway_class: str
     process: str
-    # The address of the Gateway, and the number of its routes.
-    address: str
+    # The proxies of the Gateway, and the number of its routes.
+    fleet: Fleet
     routes: int
 
     def cost(self, action: Callable[[], Figures | None]) -> Figures:
