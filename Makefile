@@ -92,13 +92,14 @@ values: ## Compare our validation of unusual values with Envoy's ([VALUES="--cou
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
 
 .PHONY: feature-pairs feature-pairs-all
-feature-pairs: ## Check that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"])
-	@$(MAKE) --no-print-directory feature-pairs-all FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
+feature-pairs: ## Check that each field has a sample, and that a seeded sample of feature pairs works ([FEATURE_PAIRS="--seed 2"] [PROXY_PROFILE=Lean])
+	@$(MAKE) --no-print-directory feature-pairs-all PROXY_PROFILE=$(or $(PROXY_PROFILE),Mixed) FEATURE_PAIRS="--sample 120 $(FEATURE_PAIRS)"
 
 feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work with both Envoy versions ([FEATURE_PAIRS="--only A+B --keep DIR"] [BINARIES=DIR])
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
 	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && $(PYTHON) tests/feature-pairs/run.py \
-	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" $(FEATURE_PAIRS)
+	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
+	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
 envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
 	@hack/get-envoy.sh >/dev/null && hack/get-envoy.sh oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
@@ -142,7 +143,7 @@ chaos: ## Inject faults under counted traffic in a local cluster ([CHAOS="--seed
 	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
 	hack/chaos.sh "$(or $(BINARIES),$(TARGET)/debug)" $(CHAOS)
 
-conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all], see docs/reference/conformance.md)
+conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…] [FEATURES=all] [PROXY_PROFILE=Lean], see docs/reference/conformance.md)
 	tests/cluster-tools/conformance/run.sh
 
 # The scripts in UNLINTED are exempt. Every other script is checked.

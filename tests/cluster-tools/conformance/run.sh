@@ -2,13 +2,14 @@
 # Runs the official Gateway API conformance suite against this tree's agent, and writes the report beside
 # docs/reference/conformance.md. See `make conformance`.
 #
-#   PROFILES   comma list of conformance profiles           [all five]
-#   TESTS      regular expression of test names             [every test]
-#   FEATURES   claimed: those of our GatewayClass, or all   [claimed]
-#   MODE       GatewayNamespace or ControllerNamespace      [GatewayNamespace]
-#   INSTALL    no: test what is installed already           [yes]
-#   REPORT     where the report goes; "" for none           [docs/conformance/…, or none with TESTS]
-#   LOG        where the suite's log goes                   [target/conformance.log]
+#   PROFILES        comma list of conformance profiles           [all five]
+#   TESTS           regular expression of test names             [every test]
+#   FEATURES        claimed: those of our GatewayClass, or all   [claimed]
+#   MODE            GatewayNamespace or ControllerNamespace      [GatewayNamespace]
+#   PROXY_PROFILE   Compatible or Lean                           [Compatible]
+#   INSTALL         no: test what is installed already           [yes]
+#   REPORT          where the report goes; "" for none           [docs/conformance/…, or none with TESTS]
+#   LOG             where the suite's log goes                   [target/conformance.log]
 set -euo pipefail
 cd "$(dirname "$0")/../../.."
 
@@ -19,6 +20,12 @@ case ${FEATURES:-claimed} in
   claimed) features=() ;;
   *) echo "FEATURES is all or claimed, not $FEATURES" >&2; exit 64 ;;
 esac
+PROXY_PROFILE=${PROXY_PROFILE:-Compatible}
+case $PROXY_PROFILE in
+  Compatible) suffix= ;;
+  Lean) suffix=-lean ;;
+  *) echo "PROXY_PROFILE is Compatible or Lean, not $PROXY_PROFILE" >&2; exit 64 ;;
+esac
 target=$(readlink -f "${CARGO_TARGET_DIR:-target}")
 LOG=${LOG:-$target/conformance.log}
 version=$(sed -n 's/^version = "\(.*\)"/\1/p' Cargo.toml | head -1)
@@ -26,7 +33,7 @@ class=conformance
 export AGENT_IMAGE=${AGENT_IMAGE:-ghcr.io/gateway-agent/gateway-agent:v$version}
 
 profile=$(tr ',' '-' <<<"$PROFILES" | sed 's/GATEWAY-//g' | tr '[:upper:]' '[:lower:]')
-if [ -n "${TESTS:-}" ]; then REPORT=${REPORT:-}; else REPORT=${REPORT-docs/conformance/$MODE-$profile.yaml}; fi
+if [ -n "${TESTS:-}" ]; then REPORT=${REPORT:-}; else REPORT=${REPORT-docs/conformance/$MODE-$profile$suffix.yaml}; fi
 
 cluster() { hack/cluster.sh "$@"; }
 kubectl() { cluster exec env "PATH=$target/debug:$PATH" kubectl "$@"; }
@@ -44,8 +51,10 @@ definitions=$(cluster definitions)
 if [ "${INSTALL:-yes}" = yes ]; then
   cargo build --locked --bin gateway-agent --bin kubectl-gateway
   cluster agent "$target/debug/gateway-agent"
+  config=$target/cluster/conformance-config.yaml
+  { cat tests/cluster-tools/conformance/envoy-gateway.yaml; echo "proxyProfile: $PROXY_PROFILE"; } >"$config"
   kubectl gateway install --yes --image "$AGENT_IMAGE" --namespace-mode "$MODE" --gateway-api-crds "$definitions" \
-    --config tests/cluster-tools/conformance/envoy-gateway.yaml
+    --config "$config"
   # An image under the name of the last one is only taken up by new pods.
   kubectl rollout restart -n envoy-gateway-system deployment/envoy-gateway
   kubectl rollout status -n envoy-gateway-system deployment/envoy-gateway --timeout=2m

@@ -7,6 +7,7 @@ import time
 from collections.abc import AsyncIterator
 from pathlib import Path
 
+from pairs.cases import Profile
 from pairs.data import Json
 from pairs.net import http2, protobuf
 from pairs.net.message import Message
@@ -59,7 +60,7 @@ class Api:
         return [int(part) for part in proxies[0]["envoy"].split(".")[:2]]
 
 
-def _configuration(folder: Path) -> Json:
+def _configuration(folder: Path, profile: Profile) -> Json:
     resource = {"type": "File", "file": {"paths": [str(folder / "objects")]}}
     return {
         "apiVersion": "gateway.envoyproxy.io/v1alpha1",
@@ -70,6 +71,8 @@ def _configuration(folder: Path) -> Json:
             "custom": {"resource": resource, "infrastructure": {"type": "Host", "host": {}}},
         },
         "extensionApis": {"enableBackend": True, "enableLua": True, "enableExtensionBackends": True},
+        "runtimeFlags": {"enabled": ["UnknownFieldWarnings"]},
+        "proxyProfile": profile.value,
     }
 
 
@@ -90,9 +93,9 @@ async def _connect(folder: Path, process: asyncio.subprocess.Process) -> Stream:
 
 
 @contextlib.asynccontextmanager
-async def running(agent: Path, envoy: Path, folder: Path) -> AsyncIterator[Api]:
+async def running(agent: Path, envoy: Path, folder: Path, profile: Profile) -> AsyncIterator[Api]:
     """Serves the manifests in `folder`/objects."""
-    (folder / "envoy-gateway.yaml").write_text(json.dumps(_configuration(folder), indent=2))
+    (folder / "envoy-gateway.yaml").write_text(json.dumps(_configuration(folder, profile), indent=2))
     flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", f"--envoy-binary={envoy}"]
     flags += [f"--{name}-address=127.0.0.1:0" for name in ("admin", "metrics", "wasm")]
     with (folder / "agent.log").open("w") as log:

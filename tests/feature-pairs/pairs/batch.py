@@ -83,6 +83,7 @@ def _write(folder: Path, objects: list[Json], chance: random.Random) -> None:
 class _Batch:
     def __init__(self, settings: Settings, cases: list[Case], first_port: int) -> None:
         self.settings, self.first_port = settings, first_port
+        self.profile = cases[0].profile
         self.servers = Servers(settings.certificates)
         self.cases = {f"g{port % 10000:04}": (case, port) for port, case in enumerate(cases, first_port + MOCK_PORTS)}
         self.results = {gateway: Result() for gateway in self.cases}
@@ -92,7 +93,7 @@ class _Batch:
         async with self.servers.running(folder, self.first_port):
             self._write_manifests(folder)
             try:
-                async with agent.running(self.settings.agent, self.settings.envoy, folder) as api:
+                async with agent.running(self.settings.agent, self.settings.envoy, folder, self.profile) as api:
                     await self._examine(api, folder)
             except (LoadError, EOFError, ConnectionError) as error:
                 self._blame(agent.rejections(folder) or [str(error)])
@@ -166,7 +167,10 @@ class _Batch:
 
 
 def run(settings: Settings, cases: list[Case]) -> dict[Case, Result]:
-    """The result of each case. If Envoy rejects the batch, its parts run again until the causes are known."""
+    """The result of each case. They must have one profile.
+
+    If Envoy rejects the batch, its parts run again until the causes are known.
+    """
     with tempfile.TemporaryDirectory(prefix="pairs-") as folder, _ports(MOCK_PORTS + len(cases)) as first_port:
         results = asyncio.run(_Batch(settings, cases, first_port).run(Path(folder)))
     rest = [case for case in cases if case not in results]

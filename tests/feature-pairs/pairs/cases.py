@@ -21,6 +21,13 @@ class Layout(enum.Enum):
     HTTPS_PORT = "on two HTTPS listeners"
 
 
+class Profile(enum.Enum):
+    """The `proxyProfile` of the agent's configuration."""
+
+    COMPATIBLE = "Compatible"
+    LEAN = "Lean"
+
+
 @dataclass(frozen=True)
 class Site:
     """One listener with one route, and the features on them."""
@@ -38,9 +45,12 @@ class Case:
     names: tuple[str, ...]
     layout: Layout
     second_order: bool = False
+    profile: Profile = Profile.COMPATIBLE
 
     def __str__(self) -> str:
-        return f"{'+'.join(self.names)} {self.layout.value}{', second order' if self.second_order else ''}"
+        order = ", second order" if self.second_order else ""
+        profile = ", lean" if self.profile is Profile.LEAN else ""
+        return f"{'+'.join(self.names)} {self.layout.value}{order}{profile}"
 
     @property
     def has_two_listeners(self) -> bool:

@@ -8,18 +8,24 @@ import sys
 import tempfile
 import time
 from collections import Counter
+from collections.abc import Iterable
 from concurrent.futures import Executor, ProcessPoolExecutor
+from dataclasses import replace
 from pathlib import Path
 
 from pairs import batch, cases, coverage, features, verdicts
 from pairs.batch import Result, Settings
-from pairs.cases import Case
+from pairs.cases import Case, Profile
 from pairs.mocks import credentials, services
 from pairs.verdicts import Outcome
 
 BATCH_SIZE = 40
 # If more cases fail, running each alone would take too long. They run again in smaller batches first.
 MAX_ALONE = 60
+
+# With this value of --proxy-profile, one pair in LEAN_EVERY has the lean profile.
+MIXED = "Mixed"
+LEAN_EVERY = 3
 
 # Pairs whose interaction no other test covers.
 ALWAYS_SAMPLED = [{"bandwidth-limit", "ext-proc"}]
@@ -36,6 +42,12 @@ def _arguments() -> argparse.Namespace:
     add("--seed", type=int, default=1, help="selects the sample and the order of objects and files")
     add("--only", action="append", metavar="A[+B]", help="run one pair, or all pairs of one feature; can be repeated")
     add("--alone", action="store_true", help="run each feature alone and without its fields, and no pairs")
+    add(
+        "--proxy-profile",
+        choices=[*(profile.value for profile in Profile), MIXED],
+        default=Profile.COMPATIBLE.value,
+        help=f"the profile of all cases; with {MIXED}, one pair in {LEAN_EVERY} is lean",
+    )
     add("--keep", type=Path, metavar="DIR", help="write the manifests of each case into DIR")
     add("--jobs", type=int, default=4, help="the number of agents that run at once")
     add("--verbose", action="store_true", help="also list the pairs that are explained or refused")
@@ -45,23 +57,35 @@ def _arguments() -> argparse.Namespace:
     return arguments
 
 
+def _with_profile(selected: Iterable[Case], choice: str) -> list[Case]:
+    if choice != MIXED:
+        return [replace(case, profile=Profile(choice)) for case in selected]
+    return [
+        replace(case, profile=Profile.LEAN) if len(case.names) > 1 and position % LEAN_EVERY == 1 else case
+        for position, case in enumerate(selected)
+    ]
+
+
 def _select(arguments: argparse.Namespace) -> tuple[list[Case], int]:
     """The cases to run, and the number of pairs whose features conflict."""
     wanted = [set(only.split("+")) for only in arguments.only or []] or [set()]
     if arguments.alone:
-        return list(cases.singles(sorted(set().union(*wanted)) or list(features.load()))), 0
+        alone = cases.singles(sorted(set().union(*wanted)) or list(features.load()))
+        return _with_profile(alone, arguments.proxy_profile), 0
     candidates = [case for case in cases.pairs() if any(names <= set(case.names) for names in wanted)]
     pairs = [case for case in candidates if not case.conflicts()]
     conflicts = len(candidates) - len(pairs)
     random.Random(arguments.seed).shuffle(pairs)
     pairs = sorted(pairs, key=lambda case: set(case.names) not in ALWAYS_SAMPLED)[: arguments.sample]
+    pairs = _with_profile(pairs, arguments.proxy_profile)
     reordered = [case.reordered() for case in pairs if arguments.sample or case.has_two_listeners]
     names = sorted({name for case in pairs for name in case.names}) if arguments.only else list(features.load())
-    return [*cases.singles(names), *pairs, *reordered], conflicts
+    return [*_with_profile(cases.singles(names), arguments.proxy_profile), *pairs, *reordered], conflicts
 
 
 def _run(pool: Executor, settings: Settings, selected: list[Case], size: int) -> dict[Case, Result]:
-    batches = [selected[start : start + size] for start in range(0, len(selected), size)]
+    groups = [[case for case in selected if case.profile is profile] for profile in Profile]
+    batches = [group[start : start + size] for group in groups for start in range(0, len(group), size)]
     results: dict[Case, Result] = {}
     for part in pool.map(functools.partial(batch.run, settings), batches):
         results |= part
@@ -94,6 +118,7 @@ def _report(envoy: Path, results: dict[Case, Result], verbose: bool) -> bool:
             )
     layouts = Counter(case.layout.value for case in results if not case.second_order)
     layouts["in a second order"] = sum(case.second_order for case in results)
+    layouts["with the lean profile"] = sum(case.profile is Profile.LEAN for case in results)
     outcomes = Counter(verdict.outcome.value for verdict in judged.values())
     totals = {
         "probes": sum(result.probes for result in results.values()),
@@ -136,5 +161,5 @@ def main() -> int:
             passed &= _report(envoy, _test(pool, settings, selected), arguments.verbose)
     print(f"{'passed' if passed else 'failed'} in {time.monotonic() - started:.0f} s")
     if not passed:
-        print('To repeat one pair: make feature-pairs-all FEATURE_PAIRS="--only A+B --keep DIR"')
+        print('To repeat one pair: make feature-pairs-all FEATURE_PAIRS="--only A+B --keep DIR" [PROXY_PROFILE=Lean]')
     return 0 if passed else 1
