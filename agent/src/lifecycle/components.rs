@@ -242,6 +242,10 @@ impl<'s> Components<'s> {
             max_connection_age_grace: settings
                 .xds_max_connection_age_grace
                 .unwrap_or(defaults.max_connection_age_grace),
+            drain_time: settings
+                .host
+                .as_ref()
+                .map_or(defaults.drain_time, |host| host.drain_timeout),
             authentication: self.proxy_authenticator(transport),
             request_log: self.request_log.clone(),
             ..defaults

@@ -177,8 +177,8 @@ impl Attribution {
         for (ir_key, snapshot) in &outcome.snapshots {
             let previous = self.history.back().and_then(|last| last.tables.get(ir_key));
             let table = match previous {
-                Some(previous) if previous.has_versions_of(&snapshot.table) => Arc::clone(previous),
-                _ => Arc::new(without_routes(&snapshot.table)),
+                Some(previous) if previous.has_versions_of(&snapshot.wire) => Arc::clone(previous),
+                _ => Arc::new(without_routes(&snapshot.wire)),
             };
             tables.insert(Arc::clone(ir_key), table);
         }

@@ -28,7 +28,7 @@ use crate::translation::journal::Journal;
 use crate::translation::quarantine::{NackVerdict, Quarantine};
 use crate::translation::quarantine_store::QuarantineChannels;
 use crate::translation::retention::RetainedProxies;
-use crate::xds::cache::{PublishResult, SnapshotCache};
+use crate::xds::cache::{FleetMetadata, PublishResult, Snapshot, SnapshotCache};
 use crate::xds::metrics::XdsMetrics;
 
 pub mod attribution;
@@ -52,7 +52,7 @@ const FIRST_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_COOLDOWN: Duration = Duration::from_millis(100);
 
 /// The longest time that the next translation waits for proxies to apply the last one.
-const APPLY_TIMEOUT: Duration = Duration::from_millis(500);
+const APPLY_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A translation and what it was made from.
 #[derive(Clone, Debug)]
@@ -84,7 +84,7 @@ impl SharedCache {
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         // A translation that panics leaves the cache empty.
         let mut cache = std::mem::take(&mut *kept);
-        let outcome = pipeline::run(resources, config, &mut cache);
+        let outcome = pipeline::run_for_proxies(resources, config, &mut cache);
         *kept = cache;
         outcome
     }
@@ -213,7 +213,7 @@ struct Schedule {
     valid_for: Duration,
     /// How long it waits at least.
     cooldown: Duration,
-    /// The fleets that got a new snapshot. It waits for their proxies.
+    /// The fleets that got a new snapshot. It may wait for their proxies.
     replaced: Vec<Arc<str>>,
 }
 
@@ -344,16 +344,16 @@ impl Translator {
     }
 }
 
-/// Waits until `cooldown` has passed since the last translation `ended`, and a proxy of each fleet whose snapshot it
-/// `replaced` has applied it. Envoy would not read a newer snapshot any sooner, so a burst costs one translation per
-/// ACK.
+/// Waits until `cooldown` has passed since the last translation `ended`, and while no fleet could use another one: each
+/// had its snapshot `replaced`, and none has a proxy that has applied it. So no fleet waits for the proxies of another.
 async fn pace(ended: Instant, cooldown: Duration, replaced: &[Arc<str>], snapshots: &SnapshotCache, clock: &Clock) {
     if clock.now() < ended + cooldown {
         clock.sleep_until(ended + cooldown).await;
     }
-    if clock.now() < ended + APPLY_TIMEOUT {
-        let applied = futures::future::join_all(replaced.iter().map(|key| snapshots.applied(key)));
-        // A proxy that doesn't reply must not hold up the others.
+    let has_replaced_all = !replaced.is_empty() && replaced.len() == snapshots.keys().len();
+    if has_replaced_all && clock.now() < ended + APPLY_TIMEOUT {
+        let applied = futures::future::select_all(replaced.iter().map(|key| Box::pin(snapshots.applied(key))));
+        // The next change may be one of endpoints, which must not wait for routes.
         clock.timeout_at(ended + APPLY_TIMEOUT, applied).await;
     }
 }
@@ -465,22 +465,45 @@ fn publish_snapshots(
 
         let previous = outputs.snapshots.get(key);
         let started = Instant::now();
-        let envoy = Some(outcome.envoy_version(key));
-        let result = outputs
-            .snapshots
-            .publish_for(envoy, key, Arc::clone(&snapshot.table), now);
-        if result == PublishResult::Unchanged {
+        let mut served = Snapshot::new(Arc::clone(key), Arc::clone(&snapshot.wire), now);
+        served.envoy = Some(outcome.envoy_version(key));
+        served.metadata = FleetMetadata {
+            translated: Arc::clone(&snapshot.table),
+            has_readers: !snapshot.metadata_readers.is_empty(),
+            drain_time: drain_time(&outcome.translation, key),
+        };
+        if outputs.snapshots.publish_snapshot(served) == PublishResult::Unchanged {
             continue;
         }
 
         let previous_table = previous.as_ref().map(|previous| &*previous.table);
-        outputs.journal.published(key, previous_table, &snapshot.table, now);
-        info!(ir_key = %key, version = snapshot.table.version(), "published a snapshot");
+        outputs.journal.published(key, previous_table, &snapshot.wire, now);
+        info!(ir_key = %key, version = snapshot.wire.version(), "published a snapshot");
+        log_metadata_readers(key, previous.as_deref(), snapshot);
         outputs.xds_metrics.snapshot_created(true);
-        trace_publication(trace, key, &snapshot.table, started);
+        trace_publication(trace, key, &snapshot.wire, started);
         replaced.push(Arc::clone(key));
     }
     replaced
+}
+
+/// The drain timeout in the EnvoyProxy of the fleet `key`, unless it is unset or negative.
+fn drain_time(translation: &Translation, key: &str) -> Option<Duration> {
+    let envoy_proxy = translation.fleets.get(key)?.gateways.first()?.envoy_proxy.as_ref()?;
+    let timeout = envoy_proxy.spec.shutdown.as_ref()?.drain_timeout?;
+    Some(Duration::from_nanos(u64::try_from(timeout.as_nanos()).ok()?))
+}
+
+/// Logs that the fleet `key` has got its first reader of metadata, or lost its last.
+fn log_metadata_readers(key: &str, previous: Option<&Snapshot>, snapshot: &pipeline::Snapshot) {
+    let had_readers = previous.is_some_and(|previous| previous.metadata.has_readers);
+    match snapshot.metadata_readers.first() {
+        Some(reader) if !had_readers => info!(ir_key = %key, %reader, "sending metadata to the proxies"),
+        None if had_readers => {
+            info!(ir_key = %key, "nothing reads metadata; removing it from the proxies after their drain time");
+        }
+        Some(_) | None => {}
+    }
 }
 
 /// Reports in the log, the metrics and the trace that the new configuration of the fleet `key` is invalid.
@@ -652,6 +675,27 @@ mod tests {
         assert_eq!(time.elapsed(), APPLY_TIMEOUT);
         snapshots.get("a").unwrap().mark_applied();
         assert!(futures::FutureExt::now_or_never(paced()).is_some());
+    }
+
+    #[tokio::test]
+    async fn the_next_translation_does_not_wait_for_one_fleet_while_another_is_ready() {
+        let snapshots = SnapshotCache::new();
+        let keys = [Arc::<str>::from("dead"), Arc::from("alive")];
+        let mut followers = Vec::new();
+        for key in &keys {
+            snapshots.publish(key, Arc::default(), SystemTime::now());
+            followers.push(snapshots.follow(key));
+        }
+        let time = ManualClock::new();
+        let clock = time.clock();
+        let waits = |replaced: &[Arc<str>]| {
+            futures::FutureExt::now_or_never(pace(time.now(), Duration::ZERO, replaced, &snapshots, &clock)).is_none()
+        };
+        assert!(!waits(&keys[..1]), "the other fleet didn't change");
+        assert!(waits(&keys));
+        snapshots.get("alive").unwrap().mark_applied();
+        assert!(!waits(&keys), "the other fleet has applied its change");
+        assert_eq!(followers.len(), 2);
     }
 
     #[test]

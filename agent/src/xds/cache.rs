@@ -1,11 +1,11 @@
 //! The snapshot cache: one snapshot for each IR key, one writer, many readers.
 
 use std::collections::{BTreeMap, HashMap};
-use std::sync::{Arc, Mutex, PoisonError};
-use std::time::SystemTime;
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
+use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -20,8 +20,10 @@ pub struct Snapshot {
     pub version: String,
     /// When it was published.
     pub published_at: SystemTime,
-    /// The resources.
+    /// The resources as proxies get them. Reports need [`Self::annotated`].
     pub table: Arc<XdsResources>,
+    /// The metadata of the resources, and whether proxies need it.
+    pub metadata: FleetMetadata,
     /// The oldest Envoy that may be sent them; `None` for any.
     pub envoy: Option<EnvoyVersion>,
     /// The clusters each listener or route configuration mentions; computed lazily, when a stream has to wait for a
@@ -29,6 +31,42 @@ pub struct Snapshot {
     references: Mutex<HashMap<(ResourceType, Arc<str>), Names>>,
     /// Set once any proxy has replied to everything that this snapshot changed for it.
     applied: CancellationToken,
+    /// The results of [`Self::annotated`] and [`Self::with_metadata`].
+    annotated: OnceLock<XdsResources>,
+    with_metadata: OnceLock<Arc<Self>>,
+}
+
+/// The metadata that names the objects behind a fleet's routes, clusters and endpoints.
+#[derive(Clone, Debug)]
+pub struct FleetMetadata {
+    /// The resources as they were translated, with all metadata.
+    pub translated: Arc<XdsResources>,
+    /// Whether something in the fleet can read the metadata, so that proxies get `translated`.
+    pub has_readers: bool,
+    /// How long a replaced listener may keep reading it, if the fleet sets its drain time.
+    pub drain_time: Option<Duration>,
+}
+
+impl FleetMetadata {
+    /// That of a `table` that is sent as it is, and has no known reader.
+    fn within(table: &Arc<XdsResources>) -> Self {
+        Self {
+            translated: Arc::clone(table),
+            has_readers: false,
+            drain_time: None,
+        }
+    }
+
+    fn equals(&self, other: &Self) -> bool {
+        let Self {
+            translated,
+            has_readers,
+            drain_time,
+        } = other;
+        self.translated.has_versions_of(translated)
+            && self.has_readers == *has_readers
+            && self.drain_time == *drain_time
+    }
 }
 
 /// Names of resources, shared between streams.
@@ -41,10 +79,58 @@ impl Snapshot {
             ir_key,
             version: table.version(),
             published_at,
+            metadata: FleetMetadata::within(&table),
             table,
             envoy: None,
             references: Mutex::default(),
             applied: CancellationToken::new(),
+            annotated: OnceLock::new(),
+            with_metadata: OnceLock::new(),
+        }
+    }
+
+    /// The resources for reports: with all metadata, and with the versions that proxies get and acknowledge.
+    pub fn annotated(&self) -> &XdsResources {
+        self.annotated.get_or_init(|| {
+            let mut annotated = XdsResources::clone(&self.table);
+            for kind in ResourceType::ALL {
+                let sent = self.table.of(kind);
+                for change in sent.changes(self.metadata.translated.of(kind)) {
+                    if let XdsResourceChange::Updated(translated) = change
+                        && let Some(resource) = sent.get(&translated.name)
+                    {
+                        annotated.of_mut(kind).insert(Arc::new(Resource {
+                            body: translated.body.clone(),
+                            ..Resource::clone(resource)
+                        }));
+                    }
+                }
+            }
+            annotated
+        })
+    }
+
+    /// This snapshot for a proxy that still needs the metadata. Applying it counts as applying this one.
+    pub(super) fn with_metadata(&self) -> Arc<Self> {
+        let with_metadata = self.with_metadata.get_or_init(|| {
+            let translated = &self.metadata.translated;
+            Arc::new(Self {
+                applied: self.applied.clone(),
+                ..self.with_tables(Arc::clone(translated), Arc::clone(translated))
+            })
+        });
+        Arc::clone(with_metadata)
+    }
+
+    /// A snapshot like this one, which sends `table` for the resources `translated`.
+    pub(super) fn with_tables(&self, table: Arc<XdsResources>, translated: Arc<XdsResources>) -> Self {
+        Self {
+            envoy: self.envoy,
+            metadata: FleetMetadata {
+                translated,
+                ..self.metadata.clone()
+            },
+            ..Self::new(Arc::clone(&self.ir_key), table, self.published_at)
         }
     }
 
@@ -80,7 +166,7 @@ fn mentioned_names(resource: &Resource, candidates: &ResourcesOfType) -> Vec<Arc
 /// What a publication did.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PublishResult {
-    /// The content is unchanged.
+    /// What proxies get is unchanged.
     Unchanged,
     /// Every follower of this key sees the new snapshot.
     Replaced,
@@ -124,35 +210,25 @@ impl SnapshotCache {
 
     /// Replaces the snapshot of `ir_key`, if `table` differs from it; `at` is the time of publication.
     pub fn publish(&self, ir_key: &Arc<str>, table: Arc<XdsResources>, at: SystemTime) -> PublishResult {
-        self.publish_for(None, ir_key, table, at)
+        self.publish_snapshot(Snapshot::new(Arc::clone(ir_key), table, at))
     }
 
-    /// Like `publish`, for a table that proxies older than `envoy` must not be sent.
-    pub fn publish_for(
-        &self,
-        envoy: Option<EnvoyVersion>,
-        ir_key: &Arc<str>,
-        table: Arc<XdsResources>,
-        at: SystemTime,
-    ) -> PublishResult {
+    /// Replaces the snapshot of a fleet, if `snapshot` differs from it.
+    pub fn publish_snapshot(&self, mut snapshot: Snapshot) -> PublishResult {
         self.with_slots(|slots| {
-            let slot = slots.entry(Arc::clone(ir_key)).or_insert_with(Slot::empty);
+            let slot = slots.entry(Arc::clone(&snapshot.ir_key)).or_insert_with(Slot::empty);
             let was_live = std::mem::replace(&mut slot.live, true);
 
-            let (published_at, is_changed) = match slot.snapshot() {
-                Some(current) if current.table == table => {
-                    // An equal table is sent again only for older proxies, which may be waiting for it.
-                    if envoy >= current.envoy {
-                        return PublishResult::new(was_live, false);
-                    }
-                    (current.published_at, false)
+            let equal = slot.snapshot().filter(|current| current.table == snapshot.table);
+            let is_changed = equal.is_none();
+            if let Some(current) = equal {
+                // An equal table is published again only for its metadata, or for older proxies that may wait for it.
+                if snapshot.envoy >= current.envoy && snapshot.metadata.equals(&current.metadata) {
+                    return PublishResult::new(was_live, false);
                 }
-                _ => (at, true),
-            };
-            let snapshot = Snapshot {
-                envoy,
-                ..Snapshot::new(Arc::clone(ir_key), table, published_at)
-            };
+                snapshot.envoy = snapshot.envoy.min(current.envoy);
+                snapshot.published_at = current.published_at;
+            }
             slot.sender.send_replace(Some(Arc::new(snapshot)));
             PublishResult::new(was_live, is_changed)
         })
@@ -275,10 +351,14 @@ mod tests {
         let cache = SnapshotCache::new();
         let old = Some(EnvoyVersion::OLDEST);
         let new = Some(EnvoyVersion::DEFAULT);
-        cache.publish_for(new, &key(), table(b"1"), AT);
+        let snapshot = |envoy, body| Snapshot {
+            envoy,
+            ..Snapshot::new(key(), table(body), AT)
+        };
+        cache.publish_snapshot(snapshot(new, b"1"));
         let mut follower = cache.follow(&key());
         let mut publish = |envoy, body| {
-            let published = cache.publish_for(envoy, &key(), table(body), AT);
+            let published = cache.publish_snapshot(snapshot(envoy, body));
             let is_notified = follower.has_changed().unwrap();
             (
                 published,
@@ -289,6 +369,24 @@ mod tests {
         assert_eq!(publish(old, b"1"), (PublishResult::Unchanged, true, old));
         assert_eq!(publish(new, b"1"), (PublishResult::Unchanged, false, old));
         assert_eq!(publish(new, b"2"), (PublishResult::Replaced, true, new));
+    }
+
+    #[test]
+    fn change_of_unsent_metadata_reaches_reports_and_keeps_all_versions() {
+        let cache = SnapshotCache::new();
+        let publish = |translated, at| {
+            let mut snapshot = Snapshot::new(key(), table(b"1"), at);
+            snapshot.metadata.translated = table(translated);
+            cache.publish_snapshot(snapshot)
+        };
+        assert_eq!(publish(b"1 old", AT), PublishResult::Created);
+        assert_eq!(publish(b"1 new", SystemTime::now()), PublishResult::Unchanged);
+
+        let snapshot = cache.get(&key()).unwrap();
+        let cluster = snapshot.annotated().of(ResourceType::Cluster).get("a").unwrap();
+        assert_eq!(&*cluster.body, b"1 new");
+        assert!(snapshot.annotated().has_versions_of(&table(b"1")));
+        assert_eq!(snapshot.published_at, AT);
     }
 
     #[test]

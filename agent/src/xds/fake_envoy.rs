@@ -9,6 +9,7 @@ use envoy_types::pb::google::rpc::Status;
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 
 use super::cache::Snapshot;
+use super::pace::Pacer;
 use crate::xds::protocol::hold::Hold;
 use crate::xds::protocol::push::Push;
 use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
@@ -53,6 +54,8 @@ fn body(words: &[&str]) -> Vec<u8> {
 
 pub(super) struct FakeEnvoy {
     pub(super) stream: XdsStream,
+    /// `None` if snapshots reach the stream at once.
+    pub(super) pacer: Option<Pacer>,
     pub(super) now: Instant,
     dialect: XdsVariant,
     /// What it has, as the versions on the wire.
@@ -72,6 +75,7 @@ impl FakeEnvoy {
         };
         Self {
             stream: XdsStream::new(options),
+            pacer: None,
             now: Instant::now(),
             dialect: variant,
             loaded: BTreeMap::new(),
@@ -92,9 +96,22 @@ impl FakeEnvoy {
     }
 
     pub(super) fn publish_table(&mut self, table: XdsResources) -> Vec<String> {
-        let snapshot = Snapshot::new(Arc::from("key"), Arc::new(table), SystemTime::UNIX_EPOCH);
-        self.stream.on_snapshot(Arc::new(snapshot));
+        self.publish_snapshot(Snapshot::new(Arc::from("key"), Arc::new(table), SystemTime::UNIX_EPOCH))
+    }
+
+    pub(super) fn publish_snapshot(&mut self, snapshot: Snapshot) -> Vec<String> {
+        match &mut self.pacer {
+            Some(pacer) => pacer.on_snapshot(&mut self.stream, Arc::new(snapshot), self.now),
+            None => self.stream.on_snapshot(Arc::new(snapshot)),
+        }
         self.sent()
+    }
+
+    fn poll(&mut self) -> Option<Push> {
+        match &mut self.pacer {
+            Some(pacer) => pacer.poll(&mut self.stream, self.now),
+            None => self.stream.poll(self.now),
+        }
     }
 
     pub(super) fn wait(&mut self, time: Duration) -> Vec<String> {
@@ -105,7 +122,7 @@ impl FakeEnvoy {
     /// Everything the server sends now, as `cluster +a +b -c`.
     pub(super) fn sent(&mut self) -> Vec<String> {
         let mut lines = Vec::new();
-        while let Some(push) = self.stream.poll(self.now) {
+        while let Some(push) = self.poll() {
             let mut line = push.kind.label().split(' ').next().unwrap_or_default().to_owned();
             for resource in &push.resources {
                 line += &format!(" +{}", resource.name);
@@ -143,7 +160,7 @@ impl FakeEnvoy {
 
     /// Opens a new stream, and subscribes again with the versions that it has.
     pub(super) fn reconnect(&mut self) -> Vec<String> {
-        let snapshot = self.stream.snapshot.clone();
+        let snapshot = self.stream.published.clone();
         self.stream = XdsStream::new(self.stream.options);
         self.unanswered.clear();
         self.last_nonce.clear();
@@ -162,7 +179,7 @@ impl FakeEnvoy {
     /// Reconnects after the snapshot has changed to `lines`.
     pub(super) fn reconnect_to(&mut self, lines: &[&str]) -> Vec<String> {
         let snapshot = Snapshot::new(Arc::from("key"), Arc::new(table(lines)), SystemTime::UNIX_EPOCH);
-        self.stream.snapshot = Some(Arc::new(snapshot));
+        self.stream.published = Some(Arc::new(snapshot));
         self.reconnect()
     }
 

@@ -4,7 +4,7 @@
 //! receives requests and snapshots and is polled for the next response; [`protocol::delta`] and [`protocol::sotw`]
 //! adapt it to the two protocol variants, and [`protocol::push`] decides what can be sent now and what has to wait.
 //! [`session`] drives one state machine from one gRPC stream, [`service`] is the gRPC server, and [`ledger`] records
-//! what every proxy acknowledged or rejected.
+//! what every proxy acknowledged or rejected. In a burst, `pace` decides when a stream gets the next snapshot.
 
 pub mod authentication;
 pub mod cache;
@@ -13,6 +13,7 @@ pub mod ledger;
 mod log_layer;
 pub mod metrics;
 pub mod node;
+mod pace;
 pub mod protocol;
 pub mod service;
 pub mod session;

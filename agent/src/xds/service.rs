@@ -27,6 +27,7 @@ use crate::request_log::service as request_log;
 use crate::request_log::store::RequestLog;
 use crate::serving;
 use crate::serving::connection::Connection;
+use crate::xds::protocol::stream::DEFAULT_DRAIN_TIME;
 
 /// How many responses are buffered for one stream. More would only be stale.
 const RESPONSES_AHEAD: usize = 2;
@@ -58,6 +59,8 @@ pub struct XdsOptions {
     pub max_connection_age_grace: Duration,
     /// How long a push waits for the acknowledgement of what it depends on.
     pub hold_limit: Duration,
+    /// How long proxies drain a replaced listener, unless their EnvoyProxy says otherwise.
+    pub drain_time: Duration,
     /// Checks the token of every stream; `None` if proxies don't authenticate by token.
     pub authentication: Option<ProxyAuthenticator>,
     /// Where the proxies' request log goes, if they send one.
@@ -74,6 +77,7 @@ impl Default for XdsOptions {
             max_connection_age: Duration::from_secs(11 * 60 * 60),
             max_connection_age_grace: Duration::from_secs(2 * 60),
             hold_limit: Duration::from_secs(15),
+            drain_time: DEFAULT_DRAIN_TIME,
             authentication: None,
             request_log: None,
         }
@@ -97,6 +101,7 @@ impl XdsServer {
             ledger,
             metrics,
             hold_limit: options.hold_limit,
+            drain_time: options.drain_time,
             age: options.max_connection_age,
             grace: options.max_connection_age_grace,
             authentication: options.authentication.clone(),

@@ -20,6 +20,7 @@ use super::ledger::{HeldChange, Ledger, NackedResponse, RejectedResource, SentRe
 use super::log_layer::{self, LogLayer, SplitRequest};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
+use super::pace::Pacer;
 use crate::program::waiting::{sleep_until, with_jitter};
 use crate::request_log::rates::LogRates;
 use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
@@ -87,6 +88,8 @@ pub(super) struct SessionContext {
     pub(super) ledger: Ledger,
     pub(super) metrics: XdsMetrics,
     pub(super) hold_limit: Duration,
+    /// How long proxies drain a replaced listener, unless a snapshot says otherwise.
+    pub(super) drain_time: Duration,
     /// The approximate age after which a stream is closed as soon as it is idle.
     pub(super) age: Duration,
     /// How long after that age a busy stream may stay open.
@@ -151,7 +154,8 @@ async fn run<R: Request>(
     // Whether the state machine had nothing to send, and nothing has happened since.
     let mut idle = false;
     loop {
-        let deadline = session.stream.next_deadline();
+        let pause_end = session.pacer.next_deadline(Instant::now());
+        let deadline = session.stream.next_deadline().into_iter().chain(pause_end).min();
         let close_at = if idle && session.stream.is_quiet() {
             max_age_at
         } else {
@@ -213,6 +217,7 @@ fn log_invalid_request(status: &Status) {
 /// A stream whose proxy has identified itself.
 struct Session<R> {
     stream: XdsStream,
+    pacer: Pacer,
     node: NodeIdentity,
     only: Option<ResourceType>,
     ledger_entry: StreamEntry,
@@ -238,8 +243,11 @@ impl<R: Request> Session<R> {
             ordered: only.is_none(),
             hold_limit: shared.hold_limit,
         };
+        let mut stream = XdsStream::new(options);
+        stream.default_drain_time = shared.drain_time;
         Self {
-            stream: XdsStream::new(options),
+            stream,
+            pacer: Pacer::default(),
             node,
             only,
             ledger_entry,
@@ -319,7 +327,7 @@ impl<R: Request> Session<R> {
             resources.push(RejectedResource {
                 name: Arc::clone(name),
                 text: Arc::clone(&rejected.text),
-                version: format!("{:016x}", rejected.version),
+                version: format!("{:016x}", self.stream.published_version(kind, name, rejected.version)),
             });
         }
         let rejection = NackedResponse {
@@ -369,7 +377,7 @@ impl<R: Request> Session<R> {
 
         self.ledger_entry.snapshot(&snapshot.version);
         self.metrics.snapshot_delivered(&self.node.id);
-        self.stream.on_snapshot(snapshot);
+        self.pacer.on_snapshot(&mut self.stream, snapshot, Instant::now());
         for kind in ResourceType::ALL {
             // A wildcard subscription's resource count changes with the snapshot.
             if let Some(subscribed) = self.stream.subscribed(kind) {
@@ -384,7 +392,7 @@ impl<R: Request> Session<R> {
         if let Some(response) = self.log_layer.next_response(R::VARIANT) {
             return ResponseChunks::encoded(&response, R::VARIANT).map(|pieces| Ok(Box::new(pieces)));
         }
-        let push = self.stream.poll(Instant::now())?;
+        let push = self.pacer.poll(&mut self.stream, Instant::now())?;
         let subscribed = self.stream.subscribed(push.kind).unwrap_or(0);
         let sent = SentResponse {
             version: push.version_info.clone(),

@@ -64,6 +64,7 @@ pub fn on_request(
 
 /// Records the subscribed resources that the client has from an earlier stream.
 fn note_initial_versions(state: &mut TypeState, request: &DeltaDiscoveryRequest) {
+    state.has_new_initial_versions = true;
     for (name, version) in &request.initial_resource_versions {
         if state.subscription.wants(name) {
             state.known.insert(Arc::new(held_by_client(name, version)));

@@ -7,18 +7,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::xds::cache::Snapshot;
 use crate::xds::protocol::hold::{Hold, HoldReason};
 use crate::xds::protocol::references::may_mention;
-use crate::xds::protocol::stream::{Usage, XdsStream};
-
-/// How long removals wait after a reconnect for the proxy to report all its resources: it requests one type after
-/// another.
-const RESUME_PAUSE: Duration = Duration::from_secs(2);
+use crate::xds::protocol::stream::{RESUME_PAUSE, Usage, XdsStream};
 
 /// How many unready clusters are searched for one by one, before all references of a resource are collected.
 const SEARCHES: usize = 16;
@@ -28,6 +24,8 @@ const SEARCHES: usize = 16;
 pub(super) struct PushGate {
     /// Clusters that listeners and routes must not rely on yet, each with the hold on an update that mentions it.
     unready: BTreeMap<Arc<str>, Hold>,
+    /// A hold on all updates.
+    updates: Option<Hold>,
     /// A hold on all removals.
     removals: Option<Hold>,
     /// Old versions the proxy still uses because it rejected their replacement. Resources they mention can't be
@@ -59,6 +57,7 @@ impl XdsStream {
             }
             ResourceType::Endpoints => gate.leaving = self.leaving_clusters(snapshot, now),
             ResourceType::Listener => {
+                gate.updates = self.wait_for_metadata(now);
                 gate.unready = self.unready_clusters(snapshot, now);
                 gate.routes = self.types.get(&ResourceType::Route).map(|state| state.known.clone());
             }
@@ -186,6 +185,9 @@ impl PushGate {
         resource: &Resource,
         replaces: bool,
     ) -> Option<Hold> {
+        if let Some(hold) = &self.updates {
+            return Some(hold.clone());
+        }
         if self.unready.is_empty() {
             return None;
         }

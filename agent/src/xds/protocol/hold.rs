@@ -54,6 +54,8 @@ pub enum HoldReason {
     AdditionsWait,
     /// The named listener holds the address, and the update that moves it can't be sent yet.
     AddressInUse(Arc<str>),
+    /// The listener may read metadata, which the proxy's resources of this type don't have yet.
+    MetadataNotAcknowledged(ResourceType),
 }
 
 impl fmt::Display for HoldReason {
@@ -71,6 +73,13 @@ impl fmt::Display for HoldReason {
             }
             Self::JustReconnected => f.write_str("the proxy reconnected a moment ago"),
             Self::AddressInUse(name) => write!(f, "listener {name} still has its address"),
+            Self::MetadataNotAcknowledged(kind) => {
+                write!(
+                    f,
+                    "the {} metadata that it may read is not acknowledged yet",
+                    kind.label()
+                )
+            }
             Self::AdditionsWait => f.write_str("the listeners that replace it are still waiting"),
         }
     }

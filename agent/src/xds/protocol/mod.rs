@@ -4,6 +4,7 @@ pub(super) mod addresses;
 pub mod delta;
 mod gate;
 pub mod hold;
+pub(super) mod metadata;
 mod names;
 pub mod push;
 pub mod references;

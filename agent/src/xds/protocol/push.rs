@@ -42,6 +42,7 @@ impl XdsStream {
             state.retry_due(now);
         }
         self.follow_startup(now);
+        self.follow_readers(now);
 
         // A round that sends nothing may still settle names that another type waits for, so it is repeated.
         loop {
@@ -105,13 +106,14 @@ impl XdsStream {
             return None;
         }
 
-        let push = self.commit(kind, snapshot.table.of(kind), changes, now);
+        let published = Arc::clone(self.published.as_ref()?);
+        let push = self.commit(kind, published.table.of(kind), changes, now);
         // The listeners that were removed first are sent again, at their new addresses.
         self.types.get_mut(&kind)?.dirty.extend(moved_listeners);
         push
     }
 
-    /// Records `changes` as in flight and builds the response.
+    /// Records `changes` as in flight and builds the response. In Delta, it has the version of `table`.
     fn commit(
         &mut self,
         kind: ResourceType,

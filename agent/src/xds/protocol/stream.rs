@@ -17,6 +17,12 @@ use crate::xds::protocol::rejection::{self, ParsedNack};
 use crate::xds::protocol::startup::Startup;
 use crate::xds::protocol::subscription::{Subscription, SubscriptionChange};
 
+/// How long to wait after a reconnect for the proxy to report all its resources: it requests one type after another.
+pub(super) const RESUME_PAUSE: Duration = Duration::from_secs(2);
+
+/// How long a proxy drains a replaced listener, unless it is configured otherwise.
+pub const DEFAULT_DRAIN_TIME: Duration = Duration::from_mins(1);
+
 /// How a stream behaves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StreamOptions {
@@ -173,6 +179,28 @@ pub(super) struct TypeState {
     /// The version a SotW wildcard client reconnected with, until it has been compared with a snapshot.
     pub(super) resumes: Option<String>,
     pub(super) last_nonce: String,
+    /// Whether `known` has versions from an earlier stream that weren't examined for metadata yet.
+    pub(super) has_new_initial_versions: bool,
+}
+
+/// The fleet's first reader of metadata has appeared, and the proxy may lack the metadata.
+#[derive(Debug)]
+pub(super) struct ReaderArrival {
+    /// What the proxy had then.
+    pub(super) before: BTreeMap<ResourceType, ResourcesOfType>,
+    /// When the wait for the metadata began; `None` until the next poll.
+    pub(super) since: Option<Instant>,
+}
+
+/// The fleet's last reader of metadata has gone, and the proxy may still have it.
+#[derive(Debug)]
+pub(super) struct ReaderDeparture {
+    /// What the proxy had then.
+    pub(super) before: BTreeMap<ResourceType, ResourcesOfType>,
+    /// How long the proxy drains a replaced listener.
+    pub(super) drain_time: Duration,
+    /// When the metadata goes; `None` until the proxy has accepted listeners and routes without the reader.
+    pub(super) until: Option<Instant>,
 }
 
 /// What the old version of a rejected resource refers to.
@@ -197,7 +225,14 @@ impl Usage {
 #[derive(Debug)]
 pub struct XdsStream {
     pub(in crate::xds) options: StreamOptions,
-    pub(in crate::xds) snapshot: Option<Arc<Snapshot>>,
+    /// The snapshot that the stream was given. The versions of types that it reports are those of this one.
+    pub(in crate::xds) published: Option<Arc<Snapshot>>,
+    /// What the proxy is to have: `published`, with metadata during a departure.
+    pub(super) snapshot: Option<Arc<Snapshot>>,
+    pub(super) arrival: Option<ReaderArrival>,
+    pub(super) departure: Option<ReaderDeparture>,
+    /// The proxy's drain time, unless a snapshot has one.
+    pub(in crate::xds) default_drain_time: Duration,
     pub(super) types: BTreeMap<ResourceType, TypeState>,
     /// When the proxy reconnected with resources from an earlier stream, if it did.
     pub(super) resumed_at: Option<Instant>,
@@ -214,7 +249,11 @@ impl XdsStream {
     pub const fn new(options: StreamOptions) -> Self {
         Self {
             options,
+            published: None,
             snapshot: None,
+            arrival: None,
+            departure: None,
+            default_drain_time: DEFAULT_DRAIN_TIME,
             types: BTreeMap::new(),
             resumed_at: None,
             has_replaced_unknown: false,
@@ -230,6 +269,17 @@ impl XdsStream {
 
     /// Applies the fleet's new snapshot. The cost is proportional to the changes in subscribed types.
     pub fn on_snapshot(&mut self, snapshot: Arc<Snapshot>) {
+        self.note_readers(&snapshot);
+        self.published = Some(Arc::clone(&snapshot));
+        if self.departure.is_some() {
+            self.serve(snapshot.with_metadata());
+        } else {
+            self.serve(snapshot);
+        }
+    }
+
+    /// Makes `snapshot` what the proxy is to have.
+    pub(super) fn serve(&mut self, snapshot: Arc<Snapshot>) {
         for (kind, state) in &mut self.types {
             let newer = snapshot.table.of(*kind);
             state.subscription.rebase(newer);
@@ -244,7 +294,16 @@ impl XdsStream {
     /// When to call [`Self::poll`] again though nothing happened.
     pub fn next_deadline(&self) -> Option<Instant> {
         let deadlines = self.types.values().flat_map(TypeState::deadlines);
-        deadlines.chain(self.startup.deadline()).min()
+        let metadata_goes = self.departure.as_ref().and_then(|departure| departure.until);
+        deadlines.chain(self.startup.deadline()).chain(metadata_goes).min()
+    }
+
+    /// Whether a response of one of these `kinds` that was sent at or after `since` has no ACK or NACK yet.
+    pub fn awaits_reply(&self, kinds: &[ResourceType], since: Instant) -> bool {
+        let states = kinds.iter().filter_map(|kind| self.types.get(kind));
+        states
+            .filter_map(|state| state.in_flight.back())
+            .any(|flight| flight.sent_at >= since)
     }
 
     /// What is not sent yet, and why.
@@ -286,8 +345,8 @@ impl XdsStream {
         if state.has_unsent_changes() || state.has_unaccepted_changes() {
             return None;
         }
-        let snapshot = self.snapshot.as_ref()?;
-        Some(snapshot.table.of(kind).version_info())
+        let published = self.published.as_ref()?;
+        Some(published.table.of(kind).version_info())
     }
 
     /// Whether nothing is in flight or waiting to be sent.

@@ -173,7 +173,7 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
     // The proxy is up to date without an ACK.
     let current = client
         .stream
-        .snapshot
+        .published
         .clone()
         .map(|snapshot| snapshot.table.of(Endpoints).version_info());
     assert!(current.is_some() && client.stream.settled(Endpoints) == current);
@@ -190,7 +190,7 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
             .is_some_and(|version| Some(version) != current)
     );
 
-    client.stream.snapshot = None;
+    client.stream.published = None;
     assert_eq!(client.reconnect(), NONE);
     let new = ["cluster a 1", "cluster c 1", "endpoints a 2", "endpoints b 2"];
     assert_eq!(client.publish(&new), ["cluster +c", "endpoints +b"]);

@@ -2,7 +2,9 @@
 
 mod authentication;
 mod delta;
+mod metadata;
 mod model;
 mod ordering;
+mod pace;
 mod sotw;
 mod startup;

@@ -279,7 +279,7 @@ fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
 
         // An agent that has just started gets its first snapshot after all subscriptions.
         let mut client = settled(variant, &before);
-        client.stream.snapshot = None;
+        client.stream.published = None;
         assert_eq!(client.reconnect(), NONE);
         assert_eq!(client.publish(&after), expected);
     }

@@ -80,7 +80,7 @@ fn a_reconnect_with_the_current_version_gets_only_what_it_names() {
     client.subscribe(Endpoints, &["a"]);
     client.ack_all();
     assert_eq!(client.reconnect(), ["endpoints +a"]);
-    client.stream.snapshot = None;
+    client.stream.published = None;
     assert_eq!(client.reconnect(), NONE);
     assert_eq!(client.publish(&["cluster a 1", "endpoints a 1"]), ["endpoints +a"]);
     client.ack_all();
@@ -108,7 +108,7 @@ fn a_reconnect_with_an_old_version_gets_everything() {
     client.publish(&["cluster a 1", "cluster b 1"]);
     client.subscribe(Cluster, &[]);
     client.ack(Cluster);
-    client.stream.snapshot = None;
+    client.stream.published = None;
     client.reconnect();
     assert_eq!(client.publish(&["cluster a 1", "cluster c 1"]), ["cluster +a +c"]);
 }

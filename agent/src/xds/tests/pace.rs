@@ -1,0 +1,171 @@
+//! In a burst, a proxy gets changes as often as their cost allows. Other changes wait for nothing.
+
+use std::sync::Arc;
+use std::time::{Duration, SystemTime};
+
+use envoy_types::pb::envoy::config::core::v3::Metadata;
+use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
+use gateway_shared::xds::table::Resource;
+use prost::Message as _;
+
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Route, Secret, table};
+use crate::xds::cache::Snapshot;
+use crate::xds::pace::{MAX_DELAY, Pacer};
+use crate::xds::protocol::stream::XdsVariant;
+
+const NOTHING: [&str; 0] = [];
+const TICK: Duration = Duration::from_millis(10);
+const BASE: [&str; 4] = ["cluster c 1", "endpoints c 1", "secret s 1", "route r 0 c"];
+
+/// A proxy that has acknowledged [`BASE`].
+fn running() -> FakeEnvoy {
+    let mut proxy = FakeEnvoy::new(XdsVariant::Delta);
+    proxy.pacer = Some(Pacer::default());
+    proxy.publish(&BASE);
+    for (kind, names) in [
+        (Cluster, &[][..]),
+        (Endpoints, &["c"]),
+        (Secret, &["s"]),
+        (Route, &["r"]),
+    ] {
+        proxy.subscribe(kind, names);
+        proxy.ack_all();
+    }
+    proxy
+}
+
+/// Publishes [`BASE`] with these resources added or replaced.
+fn change(proxy: &mut FakeEnvoy, lines: &[&str]) -> Vec<String> {
+    proxy.publish(&[&BASE, lines].concat())
+}
+
+/// A proxy that is applying the routes `1`, while the routes `2` wait.
+fn busy() -> FakeEnvoy {
+    let mut proxy = running();
+    assert_eq!(change(&mut proxy, &["route r 1 c"]), ["route +r"]);
+    assert_eq!(change(&mut proxy, &["route r 2 c"]), NOTHING);
+    proxy
+}
+
+#[test]
+fn burst_keeps_a_proxy_busy_for_a_third_of_the_time_and_ends_with_the_last_change() {
+    const TICKS: u32 = 3000;
+    for cost_in_ticks in [2, 8, 30, 90] {
+        let mut proxy = running();
+        let mut busy_ticks = 0;
+        for tick in 1..=TICKS {
+            change(&mut proxy, &[&format!("route r {tick} c")]);
+            let is_busy = !proxy.waiting_for_answer().is_empty();
+            proxy.wait(TICK);
+            busy_ticks += u32::from(is_busy);
+            if is_busy && busy_ticks % cost_in_ticks == 0 {
+                proxy.ack(Route);
+            }
+        }
+        let percent = busy_ticks * 100 / TICKS;
+        assert!((30..=36).contains(&percent), "{percent} % at {cost_in_ticks} ticks");
+
+        proxy.wait(MAX_DELAY);
+        proxy.ack_all();
+        let last = table(&[&format!("route r {TICKS} c")]);
+        assert_eq!(proxy.stream.settled(Route), Some(last.of(Route).version_info()));
+    }
+}
+
+#[test]
+fn changes_a_second_apart_wait_for_nothing_whatever_they_cost() {
+    let mut proxy = running();
+    for version in 1..5 {
+        assert_eq!(change(&mut proxy, &[&format!("route r {version} c")]), ["route +r"]);
+        proxy.wait(Duration::from_millis(900));
+        proxy.ack(Route);
+        proxy.wait(Duration::from_millis(100));
+    }
+}
+
+#[test]
+fn few_cheap_changes_in_a_row_wait_for_nothing() {
+    let mut proxy = running();
+    for version in 1..5 {
+        assert_eq!(change(&mut proxy, &[&format!("route r {version} c")]), ["route +r"]);
+        proxy.wait(TICK * 3);
+        proxy.ack(Route);
+    }
+}
+
+#[test]
+fn change_for_a_proxy_that_never_replies_is_sent_at_the_limit() {
+    let mut proxy = busy();
+    let deadline = proxy.now + MAX_DELAY;
+    for version in 3..10 {
+        proxy.wait(TICK * 30);
+        assert_eq!(change(&mut proxy, &[&format!("route r {version} c")]), NOTHING);
+    }
+    assert_eq!(proxy.pacer.as_ref().unwrap().next_deadline(proxy.now), Some(deadline));
+    assert_eq!(proxy.wait(deadline - proxy.now), ["route +r"]);
+}
+
+#[test]
+fn proxy_is_not_reported_to_have_a_delayed_change() {
+    let mut proxy = busy();
+    proxy.wait(Duration::from_millis(500));
+    assert_eq!(proxy.ack(Route), NOTHING);
+    let applied = table(&["route r 1 c"]).of(Route).version_info();
+    assert_eq!(proxy.stream.settled(Route), Some(applied));
+}
+
+#[test]
+fn endpoints_and_secrets_overtake_delayed_routes() {
+    let mut proxy = busy();
+    let sent = change(&mut proxy, &["route r 3 c", "endpoints c 2", "secret s 2"]);
+    assert_eq!(sent, ["endpoints +c", "secret +s"]);
+    assert_eq!(proxy.ack_all(), ["route +r"]);
+}
+
+#[test]
+fn endpoints_of_a_changed_cluster_wait_with_it() {
+    let mut proxy = busy();
+    assert_eq!(change(&mut proxy, &["cluster c 2", "endpoints c 2"]), NOTHING);
+    assert_eq!(proxy.ack(Route), ["cluster +c", "endpoints +c"]);
+}
+
+#[test]
+fn endpoints_of_another_backend_wait_with_the_routes() {
+    let publish = |proxy: &mut FakeEnvoy, version: u8, backend: &str| {
+        let locality = LocalityLbEndpoints {
+            metadata: Some(Metadata {
+                filter_metadata: [(backend.to_owned(), Default::default())].into(),
+                ..Metadata::default()
+            }),
+            ..LocalityLbEndpoints::default()
+        };
+        let assignment = ClusterLoadAssignment {
+            endpoints: vec![locality],
+            ..ClusterLoadAssignment::default()
+        };
+        let route = format!("route r {version} c");
+        let wire = table(&["cluster c 1", &format!("endpoints c {version}"), "secret s 1", &route]);
+        let mut translated = wire.clone();
+        let endpoints = Resource::new("c", assignment.encode_to_vec());
+        translated.of_mut(Endpoints).insert(Arc::new(endpoints));
+        let mut snapshot = Snapshot::new(Arc::from("key"), Arc::new(wire), SystemTime::UNIX_EPOCH);
+        snapshot.metadata.translated = Arc::new(translated);
+        proxy.publish_snapshot(snapshot)
+    };
+    let mut proxy = running();
+    assert_eq!(publish(&mut proxy, 1, "cart"), ["route +r"]);
+    assert_eq!(publish(&mut proxy, 2, "cart"), ["endpoints +c"]);
+    assert_eq!(publish(&mut proxy, 3, "admin"), NOTHING);
+}
+
+#[test]
+fn routes_of_a_burst_do_not_wait_for_the_clusters_of_later_changes() {
+    let mut proxy = running();
+    assert_eq!(change(&mut proxy, &["cluster a 1", "route r 1 a"]), ["cluster +a"]);
+    assert_eq!(
+        change(&mut proxy, &["cluster a 1", "cluster b 1", "route r 2 a b"]),
+        NOTHING
+    );
+    assert_eq!(proxy.ack(Cluster), ["route +r"]);
+    assert_eq!(proxy.ack(Route), ["cluster +b"]);
+}
