@@ -33,6 +33,7 @@ use gateway_shared::reports::facts::requests::RequestScope;
 use gateway_shared::xds::table::ResourceType;
 use tokio::sync::{Semaphore, watch};
 
+use self::counters::CounterNeed;
 use self::endpoints::EndpointHistory;
 use self::envoy::{AdminQuery, MAX_CONCURRENT_QUERIES};
 use self::peers::{FleetProxy, PeerResponses, Peers};
@@ -234,11 +235,16 @@ impl EvidenceSources {
     async fn settled_delivery(&self, concern: &EvidenceScope) -> DeliveryState {
         let started = tokio::time::Instant::now();
         loop {
-            let (proxies, gaps) = self.proxies_and_gaps(concern).await;
+            let (mut proxies, gaps) = self.proxies_and_gaps(concern).await;
             let mut snapshots = BTreeMap::new();
             for key in concern.keys() {
                 if let Some(snapshot) = self.cache.get(key) {
                     snapshots.insert(Arc::clone(key), snapshot);
+                }
+            }
+            for (key, proxy) in &mut proxies {
+                if let Some(snapshot) = snapshots.get(key) {
+                    ignore_unread_metadata(proxy, snapshot);
                 }
             }
             let state = DeliveryState {
@@ -326,9 +332,12 @@ impl EvidenceSources {
         }
         let connected_count = connected.len();
         let routes = snapshot.table.of(ResourceType::Route);
+        let cluster_count = snapshot.table.of(ResourceType::Cluster).len();
         let query = AdminQuery {
             clusters: clusters.clone(),
             routes: routes.iter().map(|route| Arc::clone(&route.name)).collect(),
+            listeners: listener_names(&inputs.delivery, key, snapshot),
+            counters: CounterNeed::of_fleet(outcome, key, cluster_count, self.request_log.is_some()),
         };
 
         let FleetState {
@@ -420,15 +429,42 @@ impl EvidenceSources {
     }
 }
 
+/// The names of the listeners that the fleet `key` is served, and of those that the last translation `made` for it.
+fn listener_names(delivery: &DeliveryState, key: &str, made: &pipeline::Snapshot) -> BTreeSet<Arc<str>> {
+    let mut listeners: Vec<_> = made.table.of(ResourceType::Listener).iter().collect();
+    if let Some(served) = delivery.snapshots.get(key) {
+        listeners.extend(served.table.of(ResourceType::Listener).iter());
+    }
+    listeners
+        .into_iter()
+        .map(|listener| Arc::clone(&listener.name))
+        .collect()
+}
+
 /// What the fleet `key` is served, for which the last translation `made` a snapshot.
 fn snapshot_facts(delivery: &DeliveryState, key: &str, made: &pipeline::Snapshot) -> MaybeKnown<SnapshotFacts> {
     let Some(served) = delivery.snapshots.get(key) else {
         return MaybeKnown::unknown("the snapshot is not in the cache yet");
     };
     MaybeKnown::Is(SnapshotFacts {
-        table: (*served.table).clone(),
+        table: served.annotated().clone(),
         held_back: made.stale_reason(),
     })
+}
+
+/// Gives `proxy` the versions of `snapshot` where it has the same resources with metadata that nothing reads. An agent
+/// of an earlier release sends those.
+fn ignore_unread_metadata(proxy: &mut ProxyFacts, snapshot: &Snapshot) {
+    for delivery in &mut proxy.deliveries {
+        let with_metadata = snapshot.metadata.translated.of(delivery.kind).version_info();
+        let reported = delivery.sent.iter_mut().chain(&mut delivery.acked);
+        let passages = delivery.passages.iter_mut().map(|timing| &mut timing.version);
+        for version in reported.chain(passages) {
+            if *version == with_metadata {
+                *version = snapshot.table.of(delivery.kind).version_info();
+            }
+        }
+    }
 }
 
 /// The state of a fleet that a remote provider runs, given its connected `proxies`.

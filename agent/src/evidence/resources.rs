@@ -23,12 +23,17 @@ use super::clusters;
 use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
 use super::proxy::{FleetProxies, ReachableProxy};
 use crate::infra::admin_client::AdminConnection;
+use crate::xds::cache::Snapshot;
 
 /// The timeout for all requests to one proxy, including the wait for a free slot.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Each proxy's resources by proxy name, and the proxies that didn't respond.
 pub type ResourceResponses = (Vec<(String, Vec<ProxyResource>)>, Vec<UnresponsiveProxy>);
+
+/// The served resources of one type, as they are sent and with all metadata. A proxy that has either is up to date: it
+/// keeps the metadata for a while after the last reader has gone.
+type ServedForms<'a> = [&'a ResourcesOfType; 2];
 
 /// Where Envoy's dump has resources of one type.
 struct DumpSection {
@@ -68,18 +73,16 @@ fn dump_sections(kind: ResourceType) -> Vec<DumpSection> {
 }
 
 impl EvidenceSources {
-    /// The resources of `kind` on the proxies of the fleet `ir_key`, or only on `proxy`, compared with `table`, which
-    /// they are served.
+    /// The resources of `kind` on the proxies of a fleet, or only on `proxy`, compared with the fleet's `snapshot`.
     pub async fn resources(
         &self,
         outcome: &PipelineOutput,
-        ir_key: &Arc<str>,
-        table: &XdsResources,
+        snapshot: &Snapshot,
         kind: ResourceType,
         proxy: Option<&str>,
     ) -> ResourceResponses {
-        self.query_each(outcome, ir_key, proxy, |mut admin| async move {
-            fetch_resources(&mut admin, table, kind).await
+        self.query_each(outcome, &snapshot.ir_key, proxy, |mut admin| async move {
+            fetch_resources(&mut admin, snapshot, kind).await
         })
         .await
     }
@@ -105,7 +108,8 @@ impl EvidenceSources {
             "node.locality",
         ];
         let mask = FIELDS.map(|field| format!("bootstrap.{field}")).join(",");
-        let path = &format!("/config_dump?mask={mask}");
+        // Without a filter that matches no name, Envoy first copies every cluster and route configuration.
+        let path = &format!("/config_dump?mask={mask}&name_regex=%5E%24");
         let fetch_bootstrap = |mut admin: AdminConnection| async move {
             let dump: Value = admin.json(path).await?;
             Ok(dump.pointer("/configs/0/bootstrap").cloned().unwrap_or_default())
@@ -178,15 +182,17 @@ impl EvidenceSources {
 /// The resources of `kind` that one Envoy has.
 async fn fetch_resources(
     admin: &mut AdminConnection,
-    table: &XdsResources,
+    snapshot: &Snapshot,
     kind: ResourceType,
 ) -> Result<Vec<ProxyResource>, String> {
+    let translated = &snapshot.metadata.translated;
     if kind == ResourceType::Endpoints {
-        return fetch_endpoints(admin, table).await;
+        return fetch_endpoints(admin, translated).await;
     }
+    let served = [snapshot.table.of(kind), translated.of(kind)];
     let mut resources = Vec::new();
     for section in dump_sections(kind) {
-        resources.extend(fetch_section(admin, kind, &section, table.of(kind)).await?);
+        resources.extend(fetch_section(admin, kind, &section, served).await?);
     }
     Ok(resources)
 }
@@ -210,7 +216,7 @@ async fn fetch_section(
     admin: &mut AdminConnection,
     kind: ResourceType,
     section: &DumpSection,
-    served: &ResourcesOfType,
+    served: ServedForms<'_>,
 ) -> Result<Vec<ProxyResource>, String> {
     let DumpSection {
         list,
@@ -223,8 +229,10 @@ async fn fetch_section(
     if kind == ResourceType::Cluster {
         let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
         let dump: Value = admin.json(&path).await?;
-        if let Some(loaded) = identify_by_version(&dump, section, served) {
-            return Ok(loaded);
+        for form in served {
+            if let Some(loaded) = identify_by_version(&dump, section, form) {
+                return Ok(loaded);
+            }
         }
     }
 
@@ -234,7 +242,7 @@ async fn fetch_section(
         .await?;
     let mut loaded = parse_dump(&dump, section);
     for resource in &mut loaded {
-        resource.as_served = has_served_version(resource, served);
+        resource.as_served = served.iter().any(|form| has_served_version(resource, form));
     }
     fetch_contents(admin, kind, section, &mut loaded).await?;
     Ok(loaded)

@@ -9,7 +9,8 @@ use std::time::{Duration, SystemTime};
 
 use futures::future::join_all;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::inspect::stat_names::{ClusterStatNames, EnvoyStats};
+use gateway_shared::inspect::admin::stats::{self, StatType};
+use gateway_shared::inspect::stat_names::{ClusterStatNames, EnvoyStats, with_shared_requests};
 use gateway_shared::inspect::traffic::{Counts, ProxySample, Sample, Series, TrafficPoint};
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::ExplainContext;
@@ -33,9 +34,6 @@ use crate::xds::cache::Snapshot;
 
 /// The timeout for all stats of one proxy.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(4);
-
-/// Asks for statistics that were used, with the bins of histograms.
-const STATISTICS: &str = "/stats?format=json&usedonly&histogram_buckets=detailed&filter=";
 
 /// The name under which the request log's counts appear among those of the proxies.
 const REQUEST_LOG: &str = "request log";
@@ -99,7 +97,21 @@ impl EvidenceSources {
                 .extend(self.count_fleet(outcome, ir_key, clusters, sampler).await);
         }
 
-        let request_log = self.count_request_log(outcome, concern, named).await;
+        // A backend's row would show the requests of other Routes too.
+        let route = named.filter(|object| object.kind != ExplainKind::Gateway.kind());
+        let mut has_cluster_of_several_routes = false;
+        for proxy in &mut sample.proxies {
+            has_cluster_of_several_routes |= proxy.series.iter().any(Series::has_cluster_of_several_routes);
+            if route.is_some() {
+                proxy.series.retain(|series| !series.has_cluster_of_several_routes());
+            }
+        }
+
+        let mut request_log = self.count_request_log(outcome, concern, route).await;
+        if request_log.is_none() && has_cluster_of_several_routes {
+            let why = "it is turned off, and Envoy doesn't count requests by Route in a cluster that Routes share";
+            request_log = Some(unknown_sample(REQUEST_LOG, why.to_owned()));
+        }
         if sample.counting() > 0 {
             sample.proxies.extend(request_log);
         }
@@ -147,7 +159,7 @@ impl EvidenceSources {
             match result {
                 Ok((admin, stats)) => {
                     sampler.open.insert((Arc::clone(ir_key), proxy), admin);
-                    sample.series = names.series(&context, ir_key, &snapshot.table, &stats);
+                    sample.series = names.series(&context, ir_key, &snapshot.metadata.translated, &stats);
                 }
                 Err(why) => sample.unknown = Some(why),
             }
@@ -180,15 +192,15 @@ impl EvidenceSources {
     }
 
     /// What only the request log shows of each Route: the requests that Envoy rejected or answered itself, which it
-    /// counts by listener, and the gRPC errors and cut streams, which it counts as successes.
+    /// counts by listener, the gRPC errors and cut streams, which it counts as successes, and its part of a cluster that
+    /// Routes share. `route` is the Route that the query names.
     async fn count_request_log(
         &self,
         outcome: &PipelineOutput,
         concern: &EvidenceScope,
-        named: Option<&ReportedObject>,
+        route: Option<&ReportedObject>,
     ) -> Option<ProxySample> {
         // A Route that only redirects has no cluster, so `concern` doesn't name it.
-        let route = named.filter(|object| object.kind != ExplainKind::Gateway.kind());
         let prefix = route.map(|route| RuleId::of_route(&route.kind, &ObjectKey::new(&route.namespace, &route.name)));
         let scope = RequestScope {
             fleets: concern.keys().cloned().collect(),
@@ -204,20 +216,16 @@ impl EvidenceSources {
         let sources = Sources::default();
         let context = ExplainContext::new(outcome, &sources, None);
         let mut series = Vec::new();
-        for (route, counts) in counts_missing_from_stats(requests) {
+        for (route, counts) in counts_missing_from_stats(&requests) {
             let object = ReportedObject {
                 generation: None,
                 ..context.subject(route.kind.kind(), &route.key)
             };
-            series.push(Series {
-                place: TrafficPoint { object, port: None },
-                route: None,
-                counts,
-            });
+            series.push(Series::new(TrafficPoint { object, port: None }, None, counts));
         }
         Some(ProxySample {
             proxy: REQUEST_LOG.to_owned(),
-            series,
+            series: with_shared_requests(&context, series, &requests, route.is_some()),
             ..ProxySample::default()
         })
     }
@@ -233,7 +241,7 @@ fn unknown_sample(source: &str, why: String) -> ProxySample {
 }
 
 /// The `requests` that Envoy answered itself, and those that failed with a status below 400, for each Route.
-fn counts_missing_from_stats(requests: RecentRequests) -> BTreeMap<RouteId, Counts> {
+fn counts_missing_from_stats(requests: &RecentRequests) -> BTreeMap<RouteId, Counts> {
     let mut routes = BTreeMap::<RouteId, Counts>::new();
     for (id, requests) in requests {
         let not_forwarded = requests.rejected + requests.local_replies;
@@ -255,16 +263,15 @@ fn counts_missing_from_stats(requests: RecentRequests) -> BTreeMap<RouteId, Coun
 impl TrafficSampler {
     /// The stat names of the clusters in `snapshot`. They are computed once for each version.
     fn names_of(&mut self, snapshot: &Snapshot) -> Arc<ClusterStatNames> {
+        let translated = &snapshot.metadata.translated;
         if let Some((version, names)) = self.names.get(&snapshot.ir_key)
-            && *version == snapshot.version
+            && *version == translated.version()
         {
             return Arc::clone(names);
         }
-        let names = Arc::new(ClusterStatNames::of(&snapshot.table));
-        self.names.insert(
-            Arc::clone(&snapshot.ir_key),
-            (snapshot.version.clone(), Arc::clone(&names)),
-        );
+        let names = Arc::new(ClusterStatNames::of(translated));
+        self.names
+            .insert(Arc::clone(&snapshot.ir_key), (translated.version(), Arc::clone(&names)));
         names
     }
 }
@@ -279,7 +286,7 @@ async fn fetch_stats(
     let (mut admin, statistics) = fetch_or_reconnect(proxy, open, &path).await?;
     let mut figures = statistics.figures();
 
-    let shared = query.names.shared(&query.snapshot.table, &figures);
+    let shared = query.names.shared(&query.snapshot.metadata.translated, &figures);
     if !shared.is_empty() {
         figures.regions = clusters::fetch_named(&mut admin, &shared).await?.regions(&shared);
     }
@@ -307,16 +314,28 @@ async fn fetch_or_reconnect(
 fn stats_path(clusters: &ClusterSelection, chosen: bool) -> String {
     match clusters {
         ClusterSelection::Named(names) if names.len() <= MAX_NAMES_PER_QUERY && !chosen => {
+            // Datagrams have no latencies, and none is in flight.
+            let stat_type = if names.iter().all(|name| is_of_udp_route(name)) {
+                StatType::Counters
+            } else {
+                StatType::Mixed
+            };
             let names = any_of(names.iter().map(String::as_str));
-            format!("{STATISTICS}%5Ecluster%5C.({names})%5C.{CLUSTER_STATS}%24")
+            stats::json_path(stat_type, &format!("cluster%5C.({names})%5C.{CLUSTER_STATS}"))
         }
         ClusterSelection::Named(_) | ClusterSelection::All | ClusterSelection::Unasked => {
             // Our names have no dot after the last slash. Without that restriction, every stat would also match again
             // under `external`.
             let any = if chosen { ".%2B" } else { ".*/[^/.]%2B" };
-            format!("{STATISTICS}%5E(cluster%5C.{any}%5C.{CLUSTER_STATS}|{LISTENER_STATS})%24")
+            let pattern = format!("cluster%5C.{any}%5C.{CLUSTER_STATS}|{LISTENER_STATS}");
+            stats::json_path(StatType::Mixed, &pattern)
         }
     }
+}
+
+/// Whether `cluster` is named after a UDPRoute.
+fn is_of_udp_route(cluster: &str) -> bool {
+    cluster.starts_with("udproute/")
 }
 
 /// `/stats`.
@@ -456,10 +475,21 @@ mod tests {
             false,
         );
         assert!(
-            one.contains("filter=%5Ecluster%5C.(httproute/shop/a%5C%2Eb/rule/0)%5C.(upstream_rq_"),
+            one.contains("filter=%5E(cluster%5C.(httproute/shop/a%5C%2Eb/rule/0)%5C.(upstream_rq_"),
             "{one}"
         );
         assert!(!one.contains("downstream"), "{one}");
         assert!(stats_path(&ClusterSelection::All, false).contains("downstream"));
+    }
+
+    #[test]
+    fn stats_query_asks_only_for_counters_if_all_clusters_are_of_udp_routes() {
+        let asks_only_for_counters = |names: &[&str]| {
+            let clusters = ClusterSelection::Named(names.iter().map(ToString::to_string).collect());
+            stats_path(&clusters, false).contains("type=Counters")
+        };
+        let dns = "udproute/shop/dns/rule/-1";
+        assert!(asks_only_for_counters(&[dns]));
+        assert!(!asks_only_for_counters(&[dns, "httproute/shop/a/rule/0"]));
     }
 }

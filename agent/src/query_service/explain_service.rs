@@ -151,7 +151,10 @@ impl ExplainService {
                 .map(|(kind, key)| (*kind, resolve(context, *kind, key)))
                 .collect()
         });
-        let scope = concern::requests(&concern, &resolved);
+        let mut scope = concern::requests(&concern, &resolved);
+        with_explain_context(&translated, |context| {
+            concern::add_sharing_routes(context, &concern, &mut scope)
+        });
         let mut live = self.evidence.gather(&translated.outcome, &concern, &scope).await;
         live.stale = self.write_times.stale(&translated.outcome, &self.journal, objects);
 
@@ -664,7 +667,7 @@ fn dump_fleet(cache: &SnapshotCache, ir_key: &str, kinds: &[ResourceType]) -> Ve
     };
     let mut dumped = Vec::new();
     for &kind in kinds {
-        for resource in snapshot.table.of(kind).iter() {
+        for resource in snapshot.annotated().of(kind).iter() {
             dumped.push(dump_resource(ir_key, kind, resource));
         }
     }

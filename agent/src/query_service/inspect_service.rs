@@ -112,13 +112,10 @@ impl InspectService {
         proxy: Option<&str>,
     ) -> (Vec<ResourceItem>, Vec<UnresponsiveProxy>) {
         let ir_key = &snapshot.ir_key;
-        let table = &snapshot.table;
         let evidence = &self.explain_service.evidence;
-        let (held, unresponsive) = evidence
-            .resources(&translated.outcome, ir_key, table, kind, proxy)
-            .await;
+        let (held, unresponsive) = evidence.resources(&translated.outcome, &snapshot, kind, proxy).await;
         let items = with_explain_context(translated, |context| {
-            resources::compare_with_proxies(context, ir_key, table, kind, &held)
+            resources::compare_with_sent(context, ir_key, snapshot.annotated(), &snapshot.table, kind, &held)
         });
         (items, unresponsive)
     }
@@ -360,7 +357,7 @@ impl Inspect for InspectService {
                     queries.push(self.held_resources(&translated, Arc::clone(&snapshot), kind, only_proxy));
                 } else {
                     items.extend(with_explain_context(&translated, |context| {
-                        resources::served(context, &ir_key, &snapshot.table, kind)
+                        resources::served(context, &ir_key, snapshot.annotated(), kind)
                     }));
                 }
             }

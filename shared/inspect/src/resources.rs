@@ -24,6 +24,9 @@ const MAX_DIFFERENCES: usize = 20;
 /// Envoy's placeholder for a redacted field, as text and as base64 bytes.
 const ENVOY_REDACTION_MARKERS: [&str; 2] = ["[redacted]", "W3JlZGFjdGVkXQ=="];
 
+/// What the paths of the metadata contain that names the objects behind a resource.
+const OBJECT_METADATA: &str = "filterMetadata.envoy-gateway";
+
 /// Resources of some fleets.
 #[apply(output_struct!)]
 pub struct ResourceList {
@@ -176,11 +179,23 @@ pub fn compare_with_proxies(
     kind: ResourceType,
     by_proxy: &[(String, Vec<ProxyResource>)],
 ) -> Vec<ResourceItem> {
+    compare_with_sent(context, ir_key, table, table, kind, by_proxy)
+}
+
+/// Like [`compare_with_proxies`], for proxies that are sent `wire`, which may lack the metadata of `table`.
+pub fn compare_with_sent(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    table: &XdsResources,
+    wire: &XdsResources,
+    kind: ResourceType,
+    by_proxy: &[(String, Vec<ProxyResource>)],
+) -> Vec<ResourceItem> {
     let mut items: BTreeMap<ItemKey, ResourceItem> = BTreeMap::new();
     for (proxy, resources) in by_proxy {
         // What the proxy has.
         for resource in resources {
-            let compared = compare_resource(context, ir_key, table, kind, resource);
+            let compared = compare_resource(context, ir_key, table, wire, kind, resource);
             let Some(state) = compared.state else { continue };
             let key = ItemKey {
                 name: resource.name.clone(),
@@ -227,6 +242,7 @@ fn compare_resource(
     context: &ExplainContext<'_>,
     ir_key: &str,
     table: &XdsResources,
+    wire: &XdsResources,
     kind: ResourceType,
     proxy_resource: &ProxyResource,
 ) -> ResourceItem {
@@ -249,11 +265,15 @@ fn compare_resource(
         }
         None => (ResourceState::Left, Vec::new()),
         Some(_) if *warming => (ResourceState::Warming, Vec::new()),
-        Some(served) => compare_contents(context, kind, served, proxy_resource),
+        Some(served) => {
+            let sent = wire.of(kind).get(name).unwrap_or(served);
+            compare_contents(context, kind, served, sent, proxy_resource)
+        }
     };
 
     let parts = match (content, served) {
         _ if !reported_parts.is_empty() => reported_parts.clone(),
+        (Some(content), Some(served)) if kind == ResourceType::Cluster => cluster_parts(context, content, served),
         (Some(content), _) => parts(context, kind, content),
         (None, Some(served)) => parts(context, kind, served),
         (None, None) => Vec::new(),
@@ -269,11 +289,31 @@ fn compare_resource(
     }
 }
 
-/// Whether the proxy's resource is the `served` one, and the differences that are known.
+/// The parts of a cluster that a proxy has. Without metadata it doesn't name its backends, but they are those of the
+/// `served` cluster if it has the same endpoints.
+fn cluster_parts(context: &ExplainContext<'_>, actual: &Resource, served: &Resource) -> Vec<ResourcePart> {
+    let endpoint_fields = |cluster: &Resource| {
+        let mut fields = leaves(&to_json(ResourceType::Cluster, cluster).unwrap_or_default());
+        fields.retain(|path, _| path.starts_with("loadAssignment.") && path.contains(".endpoint.address."));
+        fields
+    };
+    let mut actual_parts = parts(context, ResourceType::Cluster, actual);
+    if let Some(part) = actual_parts.first_mut()
+        && part.leads_to.is_empty()
+        && endpoint_fields(actual) == endpoint_fields(served)
+        && let Some(served_part) = parts(context, ResourceType::Cluster, served).pop()
+    {
+        part.leads_to = served_part.leads_to;
+    }
+    actual_parts
+}
+
+/// Whether the proxy's resource is the `served` one, which it gets as `sent`, and the differences that are known.
 fn compare_contents(
     context: &ExplainContext<'_>,
     kind: ResourceType,
     served: &Resource,
+    sent: &Resource,
     proxy_resource: &ProxyResource,
 ) -> (ResourceState, Vec<Difference>) {
     let differences = match &proxy_resource.content {
@@ -282,7 +322,15 @@ fn compare_contents(
             let differences = differing_certificates(&parts(context, kind, served), &parts(context, kind, actual));
             return (ResourceState::Differs, differences);
         }
-        Some(actual) => differing_fields(kind, served, actual),
+        Some(actual) => {
+            let differences = differing_fields(kind, sent, actual);
+            // A proxy keeps the metadata for a while after the last reader has gone.
+            if differences.iter().any(|field| field.path.contains(OBJECT_METADATA)) {
+                differing_fields(kind, served, actual)
+            } else {
+                differences
+            }
+        }
         None if kind == ResourceType::Endpoints => {
             differing_addresses(&parts(context, kind, served), &proxy_resource.parts)
         }
@@ -462,7 +510,9 @@ mod tests {
     use envoy_types::pb::envoy::config::cluster::v3::Cluster;
     use gateway_pipeline::PipelineOutput;
     use gateway_reports::facts::sources::Sources;
+    use gateway_xds::message::json::from_json;
     use prost::Message as _;
+    use serde_json::json;
 
     use super::*;
 
@@ -487,6 +537,56 @@ mod tests {
             content,
             ..ProxyResource::default()
         }
+    }
+
+    /// The cluster `a` of the Backend `shop/cart`, with or without the metadata that says so.
+    fn cluster_of_backend(stat_name: &str, has_metadata: bool) -> Resource {
+        let address = json!({"socketAddress": {"address": "cart.example.com", "portValue": 80}});
+        let mut locality = json!({"lbEndpoints": [{"endpoint": {"address": address}}]});
+        if has_metadata {
+            let backend = json!({"kind": "Backend", "namespace": "shop", "name": "cart"});
+            locality["metadata"] = json!({"filterMetadata": {"envoy-gateway": {"resources": [backend]}}});
+        }
+        let cluster = json!({
+            "name": "a", "altStatName": stat_name, "loadAssignment": {"clusterName": "a", "endpoints": [locality]},
+        });
+        from_json(ResourceType::Cluster, &cluster).unwrap()
+    }
+
+    #[test]
+    fn unsent_metadata_is_no_difference_and_still_names_the_backend() {
+        let table_of = |has_metadata| {
+            let mut table = XdsResources::default();
+            let cluster = cluster_of_backend("new", has_metadata);
+            table.of_mut(ResourceType::Cluster).insert(Arc::new(cluster));
+            table
+        };
+        let outcome = PipelineOutput::default();
+        let sources = Sources::default();
+        let context = ExplainContext::new(&outcome, &sources, None);
+        let compare = |sends_metadata, has_metadata| {
+            let loaded = proxy_resource_of(&cluster_of_backend("old", has_metadata), true);
+            let by_proxy = [("one".to_owned(), vec![loaded])];
+            let wire = table_of(sends_metadata);
+            compare_with_sent(
+                &context,
+                "edge",
+                &table_of(true),
+                &wire,
+                ResourceType::Cluster,
+                &by_proxy,
+            )
+            .remove(0)
+        };
+
+        for has_metadata in [false, true] {
+            let item = compare(false, has_metadata);
+            let paths: Vec<&str> = item.differences.iter().map(|field| field.path.as_str()).collect();
+            assert_eq!(paths, ["altStatName"]);
+            assert!(item.parts[0].leads_to[0].contains("shop/cart"), "{item:?}");
+        }
+        let needed = compare(true, false).differences;
+        assert!(needed.iter().any(|field| field.path.contains(OBJECT_METADATA)));
     }
 
     #[test]

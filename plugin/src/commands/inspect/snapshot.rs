@@ -1,6 +1,7 @@
 //! `snapshot`: the resources served to proxies, with their versions, from a running agent or from files.
 
-use gateway_shared::inspect::resources::{ResourceList, served};
+use gateway_shared::inspect::resources::{ResourceItem, ResourceList, served};
+use gateway_shared::pipeline::{Cache, run_for_proxies};
 use gateway_shared::proto::v1::ResourcesRequest;
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::xds::table::ResourceType;
@@ -73,13 +74,25 @@ pub(in crate::commands) fn resources(
     let offline = offline::translate(manifests, files, reader, printer)?;
     let context = ExplainContext::new(&offline.outcome, &offline.sources, None);
 
+    // The versions are those that proxies would get, so that they can be compared with an agent's.
+    let outcome = run_for_proxies(
+        &offline.outcome.resources,
+        &offline.outcome.config,
+        &mut Cache::default(),
+    );
+
     let mut items = Vec::new();
     for fleet in selected_fleets(&context, gateway, scope)? {
-        let Some(snapshot) = offline.outcome.snapshots.get(&fleet) else {
+        let Some(snapshot) = outcome.snapshots.get(&fleet) else {
             continue;
         };
         for kind in ResourceType::ALL {
-            items.extend(served(&context, &fleet, &snapshot.table, kind));
+            // Both tables have the same names, in the same order.
+            let translated = served(&context, &fleet, &snapshot.table, kind);
+            for (item, sent) in translated.into_iter().zip(snapshot.wire.of(kind).iter()) {
+                let version = sent.version_info();
+                items.push(ResourceItem { version, ..item });
+            }
         }
     }
     Ok((ResourceList::new(items, Vec::new()), offline.exit(Exit::Success)))
