@@ -7,12 +7,13 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_shared::infra::bootstrap::tuning::Tuning;
 use gateway_shared::names::ENVOY_VERSION;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use crate::infra::host::plan::plan;
+use crate::infra::host::plan::{plan, tune};
 use crate::infra::host::{DesiredFleets, Host, HostConfig, HostStatus, envoy_binary};
 use crate::metrics::Metrics;
 use crate::program::settings::HostSettings;
@@ -73,12 +74,14 @@ pub(super) fn desired(
     // Only the binary counts here: the proxies that it replaces must not change a bootstrap.
     let envoy = outcome.config.host_envoy.unwrap_or(EnvoyVersion::DEFAULT);
     let conventions = Conventions::new(outcome.config.behavior, envoy);
+    let tuning = Tuning::new(&outcome.config, outcome.config.host_envoy);
     let mut proxies = Vec::new();
     let mut unknown: BTreeSet<String> = outcome.translation.kept_unplanned().collect();
     for (key, infra) in outcome.translation.infra() {
         match &infra.proxy {
             Some(fleet) if !fleet.listeners.is_empty() && !outcome.translation.keeps_current_config(key) => {
                 let (mut proxy, left_out) = plan(fleet, conventions, xds, drain_timeout);
+                tune(&mut proxy, fleet, tuning);
                 if outcome.config.request_log {
                     proxy.add_log_layer();
                 }

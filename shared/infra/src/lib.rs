@@ -6,6 +6,7 @@ pub mod faults;
 mod fleet;
 mod isolation;
 pub mod log_cluster;
+pub mod memory;
 pub mod object;
 mod objects;
 mod patch;
@@ -16,3 +17,4 @@ pub mod rollout;
 pub mod settings;
 
 pub use pod::arguments::{LogLevels, log_levels};
+pub use pod::tuning::tune_workload;

@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
 use gateway_shared::api::envoy_proxy::{EnvoyProxySpec, IpFamily};
-use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, customize, telemetry};
+use gateway_shared::infra::bootstrap::tuning::{SKIP_FIELD_SEARCH, Tuning};
+use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, customize, lean, telemetry};
 use gateway_shared::infra::{LogLevels, log_levels};
 use gateway_shared::ir::infra::ProxyInfra;
 
@@ -42,7 +43,7 @@ pub fn plan(
     }
 
     let LogLevels { default, components } = log_levels(spec);
-    let proxy = HostProxy {
+    let mut proxy = HostProxy {
         ir_key: fleet.name.clone(),
         bootstrap: options,
         bootstrap_override,
@@ -53,7 +54,22 @@ pub fn plan(
         extra_arguments: spec.extra_args.clone(),
         drain_timeout: configured_drain_timeout(spec).unwrap_or(drain_timeout),
     };
+    if let Some(text) = lean::with_profile(&proxy.bootstrap_text(), fleet.profile, spec) {
+        proxy.bootstrap_override = Some(text);
+    }
     (proxy, left_out)
+}
+
+/// Applies `tuning` to the `proxy` that was planned for `fleet`.
+pub fn tune(proxy: &mut HostProxy, fleet: &ProxyInfra, tuning: Tuning) {
+    let default_spec = EnvoyProxySpec::default();
+    let spec = fleet.config.as_ref().map_or(&default_spec, |config| &config.spec);
+    if let Some(text) = tuning.bootstrap(&proxy.bootstrap_text(), spec) {
+        proxy.bootstrap_override = Some(text);
+    }
+    if tuning.skips_field_search(spec) {
+        proxy.extra_arguments.insert(0, SKIP_FIELD_SEARCH.to_owned());
+    }
 }
 
 /// The EnvoyProxy's drain timeout, unless it is unset or negative.

@@ -32,20 +32,26 @@ pub struct HostProxy {
 }
 
 impl HostProxy {
+    /// Its bootstrap, as YAML.
+    pub(super) fn bootstrap_text(&self) -> String {
+        match &self.bootstrap_override {
+            Some(document) => document.clone(),
+            None => to_yaml(&bootstrap(&self.bootstrap)),
+        }
+    }
+
     /// Adds the request log's runtime layer to its bootstrap.
     pub fn add_log_layer(&mut self) {
-        let text = self
-            .bootstrap_override
-            .take()
-            .unwrap_or_else(|| to_yaml(&bootstrap(&self.bootstrap)));
+        let text = self.bootstrap_text();
         self.bootstrap_override = Some(with_log_layer(&text).unwrap_or(text));
     }
+
     /// The launch parameters for running it with the binary `envoy`.
     pub fn launch(&self, envoy: &EnvoyBinary, grace: Duration) -> Launch {
         let Self {
             ir_key,
-            bootstrap: options,
-            bootstrap_override,
+            bootstrap: _,
+            bootstrap_override: _,
             dual_stack,
             log_level,
             component_log_level,
@@ -53,10 +59,7 @@ impl HostProxy {
             extra_arguments,
             drain_timeout,
         } = self;
-        let mut document = match bootstrap_override {
-            Some(document) => document.clone(),
-            None => to_yaml(&bootstrap(options)),
-        };
+        let mut document = self.bootstrap_text();
         // Envoy keeps its socket on `[::]` when only `ipv4_compat` changes. Another bootstrap starts a new Envoy.
         if *dual_stack {
             document.push_str("\n# ipFamily: DualStack\n");

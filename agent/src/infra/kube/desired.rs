@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_gateway::RuntimeFlag;
+use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
+use gateway_shared::config::Config;
 use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
 use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap};
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::render::render;
 use gateway_shared::infra::settings::InfraSettings;
+use gateway_shared::infra::tune_workload;
 use gateway_shared::ir::infra::ProxyInfra;
 use gateway_shared::translate::fleets::classes::ClassDecision;
 use gateway_shared::translate::fleets::fleet::Fleet;
@@ -87,8 +89,12 @@ pub(super) fn desired_state(
         Ok(objects) => objects,
         Err(faults) => return DesiredState::Keep(Some(unrenderable(&faults))),
     };
-    if render_context.settings.file.runtime_flag(&RuntimeFlag::RequestLog) {
-        for object in &mut objects {
+    let config = Config::new(&render_context.settings.file);
+    let default_spec = EnvoyProxySpec::default();
+    let spec = proxy.config.as_ref().map_or(&default_spec, |own| &own.spec);
+    for object in &mut objects {
+        tune_workload(&mut object.content, spec, &config);
+        if config.request_log {
             add_log_layer(&mut object.content);
         }
     }

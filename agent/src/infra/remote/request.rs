@@ -15,6 +15,8 @@ pub(super) fn encode(fleet: &ProxyInfra) -> Bytes {
         name,
         namespace,
         config,
+        // The message has no field for it, and the provider writes the bootstrap.
+        profile: _,
         listeners,
         addresses,
         resolved_metric_sinks,

@@ -14,25 +14,30 @@ const SYSTEM_CA_PATH: &str = "/etc/ssl/certs/ca-certificates.crt";
 pub(super) fn stats_config(matcher: Option<&StatsMatcher>) -> Value {
     let mut config = JsonObject::default();
     config.set("use_all_default_tags", json!(true));
-    config.set(
-        "stats_tags",
-        json!([
-            { "regex": r"\.zone(\.(([^\.]+)\.))", "tag_name": "from_zone" },
-            { "regex": r"\.zone\.[^\.]+\.(([^\.]+)\.)", "tag_name": "to_zone" },
-            { "regex": r"^cluster(\..+\.(.+))\.total_match_count$", "tag_name": "socket_match_name" },
-            { "regex": r"circuit_breakers\.((.+?)\.).+", "tag_name": "priority" },
-        ]),
-    );
-    if let Some(matcher) = matcher {
-        config.set(
-            "stats_matcher",
-            json!({ "inclusion_list": { "patterns": stats_patterns(matcher) } }),
-        );
-    }
+    config.set("stats_tags", json!(stats_tags()));
+    config.set_some("stats_matcher", matcher.map(inclusion_list));
     config.into()
 }
 
-fn stats_patterns(matcher: &StatsMatcher) -> Vec<Value> {
+/// The tags that Envoy Gateway adds to Envoy's own. Envoy runs each expression on the name of every new statistic.
+pub(super) fn stats_tags() -> [Value; 4] {
+    let [from_zone, to_zone] = zone_tags();
+    [
+        from_zone,
+        to_zone,
+        json!({ "regex": r"^cluster(\..+\.(.+))\.total_match_count$", "tag_name": "socket_match_name" }),
+        json!({ "regex": r"circuit_breakers\.((.+?)\.).+", "tag_name": "priority" }),
+    ]
+}
+
+pub(super) fn zone_tags() -> [Value; 2] {
+    [
+        json!({ "regex": r"\.zone(\.(([^\.]+)\.))", "tag_name": "from_zone" }),
+        json!({ "regex": r"\.zone\.[^\.]+\.(([^\.]+)\.)", "tag_name": "to_zone" }),
+    ]
+}
+
+pub(super) fn inclusion_list(matcher: &StatsMatcher) -> Value {
     let StatsMatcher {
         exact,
         prefix,
@@ -46,7 +51,7 @@ fn stats_patterns(matcher: &StatsMatcher) -> Vec<Value> {
     for expression in regex {
         patterns.push(json!({ "safe_regex": { "google_re2": {}, "regex": expression } }));
     }
-    patterns
+    json!({ "inclusion_list": { "patterns": patterns } })
 }
 
 pub(super) fn prometheus_listener(prometheus: &Prometheus, family: IpFamily) -> Value {

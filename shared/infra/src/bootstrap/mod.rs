@@ -4,12 +4,15 @@
 
 pub mod customize;
 mod document;
+mod edit;
+pub mod lean;
 pub mod log_layer;
 mod merge;
 mod metrics;
 pub(super) mod oidc;
 pub(super) mod options;
 pub mod telemetry;
+pub mod tuning;
 
 use serde_json::{Value, json};
 

@@ -7,7 +7,7 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::kubernetes::quantity::Quantity;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 
-use crate::bootstrap::{AdminListener, BootstrapOptions, XdsTransport, bootstrap, customize, telemetry};
+use crate::bootstrap::{AdminListener, BootstrapOptions, XdsTransport, bootstrap, customize, lean, telemetry};
 use crate::fleet::{FleetSpec, within_proxy_spec};
 use crate::objects::config_map::{TOKEN, TRUSTED_CA};
 use crate::pod::DRAIN_SECONDS;
@@ -31,6 +31,7 @@ pub(crate) fn arguments(
         ..options(fleet, resources)
     });
     let document = customize::customized(document, fleet.spec.bootstrap.as_ref()).map_err(within_proxy_spec)?;
+    let document = lean::with_profile(&document, fleet.proxy.profile, &fleet.spec).unwrap_or(document);
     let LogLevels { default, components } = log_levels(&fleet.spec);
     let drain_seconds = match fleet.spec.shutdown.as_ref().and_then(|shutdown| shutdown.drain_timeout) {
         Some(timeout) => format!("{:.0}", seconds(timeout)),
