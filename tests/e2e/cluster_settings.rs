@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use crate::{GatewayFixture, gateway_with_envoy_proxy, policy};
 
 /// The Service `shop/name` with one TLS endpoint, whose certificate is for `vault.internal` and from the CA in `ours`.
-fn tls_service(name: &str, port: u16) -> String {
+pub(crate) fn tls_service(name: &str, port: u16) -> String {
     format!(
         "{}---
 apiVersion: gateway.networking.k8s.io/v1

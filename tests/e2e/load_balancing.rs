@@ -25,7 +25,7 @@ fn route_with_traffic_policy(name: &str, backends: &str, policy_spec: &str) -> S
 }
 
 /// The Service `shop/name` with an endpoint on each port of loopback, each in a zone.
-fn service_with_zones(name: &str, endpoints: &[(u16, &str)]) -> String {
+pub(crate) fn service_with_zones(name: &str, endpoints: &[(u16, &str)]) -> String {
     let addresses: Vec<_> = endpoints.iter().map(|(port, _)| ("127.0.0.1", *port)).collect();
     endpoints
         .iter()

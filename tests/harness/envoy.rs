@@ -4,6 +4,10 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
+use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
+use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_shared::config::Config;
+use gateway_shared::infra::bootstrap::tuning::Tuning;
 use gateway_shared::infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
 use tempfile::TempDir;
 
@@ -45,7 +49,17 @@ pub fn binary() -> PathBuf {
     find().unwrap_or_else(|error| panic!("{error}"))
 }
 
-/// A running Envoy. Dropping it kills it, and waits until its ports are free.
+/// The bootstrap for these options, with the settings that the agent adds for a supported Envoy.
+///
+/// # Panics
+/// When they can't be added.
+pub fn tuned_bootstrap(options: &BootstrapOptions) -> String {
+    let tuning = Tuning::new(&Config::default(), Some(EnvoyVersion::OLDEST));
+    let tuned = tuning.bootstrap(&to_yaml(&bootstrap(options)), &EnvoyProxySpec::default());
+    tuned.expect("the default bootstrap can be tuned")
+}
+
+/// A running Envoy, which searches its configuration for unknown fields. Dropping it kills it, and waits until its ports are free.
 #[derive(Debug)]
 pub struct Envoy {
     directory: TempDir,
@@ -112,10 +126,22 @@ impl Envoy {
         Self::spawn(alone, ir_key, &options)
     }
 
-    fn spawn(mut program: Command, ir_key: &str, options: &BootstrapOptions) -> Self {
+    /// Starts one with exactly this bootstrap.
+    ///
+    /// # Panics
+    /// When it can't be started.
+    pub fn start_with_bootstrap(program: &Path, ir_key: &str, text: &str) -> Self {
+        Self::spawn_with_bootstrap(Command::new(program), ir_key, text)
+    }
+
+    fn spawn(program: Command, ir_key: &str, options: &BootstrapOptions) -> Self {
+        Self::spawn_with_bootstrap(program, ir_key, &tuned_bootstrap(options))
+    }
+
+    fn spawn_with_bootstrap(mut program: Command, ir_key: &str, text: &str) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let file = directory.path().join("bootstrap.yaml");
-        std::fs::write(&file, to_yaml(&bootstrap(options))).expect("the bootstrap can be written");
+        std::fs::write(&file, text).expect("the bootstrap can be written");
         let log = std::fs::File::create(directory.path().join("envoy.log")).expect("the log can be written");
         let process = program
             .current_dir(directory.path())

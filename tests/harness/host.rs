@@ -11,6 +11,9 @@ use tempfile::TempDir;
 use crate::agent::{configuration, explain, write};
 use crate::wait::{self, WAIT_TIMEOUT};
 
+/// Keeps Envoy's search for unknown and deprecated fields on.
+const FIELD_SEARCH: &str = "runtimeFlags: {enabled: [UnknownFieldWarnings]}\n";
+
 /// A standalone agent and its Envoys. Dropping it stops them, and waits for the agent to exit.
 #[derive(Debug)]
 pub struct StandaloneAgent {
@@ -29,18 +32,32 @@ impl StandaloneAgent {
         Self::start_with_config(program, envoy, "", documents)
     }
 
-    /// The same with `more` at the end of its configuration.
+    /// The same with `more` at the end of its configuration, which already has `runtimeFlags`.
     ///
     /// # Panics
     /// When it can't be started.
     pub fn start_with_config(program: &str, envoy: &Path, more: &str, documents: &[&str]) -> Self {
+        Self::start_edited(program, envoy, documents, |base| base + FIELD_SEARCH + more)
+    }
+
+    /// The same without patch policies and runtime flags, as by default: Envoy doesn't search for unknown fields.
+    ///
+    /// # Panics
+    /// When it can't be started.
+    pub fn start_without_field_search(program: &str, envoy: &Path, more: &str, documents: &[&str]) -> Self {
+        let without_patches = |base: String| base.replace(", enableEnvoyPatchPolicy: true", "") + more;
+        Self::start_edited(program, envoy, documents, without_patches)
+    }
+
+    fn start_edited(program: &str, envoy: &Path, documents: &[&str], edit: impl FnOnce(String) -> String) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         std::fs::create_dir(directory.path().join("objects")).expect("a folder for the objects");
         let config = configuration(
             &directory.path().join("objects"),
             "infrastructure: {type: Host, host: {}}",
-        ) + more;
-        std::fs::write(directory.path().join("envoy-gateway.yaml"), config).expect("the configuration can be written");
+        );
+        std::fs::write(directory.path().join("envoy-gateway.yaml"), edit(config))
+            .expect("the configuration can be written");
         let mut host = Self {
             program: PathBuf::from(program),
             envoy: envoy.to_owned(),

@@ -6,8 +6,10 @@ mod decoded_fields;
 mod dependencies;
 mod import_cycles;
 mod known_differences;
+mod lean_statistics;
 mod links;
 mod plain_rust;
+mod stats_queries;
 mod validated_resources;
 
 use std::fs;

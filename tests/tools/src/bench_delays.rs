@@ -150,7 +150,8 @@ async fn start_standalone(base: &str, more: &str) -> anyhow::Result<StandaloneAg
     let dead = service("shop", "dead", &[("127.0.0.1", ports::CLOSED)]);
     let documents = [base, &dead, &route("ready", "cart", "a"), &route("dead", "dead", "a")];
     let program = binary("gateway-agent")?;
-    let host = StandaloneAgent::start_with_config(&program.to_string_lossy(), &envoy::find()?, more, &documents);
+    let host =
+        StandaloneAgent::start_without_field_search(&program.to_string_lossy(), &envoy::find()?, more, &documents);
     get("ready.example.com/")
         .send_until(ports::HTTP, |response| response.status == 200, || host.log())
         .await;

@@ -224,8 +224,12 @@ impl Proxy {
         let program = binary("gateway-agent")?;
         let settings = format!("{ENVOY_PROXY}{flags}");
         let objects = objects(first_listener, backend, routes, listeners).join("\n---\n");
-        let host =
-            StandaloneAgent::start_with_config(&program.to_string_lossy(), &envoy::find()?, &settings, &[&objects]);
+        let host = StandaloneAgent::start_without_field_search(
+            &program.to_string_lossy(),
+            &envoy::find()?,
+            &settings,
+            &[&objects],
+        );
         let serves = async || match get("r0.example.com/200").send(port).await {
             Ok(response) if response.status == 200 => Ok(()),
             other => Err(other),
