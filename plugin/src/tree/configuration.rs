@@ -3,7 +3,7 @@
 use gateway_shared::api::kinds::ENVOY_GATEWAY;
 use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP};
 use gateway_shared::resources::decode::{self, ManifestFinding};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 
 use super::content::{Content, Release};
 use super::document::Document;
@@ -88,14 +88,21 @@ fn from_object(document: &Document) -> Result<FoundConfiguration, Failure> {
 
 /// The configuration in the values of the control plane's `release`.
 fn from_release(release: &Release) -> FoundConfiguration {
-    let text = match release.values.pointer("/config/envoyGateway") {
-        Some(values @ Value::Object(_)) => values.to_string(),
+    let mut settings = match release.values.pointer("/config/envoyGateway") {
+        Some(Value::Object(settings)) => settings.clone(),
         // The chart is itself an entry point, so nothing in the tree has the values that it is installed with.
         _ if release.declaration.kind.is_empty() => {
             return with_all_apis(&format!("the values of chart {} are unknown", release.name));
         }
-        _ => "{}".to_owned(),
+        _ => Map::new(),
     };
+    // The chart's own key takes precedence.
+    if let Some(profile) = release.values.get("proxyProfile")
+        && !profile.is_null()
+    {
+        settings.insert("proxyProfile".to_owned(), profile.clone());
+    }
+    let text = Value::Object(settings).to_string();
     let what = format!("`config.envoyGateway` in the values of release {}", release.name);
     from_embedded_text(&text, &release.declaration, &release.namespace, &what)
 }

@@ -9,8 +9,9 @@ use crate::duration::Duration;
 use crate::envoy_gateway::behavior::Behavior;
 use crate::envoy_gateway::extension::GroupVersionKind;
 use crate::envoy_gateway::{EnvoyGateway, RuntimeFlag};
-use crate::envoy_proxy::EnvoyProxySpec;
 use crate::envoy_proxy::envoy_version::EnvoyVersion;
+use crate::envoy_proxy::profile::ProxyProfile;
+use crate::envoy_proxy::{EnvoyProxy, EnvoyProxySpec};
 use crate::extension_server::ExtensionServer;
 
 /// The default namespace of the control plane.
@@ -90,6 +91,12 @@ pub struct Config {
     pub oidc_token_cookie_chunking: Option<bool>,
     /// The defaults for every EnvoyProxy.
     pub default_envoy_proxy: Option<Arc<EnvoyProxySpec>>,
+    /// The profile of fleets whose EnvoyProxy doesn't choose one.
+    pub proxy_profile: ProxyProfile,
+    /// Proxies get the metadata of xDS resources even if nothing reads it (runtime flag `AlwaysSendMetadata`).
+    pub always_send_metadata: bool,
+    /// Envoy searches xDS resources for unknown and deprecated fields (runtime flag `UnknownFieldWarnings`).
+    pub check_unknown_fields: bool,
 }
 
 /// A key that is never printed.
@@ -109,6 +116,14 @@ pub struct RateLimitService {
     pub timeout: Option<Duration>,
     /// Whether requests are rejected while the service doesn't respond.
     pub fail_closed: bool,
+}
+
+impl ProxyProfile {
+    /// The profile of a fleet with this effective EnvoyProxy. Callers report [`Self::annotation_fault`] first: an
+    /// EnvoyProxy that has one can't be used.
+    pub fn of(config: &Config, envoy_proxy: Option<&EnvoyProxy>) -> Self {
+        envoy_proxy.and_then(Self::annotated).unwrap_or(config.proxy_profile)
+    }
 }
 
 impl Default for Config {
@@ -160,6 +175,9 @@ impl Config {
             oidc_hmac_key: None,
             oidc_token_cookie_chunking: file.listed_runtime_flag(&RuntimeFlag::OidcTokenCookieChunking),
             default_envoy_proxy: file.envoy_proxy.clone().map(Arc::new),
+            proxy_profile: file.proxy_profile.unwrap_or_default(),
+            always_send_metadata: file.runtime_flag(&RuntimeFlag::AlwaysSendMetadata),
+            check_unknown_fields: file.runtime_flag(&RuntimeFlag::UnknownFieldWarnings),
         }
     }
 

@@ -19,7 +19,7 @@ const KEPT_FIELDS: &str = "@type add after apigroup audiences authority averagev
                       headerstoextauth host hostkeys id image imagerepository isp jsonpath loadbalancersourceranges \
                       luavalidation matchlabelkeys maxsurge maxunavailable medium method \
                       metricnamesforcomputingutilization minavailable mincontentlength mountpath mountpropagation oid \
-                      oninvalidmessage op operator params paths port post pre procmount provider region remove \
+                      oninvalidmessage op operator params paths port post pre procmount provider proxyprofile region remove \
                       request requestid resource responsetrailers retryablestatuscodes rootid samesite scheme scopes \
                       service sha256 signaturealgorithms sni source statprefix statuscodes subpath tolerance \
                       topologykey tracing triggers unit usedefaultgateways valueprefix wellknowncacertificates \
@@ -52,7 +52,8 @@ const REDACTED_MAPS: &str = "annotations attributes config configuration filterc
                              resourceattributes tags userannotations volumeattributes";
 
 /// The annotations that translation or the plugin reads, and whose values are kept.
-pub(crate) const ANNOTATIONS: [&str; 2] = [
+pub(crate) const ANNOTATIONS: [&str; 3] = [
+    "kubectl-gateway.io/proxy-profile",
     "service.kubernetes.io/topology-mode",
     "explain.kubectl-gateway.io/suppress",
 ];

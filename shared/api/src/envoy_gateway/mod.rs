@@ -19,6 +19,7 @@ use telemetry::{EnvoyGatewayMetrics, EnvoyGatewayTraces, LogLevel};
 
 use crate::duration::Duration;
 use crate::envoy_proxy::EnvoyProxySpec;
+use crate::envoy_proxy::profile::ProxyProfile;
 use crate::kubernetes::quantity::Quantity;
 use crate::schema::string_enum::string_enum;
 
@@ -61,6 +62,10 @@ pub struct EnvoyGateway {
     /// Default settings for all proxies, in the format of an EnvoyProxy's `spec`. An EnvoyProxy referenced by a
     /// GatewayClass or Gateway replaces them or is merged with them, depending on its `mergeType`.
     pub envoy_proxy: Option<EnvoyProxySpec>,
+    /// `Compatible` gives proxies Envoy Gateway's statistics and clusters. `Lean` keeps fewer statistics and shares one
+    /// cluster for each backend, which saves memory and CPU. The annotation `kubectl-gateway.io/proxy-profile` on an
+    /// EnvoyProxy overrides it. A change replaces the proxies. `Compatible` when absent.
+    pub proxy_profile: Option<ProxyProfile>,
 }
 
 impl EnvoyGateway {
@@ -178,7 +183,9 @@ pub struct RuntimeFlags {
     /// a separate secret for each object that trusts the system CAs, as older versions did;
     /// `RouteHostnamePrecedence` ranks the routes of a listener's hostname by their own hostnames;
     /// `ApplyClientTrafficPolicyHTTP1SettingsToClientsOnly` keeps `http1` of ClientTrafficPolicies from affecting
-    /// backends. All are off when absent.
+    /// backends; `AlwaysSendMetadata` sends proxies the metadata of routes and clusters even if nothing in their
+    /// configuration reads it; `UnknownFieldWarnings` has Envoy search its configuration for unknown and deprecated
+    /// fields. All are off when absent.
     pub enabled: Vec<RuntimeFlag>,
     /// Flags to turn off; takes precedence over `enabled`. These are on when absent: `EnvoyProxyPatch` allows the
     /// `patch` fields of EnvoyProxies; `DynamicResolverProtection` keeps DynamicResolver Backends from loopback and
@@ -201,6 +208,8 @@ string_enum! {
         RequestLog = "RequestLog",
         RouteHostnamePrecedence = "RouteHostnamePrecedence",
         FixedUser = "FixedUser",
+        AlwaysSendMetadata = "AlwaysSendMetadata",
+        UnknownFieldWarnings = "UnknownFieldWarnings",
     }
 }
 

@@ -10,6 +10,7 @@ pub mod health_check_log;
 pub mod kubernetes_infra;
 pub mod lua;
 pub mod metrics;
+pub mod profile;
 pub mod provider;
 pub mod tracing;
 pub mod wasm;

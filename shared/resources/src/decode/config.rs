@@ -230,6 +230,7 @@ mod tests {
                 4,
                 "must be an integer",
             ),
+            ("kind: EnvoyGateway\nproxyProfile: Small\n", 2, "Compatible, Lean"),
             ("- a\n", 1, "an EnvoyGateway is expected"),
             ("a: [\n", 2, "not YAML"),
         ] {
