@@ -34,6 +34,7 @@ own keys:
   extraEnv: [{name: HTTPS_PROXY, value: "http://proxy.example.com"}]
   extraArgs: [--log-level=debug]
   serviceAnnotations: {example.com/owner: edge}
+  proxyProfile: Lean
   fixedUser: false
   clientCertificates: false
   queryGroups: [platform]
@@ -51,6 +52,7 @@ own keys over the chart's:
   kubernetesClusterDomain: other.local
   namespaceMode: ControllerNamespace
   watchNamespaces: []
+  proxyProfile: Compatible
   fixedUser: true
   queryGroups: []
   global:
@@ -63,6 +65,7 @@ own keys over the chart's:
     pod: {labels: {a: other, b: other}, tolerations: [{key: other, operator: Exists}]}
   config:
     envoyGateway:
+      proxyProfile: Lean
       runtimeFlags: {disabled: [RequestLog, FixedUser]}
       provider: {kubernetes: {deploy: {type: GatewayNamespace}, watch: {type: Namespaces, namespaces: [shop]}}}
 

@@ -37,6 +37,10 @@
   {{- else if and (hasKey $values "watchNamespaces") (eq (toString (($kubernetes).watch).type) "Namespaces") $kubernetes.watch.namespaces -}}
     {{- $_ := unset $kubernetes "watch" -}}
   {{- end -}}
+  {{- with $values.proxyProfile }}{{ $_ := set $config "proxyProfile" . }}{{ end -}}
+  {{- if not (has ($config.proxyProfile | default "Compatible") (list "Compatible" "Lean")) -}}
+    {{- fail (printf "proxyProfile in the configuration is %v. Use Compatible or Lean." $config.proxyProfile) -}}
+  {{- end -}}
   {{- $flags := ($config.runtimeFlags).disabled | default list -}}
   {{- if and (hasKey $values "fixedUser") (eq $values.fixedUser (has "FixedUser" $flags)) -}}
     {{- include "agent.put" (list $config "runtimeFlags.disabled" ($values.fixedUser | ternary (without $flags "FixedUser") (append $flags "FixedUser"))) -}}

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use gateway_shared::api::envoy_gateway::behavior::Behavior;
+use gateway_shared::api::envoy_proxy::profile;
 use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
 use gateway_shared::install::chart::ChartValues;
 use gateway_shared::install::chart::keys::ValuesKeyCheck;
@@ -20,7 +21,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::LabelSelector;
 use serde_json::{Value, json};
 
 use super::objects::{annotation, config_text, detect_behavior, first_image, is_from_helm_chart, is_ours, string_at};
-use crate::args::installation::install::{InstallFlags, NamespaceMode};
+use crate::args::installation::install::{InstallFlags, NamespaceMode, ProxyProfile};
 use crate::exit::{Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
@@ -130,6 +131,10 @@ fn values_from_flags(settings: &InstallFlags) -> Values {
             NamespaceMode::GatewayNamespace => values::NamespaceMode::GatewayNamespace,
         }),
         watch_namespaces: settings.watch_namespaces.as_deref().map(watched_namespaces),
+        proxy_profile: settings.proxy_profile.map(|profile| match profile {
+            ProxyProfile::Compatible => profile::ProxyProfile::Compatible,
+            ProxyProfile::Lean => profile::ProxyProfile::Lean,
+        }),
         ..Values::default()
     }
 }
@@ -321,11 +326,14 @@ pub fn options(namespace: &str, input: InstallInput, earlier: PreviousInstall) -
         Some(named) => named,
         None => earlier.config_to_keep(&values)?,
     };
-    // A new configuration file without `behavior` must not change how the existing manifests are served.
-    let behavior = earlier.config_file().file.behavior.or(earlier.behavior);
+    // A new configuration file without `behavior` or `proxyProfile` must not change how the existing manifests are
+    // served.
+    let earlier_file = earlier.config_file().file;
+    let behavior = earlier_file.behavior.or(earlier.behavior);
     let config = config
         .with_values(&values)
         .and_then(|config| config.or_behavior(behavior))
+        .and_then(|config| config.or_proxy_profile(earlier_file.proxy_profile))
         .map_err(|findings| invalid_configuration(&findings))?;
 
     let options = InstallOptions {
@@ -448,6 +456,37 @@ mod tests {
             Some(Behavior::V1_9)
         );
         assert_eq!(chosen(None, "behavior: v1.10", Some("")), Some(Behavior::V1_10));
+    }
+
+    #[test]
+    fn proxy_profile_is_kept_unless_a_flag_or_a_file_sets_another() {
+        let installed = |there: &str, flag: Option<ProxyProfile>, named: Option<&str>| {
+            let earlier = PreviousInstall {
+                config: Some(format!("kind: EnvoyGateway\n{there}")),
+                ..PreviousInstall::default()
+            };
+            let mut input = input_from_flags(&InstallFlags {
+                proxy_profile: flag,
+                ..InstallFlags::default()
+            });
+            input.config = named.map(|text| ConfigFile::read("f", &format!("kind: EnvoyGateway\n{text}")).unwrap());
+            let options = options("gw", input, earlier).unwrap();
+            assert_eq!(options.values.to_stored().proxy_profile, None);
+            options.config.file.proxy_profile.map(|profile| profile.as_str())
+        };
+        let lean = "proxyProfile: Lean";
+        assert_eq!(installed("", None, None), None);
+        assert_eq!(installed("", Some(ProxyProfile::Lean), None), Some("Lean"));
+        assert_eq!(installed(lean, None, None), Some("Lean"));
+        assert_eq!(installed(lean, None, Some("")), Some("Lean"));
+        assert_eq!(
+            installed(lean, None, Some("proxyProfile: Compatible")),
+            Some("Compatible")
+        );
+        assert_eq!(
+            installed(lean, Some(ProxyProfile::Compatible), Some(lean)),
+            Some("Compatible")
+        );
     }
 
     #[test]

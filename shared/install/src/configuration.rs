@@ -6,6 +6,7 @@ use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_gateway::behavior::Behavior;
 use gateway_api::envoy_gateway::provider::KubernetesDeployModeType;
 use gateway_api::envoy_gateway::{EnvoyGateway, RuntimeFlag};
+use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_resources::decode::{self, DecodedConfig, ManifestFinding};
 use serde_json::json;
 use serde_yaml::{Mapping, Value};
@@ -111,6 +112,19 @@ impl ConfigFile {
         }
     }
 
+    /// The file with the proxy profile `profile`, unless it sets its own.
+    ///
+    /// # Errors
+    /// The findings of the result, if it is invalid.
+    pub fn or_proxy_profile(self, profile: Option<ProxyProfile>) -> Result<Self, Vec<ManifestFinding>> {
+        match profile {
+            Some(profile) if self.file.proxy_profile.is_none() => {
+                self.edited(|document| chart::put(document, "proxyProfile", json!(profile)))
+            }
+            _ => Ok(self),
+        }
+    }
+
     /// The file without the shutdown manager's image, if that is `image`. Envoy Gateway's chart writes its own image
     /// there, on which the proxies would keep depending after a take-over.
     ///
@@ -166,8 +180,8 @@ impl ConfigFile {
         )
     }
 
-    /// The file with the namespace mode, watched namespaces and `fixedUser` of `values`. The text stays as written if
-    /// they change nothing.
+    /// The file with the namespace mode, watched namespaces, proxy profile and `fixedUser` of `values`. The text stays
+    /// as written if they change nothing.
     #[must_use]
     pub fn with_own_keys(self, values: &Values) -> Self {
         let mut document: Value = serde_yaml::from_str(&self.text).unwrap_or_default();
@@ -177,6 +191,9 @@ impl ConfigFile {
         }
         if let Some(namespaces) = &values.watch_namespaces {
             self.write_watched_namespaces(&mut document, namespaces);
+        }
+        if let Some(profile) = values.proxy_profile {
+            put(&mut document, &["proxyProfile"], Value::String(profile.to_string()));
         }
         if let Some(is_fixed) = values.fixed_user {
             self.write_fixed_user(&mut document, is_fixed);

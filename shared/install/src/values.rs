@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_api::config::DEFAULT_DNS_DOMAIN;
 use gateway_api::envoy_gateway::provider::KubernetesDeployModeType;
+use gateway_api::envoy_proxy::profile::ProxyProfile;
 use k8s_openapi::api::core::v1::{Affinity, EnvVar, ResourceRequirements, Toleration, TopologySpreadConstraint};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -50,6 +51,9 @@ pub struct Values {
     /// The watched namespaces, empty for all; written to the configuration file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub watch_namespaces: Option<Vec<String>>,
+    /// The profile of the proxies; written to the configuration file.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub proxy_profile: Option<ProxyProfile>,
     /// The cluster's DNS domain.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub cluster_domain: Option<String>,
@@ -131,6 +135,7 @@ impl Values {
             gateway_class,
             namespace_mode,
             watch_namespaces,
+            proxy_profile,
             cluster_domain,
             node_selector,
             tolerations,
@@ -156,6 +161,7 @@ impl Values {
             gateway_class: gateway_class.or(below.gateway_class),
             namespace_mode: namespace_mode.or(below.namespace_mode),
             watch_namespaces: watch_namespaces.or(below.watch_namespaces),
+            proxy_profile: proxy_profile.or(below.proxy_profile),
             cluster_domain: cluster_domain.or(below.cluster_domain),
             node_selector: override_unless_empty(node_selector, below.node_selector, BTreeMap::is_empty),
             tolerations: override_unless_empty(tolerations, below.tolerations, Vec::is_empty),
@@ -210,6 +216,7 @@ impl Values {
         Self {
             namespace_mode: None,
             watch_namespaces: None,
+            proxy_profile: None,
             chart: self.chart.without_transient_keys(),
             ..self.clone()
         }

@@ -103,6 +103,10 @@ pub struct InstallFlags {
     #[arg(long, value_name = "NAMESPACE,…", value_delimiter = ',', value_parser = parse_watched_namespace)]
     pub watch_namespaces: Option<Vec<String>>,
 
+    /// Profile of the proxies, unless their EnvoyProxy chooses one. A change replaces them [default: Compatible]
+    #[arg(long, value_enum, value_name = "PROFILE", ignore_case = true)]
+    pub proxy_profile: Option<ProxyProfile>,
+
     /// Create a GatewayClass with this name
     #[arg(long, value_name = "NAME")]
     pub gateway_class: Option<String>,
@@ -161,6 +165,16 @@ pub enum NamespaceMode {
     ControllerNamespace,
     /// The namespace of their Gateway
     GatewayNamespace,
+}
+
+/// Which statistics and clusters proxies have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[value(rename_all = "PascalCase")]
+pub enum ProxyProfile {
+    /// The statistics and clusters of Envoy Gateway
+    Compatible,
+    /// Fewer statistics, and one cluster for each backend, which saves memory and CPU
+    Lean,
 }
 
 /// The release channels of the Gateway API.

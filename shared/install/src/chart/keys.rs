@@ -51,6 +51,8 @@ pub enum ValueType {
     PullPolicy,
     /// A namespace mode.
     NamespaceMode,
+    /// A profile of proxies.
+    ProxyProfile,
     /// A list of strings.
     Strings,
     /// A map of strings.
@@ -82,6 +84,7 @@ impl ValueType {
             Self::Amount => value.is_u64() || value.is_string(),
             Self::PullPolicy => matches!(value.as_str(), Some("" | "Always" | "IfNotPresent" | "Never")),
             Self::NamespaceMode => matches!(value.as_str(), Some("ControllerNamespace" | "GatewayNamespace")),
+            Self::ProxyProfile => matches!(value.as_str(), Some("Compatible" | "Lean")),
             Self::Strings => is_list_of(value, Value::is_string),
             Self::Labels => is_label_map(value),
             Self::Object => value.is_object(),
@@ -100,6 +103,7 @@ impl ValueType {
             Self::Amount => "a whole number or a percentage",
             Self::PullPolicy => "Always, IfNotPresent or Never",
             Self::NamespaceMode => "ControllerNamespace or GatewayNamespace",
+            Self::ProxyProfile => "Compatible or Lean",
             Self::Strings => "a list of strings",
             Self::Labels => "a map of strings, with numbers and booleans in quotes",
             Self::Object => "a map",

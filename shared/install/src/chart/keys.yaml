@@ -36,6 +36,7 @@ extraArgs: {type: strings, own: true}
 gatewayClass: {type: string, own: true}
 namespaceMode: {type: namespaceMode, own: true, transient: true}
 watchNamespaces: {type: strings, own: true, transient: true}
+proxyProfile: {type: proxyProfile, own: true, transient: true}
 fixedUser: {type: boolean, own: true}
 clientCertificates: {type: boolean, own: true}
 queryGroups: {type: strings, own: true}
