@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::proxies::{ProxyList, ProxyRow, ProxyState, worst_type};
+use gateway_shared::reports::proxies::{FleetSize, ProxyList, ProxyRow, ProxyState, worst_type};
 use gateway_shared::reports::question::ExplainKind;
 use tonic::Status;
 
@@ -39,8 +40,12 @@ pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> 
         return Ok(list);
     }
     for proxy in &mut list.items {
-        remove_unreadable_gateways(proxy, requester).await?;
+        remove_unreadable_gateways(&mut proxy.gateways, requester).await?;
         redact_causes(proxy, requester).await?;
+    }
+    for fleet in &mut list.fleets {
+        remove_unreadable_gateways(&mut fleet.gateways, requester).await?;
+        redact_resources(fleet, requester).await?;
     }
     if !named && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
         list.hidden
@@ -49,12 +54,24 @@ pub async fn redact(mut list: ProxyList, named: bool, requester: &Requester) -> 
     Ok(list)
 }
 
-async fn remove_unreadable_gateways(proxy: &mut ProxyRow, requester: &Requester) -> Result<(), Status> {
-    for gateway in std::mem::take(&mut proxy.gateways) {
+/// Hides the workers and memory of a fleet, which come from EnvoyProxies, if `requester` may not read all of those.
+async fn redact_resources(fleet: &mut FleetSize, requester: &Requester) -> Result<(), Status> {
+    let list = RbacPermission::list(ExplainKind::Used(ObjectKind::EnvoyProxy), "");
+    if !requester.may(&list).await? {
+        fleet.workers = None;
+        fleet.memory_request_bytes = None;
+        fleet.memory_limit_bytes = None;
+        fleet.why_memory_unknown = Some("you may not list EnvoyProxies in all namespaces".to_owned());
+    }
+    Ok(())
+}
+
+async fn remove_unreadable_gateways(gateways: &mut Vec<String>, requester: &Requester) -> Result<(), Status> {
+    for gateway in std::mem::take(gateways) {
         let (namespace, name) = gateway.split_once('/').unwrap_or_default();
         let get = RbacPermission::get(ExplainKind::Gateway, namespace, name);
         if requester.may(&get).await? {
-            proxy.gateways.push(gateway);
+            gateways.push(gateway);
         }
     }
     Ok(())
@@ -108,6 +125,9 @@ mod tests {
                 "why": "rejected 1 s ago: bad secret(", "blame": blame},
                 {"name": "cluster", "resources": 1, "state": "warming", "wants": "1",
                 "why": "httproute/bank/vault/rule/0 waits for endpoints", "blame": blame}],
+        }], "fleets": [{
+            "gateways": ["infra/edge", "bank/vault"], "lean": false, "profileAnnotated": false, "routes": 1,
+            "clusters": 1, "duplicateClusters": 0, "memoryLimitBytes": 1024,
         }]});
         let list = redact(serde_json::from_value(list).unwrap(), false, &requester)
             .await
@@ -121,6 +141,10 @@ mod tests {
         let own = visible_proxies(&["get gateways.gateway.networking.k8s.io edge in namespace infra"]).await;
         assert!(
             own.contains("infra/edge") && own.contains("envoy-1") && own.contains("not allowed to get"),
+            "{own}"
+        );
+        assert!(
+            own.contains("whyMemoryUnknown") && !own.contains("memoryLimitBytes"),
             "{own}"
         );
         assert!(own.contains("waiting; details require"), "{own}");

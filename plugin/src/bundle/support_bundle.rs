@@ -1,6 +1,6 @@
 //! Answers queries from an archive: with the agent's recorded responses or, failing that, by translating its objects.
 
-use std::cell::OnceCell;
+use std::cell::{OnceCell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::representation::representation;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::{Traffic, UnresponsiveProxy};
+use gateway_shared::ir::values::regular_expression::cache::ExpressionCache;
 use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::preview::preview;
 use gateway_shared::preview::report::Preview;
@@ -71,6 +72,8 @@ pub struct SupportBundle {
     resources: Resources,
     /// The result of translating them, computed on first use.
     outcome: OnceCell<PipelineOutput>,
+    /// The regular expressions that earlier traces have compiled.
+    expressions: RefCell<ExpressionCache>,
 }
 
 impl std::fmt::Debug for SupportBundle {
@@ -111,6 +114,7 @@ impl SupportBundle {
             configuration,
             resources: Resources::default(),
             outcome: OnceCell::new(),
+            expressions: RefCell::default(),
         };
         bundle.resources = bundle.read_objects()?;
         Ok(bundle)
@@ -370,8 +374,8 @@ impl Queries for SupportBundle {
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
         let sources = Sources::default();
-        let context = ExplainContext::new(self.require_objects()?, &sources, None);
-        let mut traced = local::trace(&context, request, gateway)?;
+        let mut context = ExplainContext::new(self.require_objects()?, &sources, None);
+        let mut traced = local::trace_with_expressions(&mut context, &self.expressions, request, gateway)?;
 
         // With redacted values, another route may match than the one that the cause and the fix are about.
         if !traced.redacted.is_empty() {
@@ -393,6 +397,7 @@ impl Queries for SupportBundle {
         let mut list: ProxyList = self.document(PROXIES)?.ok_or_else(|| self.missing_error("proxies"))?;
         let is_selected = |name: &String| gateways.has(&parse_key(name), &self.outcome().resources);
         list.items.retain(|proxy| proxy.gateways.iter().any(is_selected));
+        list.fleets.retain(|fleet| fleet.gateways.iter().any(is_selected));
         Ok(list)
     }
 

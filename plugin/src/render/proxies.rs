@@ -13,6 +13,7 @@ pub fn table(list: &ProxyList, style: &Style, wide: bool) -> String {
         api_version: _,
         kind: _,
         items,
+        fleets: _,
         hidden: _,
     } = list;
     if items.is_empty() {
@@ -271,6 +272,7 @@ mod tests {
                 proxy("edge-2", vec![rejected]),
                 proxy("edge-1", vec![served(ProxyState::Current)]),
             ],
+            fleets: Vec::new(),
             hidden: Vec::new(),
         }
     }

@@ -60,7 +60,7 @@ fn pod_bootstrap(infra: &Infra, config: &Config) -> Result<String, Vec<Diagnosti
 }
 
 /// The settings with which a fleet is rendered only to check it.
-fn settings_for_check(config: &Config) -> InfraSettings {
+pub(crate) fn settings_for_check(config: &Config) -> InfraSettings {
     // Only the deploy mode and this flag of the configuration file affect what is patched.
     let disabled = if config.envoy_proxy_patch {
         json!([])

@@ -13,6 +13,7 @@ mod checks;
 pub mod direct;
 pub mod facts;
 pub mod filter;
+mod fleet_size;
 pub mod headline;
 pub mod layers;
 pub mod proxies;

@@ -18,6 +18,8 @@ use serde::{Deserialize, Serialize};
 use crate::facts::ExplainContext;
 use crate::facts::provenance::source_object;
 use crate::filter::LabelTerm;
+pub use crate::fleet_size::FleetSize;
+use crate::fleet_size::fleet_size;
 use crate::layers::{delivery, nack, processes};
 use crate::traffic::waiting::first_warming;
 
@@ -32,6 +34,9 @@ pub struct ProxyList {
     pub kind: String,
     /// One row per proxy, plus rows for missing proxies; by fleet, worst first.
     pub items: Vec<ProxyRow>,
+    /// The size of each fleet that has a configuration.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub fleets: Vec<FleetSize>,
     /// What was requested but omitted because the caller may not read it, one sentence each.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub hidden: Vec<String>,
@@ -126,8 +131,10 @@ pub struct ServedType {
 /// The proxies of these fleets, by IR key.
 pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList {
     let mut items = Vec::new();
+    let mut sizes = Vec::new();
     for (ir_key, gateways) in fleets(context) {
         if ir_keys.contains(&ir_key) {
+            sizes.extend(fleet_size(context.outcome, &ir_key, &gateways));
             items.extend(fleet_rows(context, &ir_key, &gateways));
         }
     }
@@ -135,6 +142,7 @@ pub fn proxies(context: &ExplainContext<'_>, ir_keys: &[Arc<str>]) -> ProxyList 
         api_version: API_VERSION.to_owned(),
         kind: "ProxyList".to_owned(),
         items,
+        fleets: sizes,
         hidden: Vec::new(),
     }
 }

@@ -8,6 +8,7 @@ pub mod managers;
 mod platform;
 pub mod running;
 pub mod server;
+mod sizing;
 mod upgrade;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
@@ -107,6 +108,7 @@ const PREFLIGHT: &[Checker] = &[
     upgrade::values,
     upgrade::image,
     upgrade::mode,
+    upgrade::profile,
     upgrade::stale_objects,
     cluster::objects,
     upgrade::behavior,

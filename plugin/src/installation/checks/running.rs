@@ -7,7 +7,7 @@ use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow};
 use gateway_shared::reports::words::{age, proxies};
 
-use super::{InstallCheck, InstallPlan};
+use super::{InstallCheck, InstallPlan, sizing};
 use crate::installation::facts::ClusterState;
 use crate::installation::facts::health::{Leader, ValueOrReason};
 use crate::installation::objects::{has_ca_bundle, key};
@@ -276,7 +276,7 @@ pub(super) fn versions(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<Install
     }
 }
 
-/// Whether the proxies have the current configuration.
+/// Whether the proxies have the current configuration, and a profile and memory that suit it.
 pub(super) fn fleet(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<InstallCheck> {
     match &facts.running {
         Some(running) => check_proxies(&running.proxies),
@@ -370,6 +370,12 @@ fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
         Ok(list) => list,
         Err(why) => return vec![InstallCheck::unknown("proxy status", why)],
     };
+    let mut checks = check_proxy_states(list);
+    checks.extend(sizing::advice(&list.fleets));
+    checks
+}
+
+fn check_proxy_states(list: &ProxyList) -> Vec<InstallCheck> {
     let unhealthy: Vec<&ProxyRow> = list
         .items
         .iter()

@@ -711,6 +711,26 @@ fn name_conflict_with_unmanaged_object_fails_preflight() {
 }
 
 #[test]
+fn proxy_profile_change_warns_that_proxies_are_replaced() {
+    let text = "kind: EnvoyGateway\nproxyProfile: Lean";
+    let config_map = json!({ "metadata": { "labels": { MANAGED_BY: MANAGER } }, "data": { CONFIG_KEY: text } });
+    let key = (
+        InstallKind::ConfigMap,
+        Some(NAMESPACE.to_owned()),
+        CONFIG_MAP.to_owned(),
+    );
+    let facts = ClusterState {
+        existing: BTreeMap::from([(key, config_map)]),
+        ..empty_cluster()
+    };
+    assert_has_line(
+        &facts,
+        PlanFlags::default(),
+        "doubtful: the proxy profile changes from Lean to Compatible, so proxies are replaced",
+    );
+}
+
+#[test]
 fn namespace_mode_change_warns_about_existing_proxies() {
     let there = |mode| {
         let config = ConfigFile::default().with_own_keys(&Values {

@@ -85,6 +85,27 @@ fn abandoned_proxies(namespace: &str) -> InstallCheck {
     )
 }
 
+/// Warns of a change of the proxy profile, which replaces the proxies.
+pub(super) fn profile(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
+    let config_map = facts.existing_in(&plan.options.namespace, InstallKind::ConfigMap, CONFIG_MAP);
+    // The check of the namespace mode reports an invalid configuration.
+    let Some(old_config) = config_map.and_then(ownership::configuration) else {
+        return Vec::new();
+    };
+    let old_profile = old_config.proxy_profile.unwrap_or_default();
+    let new_profile = plan.options.config.file.proxy_profile.unwrap_or_default();
+    if old_profile == new_profile {
+        return Vec::new();
+    }
+    vec![InstallCheck::warning(
+        format!(
+            "the proxy profile changes from {old_profile} to {new_profile}, so proxies are replaced unless their \
+             EnvoyProxy chooses a profile"
+        ),
+        "their statistics and cluster names change: see docs/operating/lean-profile.md",
+    )]
+}
+
 /// Warns if the objects that an earlier installation no longer needs can't be found.
 pub(super) fn stale_objects(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     let is_installed = managers::deployment(facts, plan).is_some_and(is_ours);
