@@ -16,6 +16,8 @@ provider:
     infrastructure:
       type: Host
       host: {}
+# Fewer statistics and one cluster for each backend: see docs/operating/lean-profile.md.
+proxyProfile: Lean
 logging:
   level:
     default: info
