@@ -8,6 +8,7 @@ use std::{fmt, io};
 
 use bytes::Bytes;
 use gateway_shared::inspect::admin::responses::{is_empty_dump, stat_value};
+use gateway_shared::inspect::admin::stats::gauge_path;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
@@ -34,6 +35,16 @@ const MAX_BUFFERED_BYTES: usize = 64 * 1024 * 1024;
 
 /// The maximum size of a response that it streams. Clusters with two endpoints take about 3 kB each.
 const MAX_STREAMED_BYTES: usize = 2 * MAX_BUFFERED_BYTES;
+
+/// How many times longer than a query for statistics the pause before the next one is, and the longest such pause.
+const PAUSE_PER_QUERY_TIME: u32 = 20;
+const MAX_QUERY_PAUSE: Duration = Duration::from_secs(2);
+
+/// The least pause before a query for statistics is repeated, after it took `query_time`. That time grows with the
+/// number of clusters, and Envoy's main thread does nothing else meanwhile.
+pub(crate) fn pause_after_query(query_time: Duration) -> Duration {
+    query_time.saturating_mul(PAUSE_PER_QUERY_TIME).min(MAX_QUERY_PAUSE)
+}
 
 /// Why a request couldn't be sent, or its response couldn't be read.
 type TransportError = Box<dyn std::error::Error + Send + Sync>;
@@ -159,13 +170,12 @@ impl AdminClient {
         Ok(self.get("/ready").await?.0 == StatusCode::OK)
     }
 
-    /// The value of one counter or gauge, if Envoy has it.
+    /// The value of one gauge, if Envoy has set it.
     ///
     /// # Errors
     /// When there is no answer in time.
-    pub async fn stat(&self, name: &str) -> Result<Option<u64>, AdminError> {
-        let filter = name.replace('.', "%5C.");
-        let (_, body) = self.get(&format!("/stats?filter=%5E{filter}%24")).await?;
+    pub async fn gauge(&self, name: &str) -> Result<Option<u64>, AdminError> {
+        let (_, body) = self.get(&gauge_path(name)).await?;
         let text = String::from_utf8_lossy(&body);
         Ok(text.lines().find_map(|line| stat_value(line, name)))
     }

@@ -15,12 +15,13 @@ use axum::http::StatusCode;
 use axum::routing::get;
 use clap::Args as ClapArgs;
 use gateway_shared::api::duration;
+use gateway_shared::inspect::admin::stats::{self, StatType};
 use serde_json::Value;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::{Instant, sleep};
 
-use crate::infra::admin_client::{AdminAddress, AdminClient, AdminError};
+use crate::infra::admin_client::{AdminAddress, AdminClient, AdminError, pause_after_query};
 use crate::program::sockets;
 use crate::serving::http::{self, HttpListener};
 
@@ -38,6 +39,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// The file that marks the drain as over, and the directories it may be in: which is writable depends on the image.
 const READY_FILE: &str = "shutdown-ready";
 const FOLDERS: [&str; 2] = ["/tmp", "/dev/shm"];
+/// The gauges of open connections and UDP sessions, as a URL-encoded regex.
+const OPEN_CONNECTIONS: &str = "listener%5C..*%5C.downstream_cx_active%7Cudp%5C..*%5C.downstream_sess_active";
 /// Stat name parts to exclude from the client connection count: the admin, readiness and stats listeners, and
 /// per-worker counts.
 const NOT_CLIENTS: [&str; 4] = ["admin", "19001", "19003", "worker"];
@@ -164,6 +167,8 @@ struct Drain<'a> {
     args: &'a ShutdownArgs,
     /// Whether health checks have been made to fail.
     failing: bool,
+    /// How long after the start the connections are counted next.
+    next_count: Duration,
 }
 
 /// What to do next about a drain.
@@ -177,8 +182,27 @@ enum DrainStep {
     Done(&'static str),
 }
 
-impl Drain<'_> {
-    /// The next step at `elapsed` after the start. `connections` is the number open, `None` if Envoy doesn't report it.
+impl<'a> Drain<'a> {
+    /// A drain that starts. No count can end it before its minimum time, so none is due until then.
+    const fn new(args: &'a ShutdownArgs) -> Self {
+        Self {
+            args,
+            failing: false,
+            next_count: args.min_drain_duration,
+        }
+    }
+
+    /// Whether the connections are to be counted at `elapsed` after the start.
+    fn is_count_due(&self, elapsed: Duration) -> bool {
+        elapsed >= self.next_count
+    }
+
+    /// Records a count that lasted from `began` to `ended` after the start.
+    fn record_count(&mut self, began: Duration, ended: Duration) {
+        self.next_count = ended + pause_after_query(ended.saturating_sub(began));
+    }
+
+    /// The next step at `elapsed` after the start. `connections` is the number open, `None` if it is unknown.
     fn next(&mut self, elapsed: Duration, connections: Option<u64>) -> DrainStep {
         let args = self.args;
         if !self.failing && elapsed >= args.health_check_failure_delay {
@@ -207,17 +231,26 @@ async fn drain(args: &ShutdownArgs, envoy: AdminClient) {
     if !args.health_check_failure_delay.is_zero() {
         post(&envoy, "/drain_listeners?graceful&skip_exit").await;
     }
-    let mut drain = Drain { args, failing: false };
+    let mut drain = Drain::new(args);
     let mut last_message = String::new();
     loop {
-        let (open, message) = match connections(&envoy).await {
-            Ok(Some(open)) => (Some(open), format!("{open} connections are open")),
-            Ok(None) => (None, "Envoy has no listener yet".to_owned()),
-            Err(error) => (None, error),
-        };
-        if message != last_message {
-            log_line(&message);
-            last_message = message;
+        let mut open = None;
+        let began = started.elapsed();
+        if drain.is_count_due(began) {
+            let count = connections(&envoy).await;
+            drain.record_count(began, started.elapsed());
+            let message = match count {
+                Ok(Some(count)) => {
+                    open = Some(count);
+                    format!("{count} connections are open")
+                }
+                Ok(None) => "Envoy has no listener yet".to_owned(),
+                Err(error) => error,
+            };
+            if message != last_message {
+                log_line(&message);
+                last_message = message;
+            }
         }
         match drain.next(started.elapsed(), open) {
             DrainStep::FailHealthChecks => post(&envoy, "/healthcheck/fail").await,
@@ -238,9 +271,7 @@ async fn post(envoy: &AdminClient, path: &str) {
 /// The number of open client connections and UDP sessions; `None` if Envoy doesn't report it. An unreachable Envoy
 /// counts as 0.
 async fn connections(envoy: &AdminClient) -> Result<Option<u64>, String> {
-    // `^(listener\..*\.downstream_cx_active|udp\..*\.downstream_sess_active)$`
-    let path = "/stats?filter=%5E(listener%5C..*%5C.downstream_cx_active%7Cudp%5C..*%5C.downstream_sess_active)%24&format=json";
-    match envoy.json(path).await {
+    match envoy.json(&stats::json_path(StatType::Gauges, OPEN_CONNECTIONS)).await {
         Ok(stats) => Ok(client_connections(&stats)),
         Err(AdminError::Unreachable { .. }) => Ok(Some(0)),
         Err(error) => Err(error.to_string()),
@@ -285,10 +316,7 @@ mod tests {
     #[test]
     fn drain_lasts_the_minimum_time_and_until_few_connections_or_timeout() {
         let args = args(0);
-        let mut drain = Drain {
-            args: &args,
-            failing: false,
-        };
+        let mut drain = Drain::new(&args);
         assert_eq!(drain.next(Duration::ZERO, Some(0)), DrainStep::FailHealthChecks);
         assert_eq!(drain.next(SECOND, Some(0)), DrainStep::Wait);
         assert_eq!(drain.next(SECOND * 11, Some(3)), DrainStep::Wait);
@@ -303,13 +331,25 @@ mod tests {
     #[test]
     fn health_checks_fail_only_after_the_configured_delay() {
         let args = args(5);
-        let mut drain = Drain {
-            args: &args,
-            failing: false,
-        };
+        let mut drain = Drain::new(&args);
         assert_eq!(drain.next(SECOND, Some(0)), DrainStep::Wait);
         assert_eq!(drain.next(SECOND * 5, Some(0)), DrainStep::FailHealthChecks);
         assert_eq!(drain.next(SECOND * 5, Some(0)), DrainStep::Wait);
+    }
+
+    #[test]
+    fn connections_are_counted_only_after_the_minimum_time_and_less_often_if_that_is_slow() {
+        let args = args(0);
+        let mut drain = Drain::new(&args);
+        assert!(!drain.is_count_due(SECOND * 9));
+        assert!(drain.is_count_due(SECOND * 10));
+
+        drain.record_count(SECOND * 10, SECOND * 10 + Duration::from_millis(1));
+        assert!(drain.is_count_due(SECOND * 11));
+
+        drain.record_count(SECOND * 11, SECOND * 11 + Duration::from_millis(80));
+        assert!(!drain.is_count_due(SECOND * 12));
+        assert!(drain.is_count_due(SECOND * 13));
     }
 
     #[test]

@@ -4,13 +4,14 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use gateway_shared::inspect::admin::responses::stat_value;
+use gateway_shared::inspect::admin::stats::{self, StatType};
 use gateway_shared::trace::live::Reply;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};
 
 use super::client::failure;
-use crate::evidence::name_filter::by_name;
+use crate::evidence::name_filter::any_of;
 use crate::evidence::proxy::ReachableProxy;
 use crate::program::sockets::ByteStream;
 
@@ -53,7 +54,7 @@ impl<'p> Counter<'p> {
                 value = found;
             }
         };
-        let path = by_name("/stats?usedonly&filter=", std::iter::once(name));
+        let path = stats::text_path(StatType::Counters, &any_of(std::iter::once(name)));
         let query = async { proxy.admin().await?.lines(&path, read_line).await };
         let timed_out = |_| format!("Envoy did not respond within {} s", ADMIN_TIMEOUT.as_secs());
         timeout(ADMIN_TIMEOUT, query).await.map_err(timed_out)??;

@@ -23,7 +23,7 @@ use tokio::sync::{broadcast, mpsc, watch};
 use super::guard_protocol::{EnvoyState, GuardCommand, GuardEvent, Phase, receive, send};
 use super::launch::{InstanceDir, Launch};
 use super::log_file::LogFile;
-use crate::infra::admin_client::{AdminAddress, AdminClient};
+use crate::infra::admin_client::{AdminAddress, AdminClient, pause_after_query};
 use crate::program::tasks::spawn;
 use crate::program::waiting::{Backoff, sleep_until};
 
@@ -346,11 +346,13 @@ async fn drain(admin: AdminClient, limit: Duration) {
         }
     }
     while started.elapsed() < limit {
+        let asked = Instant::now();
         // After a failed request the count is unknown, so the drain continues. The caller notices if Envoy exits.
-        if let Ok(None | Some(0)) = admin.stat("server.total_connections").await {
+        if let Ok(None | Some(0)) = admin.gauge("server.total_connections").await {
             return;
         }
-        tokio::time::sleep(DRAIN_POLL).await;
+        let pause = pause_after_query(asked.elapsed()).max(DRAIN_POLL);
+        tokio::time::sleep(pause.min(limit.saturating_sub(started.elapsed()))).await;
     }
 }
 

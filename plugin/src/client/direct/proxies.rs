@@ -9,6 +9,7 @@ use gateway_shared::infra::rollout::pod_failure;
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
 use gateway_shared::inspect::admin::responses::{is_empty_dump, stat_value};
+use gateway_shared::inspect::admin::stats::gauge_path;
 use gateway_shared::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
@@ -331,7 +332,7 @@ async fn query_admin(
 
 /// Whether Envoy reports that it has no xDS stream.
 async fn is_disconnected(sender: &mut SendRequest<Empty<Bytes>>) -> Result<bool, String> {
-    let stats = get(sender, &format!("/stats?filter={CONNECTED_GAUGE}")).await?;
+    let stats = get(sender, &gauge_path(CONNECTED_GAUGE)).await?;
     Ok(stats.lines().any(|line| stat_value(line, CONNECTED_GAUGE) == Some(0)))
 }
 

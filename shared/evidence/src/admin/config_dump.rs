@@ -12,6 +12,9 @@ use crate::live::{AdminFacts, ClusterRequestCount};
 /// The names and states of the listeners.
 pub const LISTENERS: &str =
     "/config_dump?resource=dynamic_listeners&mask=name,active_state.version_info,warming_state.version_info";
+/// The same for the listeners with certain names. Envoy copies every cluster for any dump, unless a name excludes it.
+pub const LISTENERS_BY_NAME: &str = "/config_dump?resource=dynamic_listeners\
+     &mask=name,active_state.version_info,warming_state.version_info&name_regex=";
 /// The names of the clusters that are warming.
 pub const WARMING_CLUSTERS: &str = "/config_dump?resource=dynamic_warming_clusters&mask=cluster.name";
 /// The names of the route configurations.
@@ -70,6 +73,12 @@ impl ConfigDump {
     /// How many resources it has.
     pub const fn count(&self) -> usize {
         self.configs.len()
+    }
+
+    /// How many of its listeners are active.
+    pub fn active_listeners(&self) -> usize {
+        let listeners = self.configs.iter();
+        listeners.filter(|listener| listener.active_state.is_some()).count()
     }
 
     /// The names of its route configurations.

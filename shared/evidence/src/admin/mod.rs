@@ -4,3 +4,4 @@ pub mod clusters;
 pub mod config_dump;
 pub mod load;
 pub mod responses;
+pub mod stats;
