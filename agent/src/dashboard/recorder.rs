@@ -7,6 +7,9 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::inspect::traffic::{Sample, Traffic};
 use gateway_shared::reports::facts::concern::{self, EvidenceScope};
+use gateway_shared::reports::filter::Filter;
+use gateway_shared::reports::question::ExplainKind;
+use gateway_shared::translate::decision::RouteKind;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::evidence::traffic::{TrafficSampler, traffic_filter};
@@ -54,7 +57,7 @@ async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: Exp
     ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
     loop {
         ticks.tick().await;
-        let Some(sample) = sample_all_traffic(&service, &mut sampler).await else {
+        let Some(sample) = sample_traffic(&service, &mut sampler).await else {
             continue;
         };
         let step = last.as_ref().map(|last| Arc::new(Traffic::between(last, &sample)));
@@ -75,11 +78,23 @@ async fn poll_traffic(recording: std::sync::Weak<Mutex<Recording>>, service: Exp
     }
 }
 
-/// The counters of all Gateways and Routes; `None` before the first translation, which the page reports itself.
-async fn sample_all_traffic(service: &ExplainService, sampler: &mut TrafficSampler) -> Option<Sample> {
+/// The objects whose traffic the history lacks.
+fn objects_without_history(service: &ExplainService) -> Filter {
+    if service.evidence.request_log.is_none() {
+        return traffic_filter();
+    }
+    Filter {
+        objects: vec![(ExplainKind::Route(RouteKind::Udp), None)],
+        ..Filter::default()
+    }
+}
+
+/// The counters of those objects; `None` before the first translation, which the page reports itself.
+async fn sample_traffic(service: &ExplainService, sampler: &mut TrafficSampler) -> Option<Sample> {
+    let filter = objects_without_history(service);
     let translated = service.translated().await.ok()?;
     let concern: EvidenceScope = with_explain_context(&translated, |context| {
-        concern::of_objects(context, concern::objects(context, &traffic_filter()))
+        concern::of_objects(context, concern::objects(context, &filter))
     });
     Some(
         service

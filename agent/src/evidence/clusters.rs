@@ -5,12 +5,26 @@ use std::sync::{Mutex, PoisonError};
 
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::load::{ClusterStats, STAT_NAMES};
+use gateway_shared::inspect::admin::stats::{self, StatType};
 use gateway_shared::reports::facts::evidence::FailingEndpoint;
+
+use super::counters::{COUNTER_NAMES, CounterTotals};
 
 use super::endpoints::EndpointHistory;
 use super::name_filter::{MAX_NAMES_PER_QUERY, any_of, by_name};
 use crate::infra::admin_client::AdminConnection;
 use crate::program::clock::Clock;
+
+/// The longest path that selects many clusters by name: some hundred names. More cost Envoy as much as all clusters.
+const MAX_PATH_BYTES: usize = 8 * 1024;
+
+/// One reading of a proxy's statistics.
+#[derive(Default)]
+pub(super) struct StatsReading<'n> {
+    /// By cluster name. It lacks a cluster that is unused, or whose statistics an EnvoyProxy filters out.
+    pub(super) clusters: BTreeMap<&'n str, ClusterStats>,
+    pub(super) totals: CounterTotals,
+}
 
 /// Fetches all clusters.
 pub(super) async fn fetch_all(admin: &mut AdminConnection) -> Result<ClusterStatuses, String> {
@@ -22,10 +36,13 @@ pub(super) async fn fetch_named(
     admin: &mut AdminConnection,
     names: &BTreeSet<String>,
 ) -> Result<ClusterStatuses, String> {
-    if names.len() > MAX_NAMES_PER_QUERY {
-        return fetch_all(admin).await;
+    if names.is_empty() {
+        return Ok(ClusterStatuses::default());
     }
     let path = by_name("/clusters?filter=", names.iter().map(String::as_str));
+    if names.len() > MAX_NAMES_PER_QUERY && path.len() > MAX_PATH_BYTES {
+        return fetch_all(admin).await;
+    }
     fetch(admin, &path).await
 }
 
@@ -35,27 +52,31 @@ async fn fetch(admin: &mut AdminConnection, path: &str) -> Result<ClusterStatuse
     Ok(statuses)
 }
 
-/// Fetches the statistics of `clusters`, which are pairs of a name and a name in `/stats`. The result lacks a cluster
-/// whose statistics an EnvoyProxy filters out.
+/// Fetches the proxy's counters, and the statistics of `clusters`, which are pairs of a name and a name in `/stats`. It
+/// takes one request, since each makes Envoy visit all its statistics.
 pub(super) async fn fetch_stats<'n>(
     admin: &mut AdminConnection,
     clusters: &[(&'n str, &str)],
-) -> Result<BTreeMap<&'n str, ClusterStats>, String> {
-    let mut stats: BTreeMap<&str, ClusterStats> = BTreeMap::new();
-    if clusters.is_empty() {
-        return Ok(stats);
-    }
-    let names = any_of(clusters.iter().map(|(_, stat_name)| *stat_name));
-    let path = format!("/stats?usedonly&filter=%5Ecluster%5C.({names})%5C.{STAT_NAMES}%24");
+) -> Result<StatsReading<'n>, String> {
+    let path = if clusters.is_empty() {
+        stats::text_path(StatType::Counters, COUNTER_NAMES)
+    } else {
+        let names = any_of(clusters.iter().map(|(_, stat_name)| *stat_name));
+        let pattern = format!("cluster%5C.({names})%5C.{STAT_NAMES}|{COUNTER_NAMES}");
+        stats::text_path(StatType::Mixed, &pattern)
+    };
+
+    let mut reading = StatsReading::default();
     let read_line = |line: &str| {
+        reading.totals.read(line);
         for (cluster, stat_name) in clusters {
             if let Some((name, value)) = cluster_stat(line, stat_name) {
-                stats.entry(cluster).or_default().read(name, value);
+                reading.clusters.entry(cluster).or_default().read(name, value);
             }
         }
     };
     admin.lines(&path, read_line).await?;
-    Ok(stats)
+    Ok(reading)
 }
 
 /// The name and the value in a `line` of `/stats`, if it is a counter or a gauge of the cluster `stat_name`.

@@ -6,21 +6,67 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
+use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::counters::{CounterPeriod, Counters, LastIncrease};
 use gateway_shared::reports::facts::requests::{MIN_STREAK, WINDOW_SECONDS};
 use rustc_hash::FxBuildHasher;
 
-use crate::infra::admin_client::AdminConnection;
+/// The names of the counters, as a URL-encoded regex.
+pub(super) const COUNTER_NAMES: &str = ".*(gateway_agent%5C.logs_(written|dropped)|proxy_proto%5C..*(not_found_disallowed|error)\
+     |%5C.lua%5C..*(errors|executions)|%5C.udp%5C.sess_[rt]x_(datagrams|errors)|downstream_sess_no_route)";
 
-/// Asks for the counters that have been used, as text.
-const PATH: &str = "/stats?usedonly&type=Counters&filter=(gateway_agent%5C.logs_(written|dropped)|proxy_proto%5C..*(not_found_disallowed|error)\
-     |%5C.lua%5C..*(errors|executions)|%5C.udp%5C.sess_[rt]x_(datagrams|errors)|downstream_sess_no_route)%24";
+/// For how long a reading of the request log's counters is reused, for each cluster and at most. Reading takes Envoy
+/// about 15 µs a cluster, so it gets less than 2 % of the main thread, however often users query.
+const REUSE_PER_CLUSTER: Duration = Duration::from_millis(1);
+const MAX_REUSE: Duration = Duration::from_secs(10);
 
 const WINDOW: Duration = Duration::from_secs(WINDOW_SECONDS);
 /// How long previous values are kept.
 const RETENTION: Duration = Duration::from_secs(60 * 60);
 /// The most values that are kept of each kind, over all proxies. Beyond it, all are forgotten.
 const MAX_ENTRIES: usize = 100_000;
+
+/// Which reading of a proxy's counters a query needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum CounterNeed {
+    /// A new one, since only they show the failures of some routes or listeners.
+    Current,
+    /// One that is younger than this, since only the dropped entries of the request log matter.
+    Within(Duration),
+    /// None.
+    Nothing,
+}
+
+impl CounterNeed {
+    /// The need of the fleet `ir_key`, which has this many `clusters`.
+    pub(super) fn of_fleet(outcome: &PipelineOutput, ir_key: &str, clusters: usize, has_request_log: bool) -> Self {
+        if has_counted_features(outcome, ir_key) {
+            return Self::Current;
+        }
+        if !has_request_log {
+            return Self::Nothing;
+        }
+        let clusters = u32::try_from(clusters).unwrap_or(u32::MAX);
+        Self::Within(REUSE_PER_CLUSTER.saturating_mul(clusters).min(MAX_REUSE))
+    }
+}
+
+/// Whether the fleet `ir_key` may use UDP, the PROXY protocol or Lua.
+fn has_counted_features(outcome: &PipelineOutput, ir_key: &str) -> bool {
+    let Some(xds) = outcome.translation.xds.get(ir_key) else {
+        return true;
+    };
+    if !xds.udp.is_empty() || xds.tcp.iter().any(|listener| listener.proxy_protocol.is_some()) {
+        return true;
+    }
+    for listener in &xds.http {
+        let mut extensions = listener.routes.iter().flat_map(|route| &route.envoy_extensions);
+        if listener.proxy_protocol.is_some() || extensions.any(|extensions| !extensions.luas.is_empty()) {
+            return true;
+        }
+    }
+    false
+}
 
 /// The values of one group of counters, or their increase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -69,22 +115,15 @@ enum CounterGroup {
 }
 
 /// The counters of one Envoy, since it started.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct CounterTotals {
     groups: BTreeMap<CounterGroup, Counts>,
     missing_proxy_headers: u64,
 }
 
 impl CounterTotals {
-    /// Fetches them.
-    pub(super) async fn fetch(admin: &mut AdminConnection) -> Result<Self, String> {
-        let mut totals = Self::default();
-        admin.lines(PATH, |line| totals.read(line)).await?;
-        Ok(totals)
-    }
-
-    /// Adds a line `NAME: VALUE`. Lines of other counters are ignored.
-    fn read(&mut self, line: &str) {
+    /// Adds a line `NAME: VALUE`. Lines of other statistics are ignored.
+    pub(super) fn read(&mut self, line: &str) {
         let Some((name, value)) = line.rsplit_once(": ") else {
             return;
         };
@@ -93,8 +132,8 @@ impl CounterTotals {
             return;
         };
 
-        // The name of a UDP cluster may contain `proxy_proto` too.
-        if name.contains("proxy_proto.") && datagram_group(owner).is_none() {
+        // The name of a cluster may contain `proxy_proto` too.
+        if name.contains("proxy_proto.") && !name.starts_with("cluster.") {
             self.missing_proxy_headers += value;
         } else if let Some((group, counts)) = classify(owner, counter, value) {
             let sum = self.groups.entry(group).or_default();
@@ -140,6 +179,8 @@ fn datagram_group(owner: &str) -> Option<CounterGroup> {
 pub(super) struct CounterHistory {
     groups: HashMap<u64, GroupSample>,
     successes: HashMap<u64, SuccessSample>,
+    /// The last reading of each proxy, with its time.
+    readings: HashMap<u64, (Instant, CounterTotals)>,
 }
 
 /// One group of counters at the last query.
@@ -256,6 +297,23 @@ pub(super) fn is_mixed(counters: &Counters) -> bool {
 }
 
 impl CounterHistory {
+    /// Counters of the proxy `node` that meet `need` without another reading, if there are any.
+    pub(super) fn reusable(&self, node: &str, need: CounterNeed, now: Instant) -> Option<CounterTotals> {
+        match need {
+            CounterNeed::Current => None,
+            CounterNeed::Within(max_age) => {
+                let (at, totals) = self.readings.get(&hash(node))?;
+                (*at + max_age > now).then(|| totals.clone())
+            }
+            CounterNeed::Nothing => Some(CounterTotals::default()),
+        }
+    }
+
+    /// Keeps a new reading of the proxy `node` for [`Self::reusable`].
+    pub(super) fn keep(&mut self, node: &str, totals: &CounterTotals, now: Instant) {
+        self.readings.retain(|_, (at, _)| *at + MAX_REUSE > now);
+        self.readings.insert(hash(node), (now, totals.clone()));
+    }
     /// The counters of the proxy `node`, compared with their previous values.
     pub(super) fn compare(
         &mut self,
@@ -366,7 +424,70 @@ impl CounterHistory {
 
 #[cfg(test)]
 mod tests {
+    use gateway_shared::config::Config;
+    use gateway_shared::pipeline;
+    use gateway_shared::resources::decode;
+
     use super::*;
+
+    /// The need of a Gateway with 3,000 clusters, whose only listener has `protocol`, if `object` exists too.
+    fn need_with(protocol: &str, object: &str, has_request_log: bool) -> CounterNeed {
+        let manifests = format!(
+            "
+apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {{name: eg}}
+spec: {{controllerName: gateway.envoyproxy.io/gatewayclass-controller}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: Gateway
+metadata: {{name: edge, namespace: shop}}
+spec: {{gatewayClassName: eg, listeners: [{{name: main, port: 80, protocol: {protocol}}}]}}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: {protocol}Route
+metadata: {{name: cart, namespace: shop}}
+spec: {{parentRefs: [{{name: edge}}], rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]}}
+---
+{object}"
+        );
+        let file = decode::manifests("test", &manifests);
+        assert_eq!(file.errors, []);
+        let resources = file.objects.into_iter().map(|found| found.object).collect();
+        let config = Config {
+            lua_enabled: true,
+            ..Config::default()
+        };
+        let outcome = pipeline::run(&resources, &config, &mut pipeline::Cache::default());
+        CounterNeed::of_fleet(&outcome, "shop/edge", 3_000, has_request_log)
+    }
+
+    #[test]
+    fn fleet_needs_current_counters_only_for_udp_the_proxy_protocol_and_lua() {
+        let policy = |kind: &str, field: &str| {
+            format!(
+                "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: {kind}\nmetadata: {{name: p, namespace: shop}}\n\
+                 spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}], {field}}}"
+            )
+        };
+        let proxy_protocol = policy("ClientTrafficPolicy", "proxyProtocol: {}");
+        let lua = policy(
+            "EnvoyExtensionPolicy",
+            "lua: [{type: Inline, inline: 'function envoy_on_request(h) end'}]",
+        );
+        let service = "apiVersion: v1\nkind: Service\nmetadata: {name: cart, namespace: shop}\n\
+                       spec: {ports: [{name: a, port: 80}]}";
+
+        assert_eq!(
+            need_with("HTTP", service, true),
+            CounterNeed::Within(Duration::from_secs(3))
+        );
+        assert_eq!(need_with("HTTP", service, false), CounterNeed::Nothing);
+        assert_eq!(need_with("UDP", service, false), CounterNeed::Current);
+        assert_eq!(need_with("HTTP", &proxy_protocol, true), CounterNeed::Current);
+        assert_eq!(need_with("TCP", &proxy_protocol, true), CounterNeed::Current);
+        assert_eq!(need_with("HTTP", &lua, true), CounterNeed::Current);
+    }
 
     #[test]
     fn counter_period_tracks_outage_idle_time_and_recovery() {
@@ -381,6 +502,25 @@ mod tests {
         assert_eq!(after(5, [420, 20, 400]), ([20, 20, 0], true));
         assert_eq!(after(90, [420, 20, 400]), ([20, 20, 0], false));
         assert_eq!(after(95, [421, 20, 401]), ([1, 0, 1], true));
+    }
+
+    #[test]
+    fn reading_is_reused_only_for_its_proxy_and_while_it_is_young_enough() {
+        let mut memory = CounterHistory::default();
+        let start = Instant::now();
+        let second = Duration::from_secs(1);
+        let need = CounterNeed::Within(2 * second);
+        let mut totals = CounterTotals::default();
+        totals.read("access_logs.gateway_agent.logs_dropped: 4");
+        memory.keep("a", &totals, start);
+
+        assert_eq!(
+            memory.reusable("a", need, start + second).unwrap().groups,
+            totals.groups
+        );
+        assert!(memory.reusable("a", need, start + 2 * second).is_none());
+        assert!(memory.reusable("b", need, start).is_none());
+        assert!(memory.reusable("a", CounterNeed::Current, start).is_none());
     }
 
     #[test]

@@ -2,16 +2,17 @@
 //!
 //! Only names and counts are requested: with thousands of routes, those alone are many megabytes.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::config_dump::{
-    CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME, WARMING_CLUSTERS, admin_facts,
-    requests,
+    CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, LISTENERS_BY_NAME, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME,
+    WARMING_CLUSTERS, admin_facts, requests,
 };
 use gateway_shared::inspect::admin::load::ClusterStats;
+use gateway_shared::ir::destination::BackendCluster;
 use gateway_shared::reports::facts::concern::ClusterSelection;
 use gateway_shared::reports::facts::counters::Counters;
 use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint};
@@ -19,8 +20,8 @@ use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::xds::{plain_name, rate_limit_service};
 use tokio::io::{AsyncRead, AsyncWrite};
 
-use super::clusters;
-use super::counters::{self, CounterTotals};
+use super::clusters::{self, StatsReading};
+use super::counters::{self, CounterNeed, CounterTotals};
 use super::endpoints::EndpointHistory;
 use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
 use crate::infra::admin_client::AdminConnection;
@@ -39,6 +40,9 @@ pub(super) struct AdminQuery {
     pub(super) clusters: ClusterSelection,
     /// The route configurations that it is served.
     pub(super) routes: Arc<[Arc<str>]>,
+    /// The listeners that it is served, or is about to be.
+    pub(super) listeners: BTreeSet<Arc<str>>,
+    pub(super) counters: CounterNeed,
 }
 
 /// Queries the Envoy `node` at the other end of `stream`.
@@ -55,11 +59,13 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     let AdminQuery {
         clusters: selection,
         routes: served,
+        listeners: served_listeners,
+        counters: counter_need,
     } = query;
     let proxy = SampledProxy { node, history, clock };
     let mut admin = AdminConnection::open(stream, None).await?;
 
-    let listeners = admin.json(LISTENERS).await?;
+    let listeners = loaded_listeners(&mut admin, served_listeners).await?;
     let warming = admin.json(WARMING_CLUSTERS).await?;
     let routes = loaded_route_configurations(&mut admin, served).await?;
     let update_times = cluster_update_times(&mut admin, selection).await?;
@@ -79,13 +85,12 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, update_times);
     facts.ailing = proxy.failing_endpoints(&statuses);
-    facts.counters = proxy.counters(&mut admin, &statuses).await?;
-
     let mut suspects = statuses.suspects();
     suspects.truncate(MAX_NAMES_PER_QUERY);
-    let first_stats = clusters::fetch_stats(&mut admin, &suspects).await?;
+    let first = proxy.first_reading(&mut admin, &suspects, *counter_need).await?;
     let first_read = clock.now();
-    suspects.retain(|(cluster, _)| first_stats.get(cluster).is_some_and(ClusterStats::may_be_stuck));
+    facts.counters = proxy.counters(&first.totals, &statuses);
+    suspects.retain(|(cluster, _)| first.clusters.get(cluster).is_some_and(ClusterStats::may_be_stuck));
 
     // Counters don't say whether successes or failures came last, or whether open requests end. A second sample does.
     let has_mixed_counters = counters::is_mixed(&facts.counters);
@@ -93,17 +98,21 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     if has_mixed_counters || !unsure_clusters.is_empty() || !suspects.is_empty() {
         clock.sleep(RESAMPLE_DELAY).await;
     }
-    let second_stats = clusters::fetch_stats(&mut admin, &suspects).await?;
+    let second = if has_mixed_counters || !suspects.is_empty() {
+        proxy.new_reading(&mut admin, &suspects).await?
+    } else {
+        StatsReading::default()
+    };
     let pause = clock.now().saturating_duration_since(first_read);
-    for (cluster, first) in &first_stats {
+    for (cluster, earlier) in &first.clusters {
         let load = facts.loads.entry((*cluster).to_owned()).or_default();
-        load.add_stats(first);
-        if let Some(second) = second_stats.get(cluster) {
-            load.add_readings(first, second, u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
+        load.add_stats(earlier);
+        if let Some(later) = second.clusters.get(cluster) {
+            load.add_readings(earlier, later, u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
         }
     }
     if has_mixed_counters {
-        facts.counters = proxy.counters(&mut admin, &statuses).await?;
+        facts.counters = proxy.counters(&second.totals, &statuses);
     }
     if !unsure_clusters.is_empty() {
         let resampled = clusters::fetch_named(&mut admin, &unsure_clusters).await?;
@@ -129,11 +138,45 @@ impl SampledProxy<'_> {
         clusters::failing_endpoints(statuses, self.node, self.history, self.clock)
     }
 
-    /// Fetches the counters, and compares them with the previous sample.
-    async fn counters(&self, admin: &mut AdminConnection, statuses: &ClusterStatuses) -> Result<Counters, String> {
-        let totals = CounterTotals::fetch(admin).await?;
-        let mut history = self.history.lock().unwrap_or_else(PoisonError::into_inner);
-        Ok(history.counters.compare(self.node, &totals, statuses, self.clock.now()))
+    /// The counters and the statistics of `suspects`. Envoy isn't asked if there is no suspect, and `need` is met.
+    async fn first_reading<'n>(
+        &self,
+        admin: &mut AdminConnection,
+        suspects: &[(&'n str, &str)],
+        need: CounterNeed,
+    ) -> Result<StatsReading<'n>, String> {
+        if suspects.is_empty() {
+            let reusable = self.history().counters.reusable(self.node, need, self.clock.now());
+            if let Some(totals) = reusable {
+                let clusters = BTreeMap::new();
+                return Ok(StatsReading { clusters, totals });
+            }
+        }
+        self.new_reading(admin, suspects).await
+    }
+
+    /// Fetches the counters and the statistics of `suspects`.
+    async fn new_reading<'n>(
+        &self,
+        admin: &mut AdminConnection,
+        suspects: &[(&'n str, &str)],
+    ) -> Result<StatsReading<'n>, String> {
+        let reading = clusters::fetch_stats(admin, suspects).await?;
+        self.history()
+            .counters
+            .keep(self.node, &reading.totals, self.clock.now());
+        Ok(reading)
+    }
+
+    /// Compares `totals` with the previous sample.
+    fn counters(&self, totals: &CounterTotals, statuses: &ClusterStatuses) -> Counters {
+        self.history()
+            .counters
+            .compare(self.node, totals, statuses, self.clock.now())
+    }
+
+    fn history(&self) -> MutexGuard<'_, EndpointHistory> {
+        self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The clusters for which one sample doesn't show whether an endpoint is failing.
@@ -153,7 +196,8 @@ impl SampledProxy<'_> {
         // Likewise, retries hide an endpoint that has begun to fail.
         if let ClusterSelection::Named(names) = selection {
             for name in names {
-                if RuleId::parse(name).is_some() && statuses.addresses(name).count() > 1 && is_mixed(name) {
+                let is_of_routes = RuleId::parse(name).is_some() || BackendCluster::is_name(name);
+                if is_of_routes && statuses.addresses(name).count() > 1 && is_mixed(name) {
                     unsure.push(name);
                 }
             }
@@ -170,6 +214,20 @@ impl SampledProxy<'_> {
             .map(str::to_owned)
             .collect()
     }
+}
+
+/// The listeners that Envoy has. Returns just the `served` ones if all of those are active.
+async fn loaded_listeners(admin: &mut AdminConnection, served: &BTreeSet<Arc<str>>) -> Result<ConfigDump, String> {
+    if (1..=MAX_NAMES_PER_QUERY).contains(&served.len()) {
+        let path = by_name(LISTENERS_BY_NAME, served.iter().map(AsRef::as_ref));
+        // This is only a shortcut. If it fails, the full request below succeeds or reports the error.
+        if let Ok(found) = admin.json::<ConfigDump>(&path).await
+            && found.active_listeners() == served.len()
+        {
+            return Ok(found);
+        }
+    }
+    admin.json(LISTENERS).await
 }
 
 /// The names of the route configurations that Envoy has loaded. Returns just `served` if it has all of those.
@@ -228,7 +286,8 @@ mod tests {
 
     /// Serves `answers` on one connection. Returns the result of the query, and the requested paths.
     async fn query_mock_envoy(
-        clusters: &ClusterSelection,
+        query: &AdminQuery,
+        history: &Mutex<EndpointHistory>,
         answers: Vec<Value>,
     ) -> (Result<AdminFacts, String>, Vec<String>) {
         let (ours, mut envoy) = tokio::io::duplex(4096);
@@ -248,14 +307,73 @@ mod tests {
             }
             seen
         });
-        let question = AdminQuery {
-            clusters: clusters.clone(),
-            routes: Arc::from([Arc::from("infra/edge/http~2")]),
-        };
         let time = ManualClock::new();
-        let query = async { query_admin(ours, "proxy", &question, &Mutex::default(), &time.clock()).await };
+        let query = async { query_admin(ours, "proxy", query, history, &time.clock()).await };
         let facts = completed("the query", time.skip_sleeps_during(query)).await;
         (facts, served.await.unwrap())
+    }
+
+    /// A query for the cluster `cart`, to a proxy with the listener `http`.
+    fn cart_query(counters: CounterNeed) -> AdminQuery {
+        AdminQuery {
+            clusters: ClusterSelection::Named(["cart".to_owned()].into()),
+            routes: Arc::from([Arc::from("infra/edge/http~2")]),
+            listeners: [Arc::from("http")].into(),
+            counters,
+        }
+    }
+
+    /// The responses of a proxy that is up to date and has `open` requests to `cart`, followed by `stats`.
+    fn up_to_date_responses(open: u64, stats: &[&str]) -> Vec<Value> {
+        let cart = format!(
+            "cart::observability_name::cart\ncart::added_via_api::true\ncart::10.0.0.1:80::cx_active::9\n\
+             cart::10.0.0.1:80::rq_active::{open}\n"
+        );
+        let mut responses = vec![
+            json!({ "configs": [{ "name": "http", "active_state": {} }] }),
+            json!({}),
+            json!({ "configs": [{}] }),
+            json!({}),
+            json!(cart),
+        ];
+        responses.extend(stats.iter().map(|text| json!(text)));
+        responses
+    }
+
+    #[tokio::test]
+    async fn counters_and_the_statistics_of_a_busy_cluster_take_one_request_for_each_reading() {
+        let stats = "cluster.cart.upstream_rq_active: 5\ncluster.cart.upstream_rq_total: 5\n\
+                     http.http-80.lua.errors: 1\nhttp.http-80.lua.executions: 3\n";
+        let responses = up_to_date_responses(5, &[stats, stats]);
+        let (facts, asked) = query_mock_envoy(&cart_query(CounterNeed::Current), &Mutex::default(), responses).await;
+        let facts = facts.unwrap();
+
+        assert_eq!(facts.loads["cart"].lasting.unwrap().waiting_at_least, 5);
+        assert_eq!(facts.counters.scripts["http-80"].errors, 1);
+        let stats_requests: Vec<&String> = asked.iter().filter(|path| path.starts_with("/stats")).collect();
+        assert_eq!(stats_requests.len(), 2, "{asked:?}");
+        for path in stats_requests {
+            assert!(path.contains("(cart)") && path.contains("lua"), "{path}");
+        }
+    }
+
+    #[tokio::test]
+    async fn idle_proxy_is_asked_for_no_statistics_if_no_counter_is_needed() {
+        let responses = up_to_date_responses(0, &[]);
+        let (facts, asked) = query_mock_envoy(&cart_query(CounterNeed::Nothing), &Mutex::default(), responses).await;
+        assert_eq!(facts.unwrap().active_listeners, ["http"]);
+        assert!(asked[0].ends_with("name_regex=%5E(http)%24"), "{asked:?}");
+        assert!(!asked.iter().any(|path| path.starts_with("/stats")), "{asked:?}");
+    }
+
+    #[tokio::test]
+    async fn repeated_query_reports_dropped_log_entries_without_another_reading() {
+        let query = cart_query(CounterNeed::Within(Duration::from_hours(1)));
+        let history = Mutex::default();
+        for stats in [&["access_logs.gateway_agent.logs_dropped: 4\n"][..], &[]] {
+            let (facts, _) = query_mock_envoy(&query, &history, up_to_date_responses(0, stats)).await;
+            assert_eq!(facts.unwrap().counters.log_entries.errors, 4);
+        }
     }
 
     #[tokio::test]
@@ -274,6 +392,7 @@ mod tests {
             json!(head + &fields.map(|field| format!("cart::10.0.0.1:80::{field}\n")).concat())
         };
         let answers = vec![
+            json!({}),
             json!({ "configs": [{ "name": "http", "active_state": {} }, { "name": "https", "warming_state": {} }] }),
             named("cluster", "slow"),
             json!({}),
@@ -286,8 +405,7 @@ mod tests {
             json!("http.http-80.lua.errors: 3\nhttp.http-80.lua.executions: 3\n"),
             cart("5"),
         ];
-        let clusters = ClusterSelection::Named(["cart".to_owned()].into());
-        let (facts, asked) = query_mock_envoy(&clusters, answers).await;
+        let (facts, asked) = query_mock_envoy(&cart_query(CounterNeed::Current), &Mutex::default(), answers).await;
         let facts = facts.unwrap();
         assert_eq!(
             (facts.active_listeners, facts.warming_listeners),
@@ -328,7 +446,7 @@ mod tests {
         );
         assert_eq!(
             asked.iter().filter(|path| path.contains("mask=")).count(),
-            6,
+            7,
             "{asked:?}"
         );
         assert_eq!(
