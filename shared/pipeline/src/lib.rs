@@ -1,6 +1,7 @@
 //! The whole pipeline, from inputs to xDS snapshots, as one call.
 
 pub mod aliases;
+mod metadata_readers;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -15,6 +16,7 @@ use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
 use gateway_xds::table::{Resource, XdsResources};
+use metadata_readers::configured_readers;
 
 /// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]
@@ -74,8 +76,12 @@ fn envoy_version(resources: &Resources, config: &Config, translation: &Translati
 /// The xDS resources served to one fleet.
 #[derive(Clone, Debug)]
 pub struct Snapshot {
-    /// The resources.
+    /// The resources, with the metadata that names their objects.
     pub table: Arc<XdsResources>,
+    /// What proxies get: the same names, without that metadata. It is `table` itself if there are `metadata_readers`.
+    pub wire: Arc<XdsResources>,
+    /// Why proxies get the metadata. Empty if they don't, which only [`run_for_proxies`] can find.
+    pub metadata_readers: Arc<[xds::MetadataReader]>,
     /// Parts of the IR that could not be made into resources and were left out; everything else is in the table.
     pub problems: Arc<[xds::XdsProblem]>,
     /// The results of the patches applied to the resources.
@@ -128,6 +134,7 @@ impl Cache {
 struct FleetCache {
     ir: Arc<ir::xds::Xds>,
     xds: xds::XdsBuildCache,
+    wire: xds::WireCache,
     snapshot: Snapshot,
     extensions: ExtensionHookState,
     is_envoy_outdated: bool,
@@ -182,6 +189,31 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
     }
 }
 
+/// Like [`run`], and leaves the metadata out of each [`Snapshot::wire`] if nothing in its fleet can read it. That takes
+/// time and memory, which only a caller that serves proxies needs to spend.
+pub fn run_for_proxies(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
+    let mut output = run(resources, config, cache);
+    for (key, snapshot) in &mut output.snapshots {
+        let Some(cached) = cache.fleets.get_mut(key) else {
+            continue;
+        };
+        let Some(ir) = output.translation.xds.get(key) else {
+            continue;
+        };
+        let infra = output.translation.fleets.get(key).map(|fleet| &*fleet.infra);
+        let readers = configured_readers(config, infra, &snapshot.patched);
+        if readers.is_empty() {
+            let xds::WireXds { resources, readers } = cached.wire.update(&snapshot.table, ir);
+            snapshot.wire = resources;
+            snapshot.metadata_readers = readers;
+        } else {
+            cached.wire = xds::WireCache::default();
+            snapshot.metadata_readers = readers.into();
+        }
+    }
+    output
+}
+
 /// Updates the snapshot of one fleet from its IR and the extension servers' responses.
 fn update_snapshot(
     key: &Arc<str>,
@@ -220,8 +252,11 @@ fn update_snapshot(
 
 impl FleetCache {
     fn new() -> Self {
+        let table = Arc::default();
         let snapshot = Snapshot {
-            table: Arc::default(),
+            wire: Arc::clone(&table),
+            table,
+            metadata_readers: Arc::from([xds::MetadataReader::NotSearched]),
             problems: Arc::from([]),
             patched: Arc::from([]),
             held_back: None,
@@ -232,6 +267,7 @@ impl FleetCache {
         Self {
             ir: Arc::default(),
             xds: xds::XdsBuildCache::default(),
+            wire: xds::WireCache::default(),
             snapshot,
             extensions: ExtensionHookState::default(),
             is_envoy_outdated: false,
@@ -282,6 +318,7 @@ impl FleetCache {
         } else if extensions.is_settled || extensions.served_requests.is_none() {
             // Before the first settled table, the snapshot gets the one without the servers' changes.
             snapshot.table = Arc::new(table);
+            snapshot.wire = Arc::clone(&snapshot.table);
             snapshot.problems = problems.into();
             snapshot.patched = patched.into();
             if extensions.is_settled {

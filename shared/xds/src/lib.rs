@@ -19,6 +19,7 @@ pub mod table;
 mod telemetry;
 mod tls;
 mod translate;
+mod wire;
 
 pub use cluster::dns::{dns_names, without_dns_wait};
 pub use cluster::empty::NAME as EMPTY_CLUSTER;
@@ -39,3 +40,5 @@ pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;
 pub use telemetry::request_log::MISDIRECTED_ROUTE;
 pub use translate::{DraftXds, TranslatedXds, translate};
+pub use wire::reader::{MetadataAccess, MetadataReader};
+pub use wire::{WireCache, WireXds};

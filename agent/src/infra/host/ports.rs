@@ -89,9 +89,12 @@ fn load(state_dir: &Path) -> anyhow::Result<BTreeMap<Port, Arc<str>>> {
 
 /// Removes the listener `name` from the snapshot and records the problem.
 fn withhold(snapshot: &mut Snapshot, name: &Arc<str>, port: &str, owner: &str) {
-    Arc::make_mut(&mut snapshot.table)
-        .of_mut(ResourceType::Listener)
-        .remove(name);
+    for resources in [&mut snapshot.table, &mut snapshot.wire] {
+        Arc::make_mut(resources).of_mut(ResourceType::Listener).remove(name);
+    }
+    if !snapshot.metadata_readers.is_empty() {
+        snapshot.wire = Arc::clone(&snapshot.table);
+    }
     let message = format!(
         "port {port} is already in use by {owner}: give the listener another port, or share one Envoy with \
          mergeGateways"
@@ -164,7 +167,9 @@ mod tests {
             let questions = Arc::default();
             let open = Arc::from([]);
             Snapshot {
+                wire: Arc::new(table.clone()),
                 table: Arc::new(table),
+                metadata_readers: Arc::from([]),
                 problems,
                 patched,
                 held_back: None,
@@ -183,6 +188,7 @@ mod tests {
         let mut snapshots = snapshots(fleets);
         ports.assign(&mut snapshots, |key| key == "kept");
         let words = snapshots.iter().map(|(key, snapshot)| {
+            assert_eq!(snapshot.wire, snapshot.table);
             let names: Vec<&str> = snapshot
                 .table
                 .of(ResourceType::Listener)

@@ -19,7 +19,7 @@ use crate::problem::BuildError;
 
 /// Field numbers of `ClusterLoadAssignment`.
 const CLUSTER_NAME: u32 = 1;
-const ENDPOINTS: u32 = 2;
+pub(crate) const ENDPOINTS: u32 = 2;
 
 /// The encoded assignment of the cluster `name`.
 pub(crate) fn load_assignment(

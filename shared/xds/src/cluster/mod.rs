@@ -57,7 +57,7 @@ const CONNECT_SECONDS: i64 = 10;
 /// Envoy's default panic threshold, which needn't be sent.
 const DEFAULT_PANIC_THRESHOLD: u32 = 50;
 /// The field number of `Cluster.load_assignment`.
-const LOAD_ASSIGNMENT: u32 = 33;
+pub(crate) const LOAD_ASSIGNMENT: u32 = 33;
 
 /// Adds the cluster, its endpoints and its secrets. If any of them is invalid, adds an empty cluster instead, so
 /// that references to it still resolve.

@@ -5,7 +5,7 @@
 
 use gateway_ir::metadata::{PolicyMetadata, ResourceMetadata};
 
-use super::encode::{insert_field, put_field, put_message, sort_entries};
+use super::encode::{fields, insert_field, put_field, put_message, sort_entries};
 
 /// The metadata namespace. Users' access logs and extensions depend on it and on its keys.
 pub(crate) const NAMESPACE: &str = "envoy-gateway";
@@ -47,6 +47,20 @@ pub(crate) fn with_metadata(mut message: Vec<u8>, owner: MetadataOwner, source: 
         owner.writes_before_metadata(number)
     });
     message
+}
+
+/// An encoded `Metadata` message without our namespace.
+pub(crate) fn other_namespaces(metadata: &[u8]) -> Vec<u8> {
+    let mut others = Vec::new();
+    for field in fields(metadata) {
+        let entry = field.content_in(metadata).unwrap_or_default();
+        let key = fields(entry).find(|member| member.number == KEY);
+        let namespace = key.and_then(|key| key.content_in(entry));
+        if field.number != ITEMS || namespace != Some(NAMESPACE.as_bytes()) {
+            others.extend_from_slice(metadata.get(field.whole).unwrap_or_default());
+        }
+    }
+    others
 }
 
 /// Writes the content of the namespace: `{resources: [OBJECT], policies: [POLICY, …]}`.

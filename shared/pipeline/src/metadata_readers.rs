@@ -1,0 +1,70 @@
+//! The readers of metadata that a fleet's xDS resources don't show: its settings, patches and bootstrap.
+
+use gateway_api::config::Config;
+use gateway_api::envoy_proxy::EnvoyProxySpec;
+use gateway_ir::infra::Infra;
+use gateway_ir::patch::PatchResult;
+use gateway_xds::MetadataReader;
+
+/// What can give the fleet's proxies configuration that the agent didn't write, or asks for the metadata.
+pub(crate) fn configured_readers(
+    config: &Config,
+    infra: Option<&Infra>,
+    patched: &[PatchResult],
+) -> Vec<MetadataReader> {
+    let mut readers = Vec::new();
+    if config.always_send_metadata {
+        readers.push(MetadataReader::RuntimeFlag);
+    }
+    if !config.extension_servers.is_empty() {
+        readers.push(MetadataReader::ExtensionServer);
+    }
+    if config.infra_remotely_managed {
+        readers.push(MetadataReader::RemoteInfrastructure);
+    }
+    // A patch that fails counts too: it applies as soon as its target exists.
+    for patch in patched {
+        readers.push(MetadataReader::PatchPolicy(format!(
+            "{}/{}",
+            patch.namespace, patch.name
+        )));
+    }
+    if let Some(proxy) = infra.and_then(|infra| infra.proxy.as_ref())
+        && let Some(envoy_proxy) = &proxy.config
+    {
+        let fields = bootstrap_changes(&envoy_proxy.spec);
+        readers.extend(fields.into_iter().map(MetadataReader::EnvoyProxyField));
+    }
+    readers
+}
+
+/// The fields of `spec` that are set and can change the bootstrap.
+fn bootstrap_changes(spec: &EnvoyProxySpec) -> Vec<&'static str> {
+    let mut fields = Vec::new();
+    if spec.bootstrap.is_some() {
+        fields.push("spec.bootstrap");
+    }
+    if spec.extra_args.iter().any(|argument| names_a_bootstrap(argument)) {
+        fields.push("spec.extraArgs");
+    }
+
+    let Some(kubernetes) = spec.provider.as_ref().and_then(|provider| provider.kubernetes.as_ref()) else {
+        return fields;
+    };
+    if let Some(deployment) = &kubernetes.envoy_deployment
+        && deployment.patch.is_some()
+    {
+        fields.push("spec.provider.kubernetes.envoyDeployment.patch");
+    }
+    if let Some(daemon_set) = &kubernetes.envoy_daemon_set
+        && daemon_set.patch.is_some()
+    {
+        fields.push("spec.provider.kubernetes.envoyDaemonSet.patch");
+    }
+    fields
+}
+
+/// Whether this argument of Envoy is `-c`, `--config-path` or `--config-yaml`.
+fn names_a_bootstrap(argument: &str) -> bool {
+    argument.starts_with("-c") || argument.starts_with("--config")
+}
