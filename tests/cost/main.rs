@@ -9,9 +9,10 @@
 )]
 
 mod api_server;
+mod counting;
+mod plugin;
 mod proxy;
 
-use std::alloc::System;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -22,24 +23,23 @@ use gateway_agent::program::tasks::Tasks;
 use gateway_agent::provider::kube::{self as provider, StatusCache, WatchSettings};
 use gateway_agent::status_writer::StatusWriter;
 use gateway_agent::translation::quarantine_store::QuarantineChannels;
-use gateway_agent::translation::{self, ExternalChannels, QuarantineInputs, TranslationOutputs, attribution};
+use gateway_agent::translation::{
+    self, ExternalChannels, LatestTranslation, QuarantineInputs, TranslationOutputs, attribution,
+};
 use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_shared::config::Config;
-use gateway_shared::xds::table::ResourceType;
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
 use gateway_tests::certificates::{self, TestCa};
 use gateway_tests::wait;
 use serde_json::{Value, json};
-use stats_alloc::{INSTRUMENTED_SYSTEM, StatsAlloc};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use crate::api_server::ApiServer;
-
-#[global_allocator]
-static ALLOCATOR: &StatsAlloc<System> = &INSTRUMENTED_SYSTEM;
+use crate::counting::{ALLOCATOR, alone};
 
 const FLEET: &str = "bench/edge";
 
@@ -88,7 +88,7 @@ fn namespace(name: &str, served: &str) -> Value {
 }
 
 /// Starts the parts of the agent that a change passes through.
-fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
+fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
     let stop = CancellationToken::new();
     let status_cache = StatusCache::default();
     let metrics = Metrics::default();
@@ -149,14 +149,14 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> SnapshotCache {
             client: server.client(),
             is_leader,
             config,
-            latest,
+            latest: latest.clone(),
             live: fixed(),
             status_cache,
             metrics,
         }
         .run(stop),
     );
-    snapshots
+    latest
 }
 
 /// Waits until `count` has reached `least`, and then until nothing allocates any more.
@@ -181,8 +181,20 @@ async fn settle(description: &str, count: &AtomicUsize, least: usize) {
         .unwrap();
 }
 
+/// The size of the route configuration in bytes, with its metadata and as it is sent.
+#[derive(Debug)]
+struct ConfigurationSize {
+    full: usize,
+    sent: usize,
+}
+
+fn route_bytes(resources: &XdsResources) -> usize {
+    let configurations = resources.of(ResourceType::Route).iter();
+    configurations.map(|resource| resource.body.len()).sum()
+}
+
 /// By kind of change, the allocations and their bytes; and the size of the route configuration.
-async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize) {
+async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, ConfigurationSize) {
     let server = ApiServer::default();
     let received = Arc::default();
     let ca = TestCa::new();
@@ -209,7 +221,7 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
     {
         server.change("ADDED", object);
     }
-    let snapshots = start(&server, &received);
+    let latest = start(&server, &received);
     settle("the first statuses", &server.statuses, routes).await;
 
     let mut costs = BTreeMap::new();
@@ -242,21 +254,18 @@ async fn costs(routes: usize) -> (BTreeMap<&'static str, (usize, usize)>, usize)
             *least = (least.0.min(used.allocations), least.1.min(used.bytes_allocated));
         }
     }
-    (
-        costs,
-        snapshots
-            .get(FLEET)
-            .unwrap()
-            .table
-            .of(ResourceType::Route)
-            .iter()
-            .map(|resource| resource.body.len())
-            .sum(),
-    )
+    let translation = latest.borrow().clone().unwrap();
+    let snapshot = &translation.outcome.snapshots[FLEET];
+    let size = ConfigurationSize {
+        full: route_bytes(&snapshot.table),
+        sent: route_bytes(&snapshot.wire),
+    };
+    (costs, size)
 }
 
 #[test]
 fn a_change_allocates_about_the_same_at_1000_and_20000_routes() {
+    let _alone = alone();
     let runtime = || {
         tokio::runtime::Builder::new_current_thread()
             .max_blocking_threads(1)
@@ -266,18 +275,19 @@ fn a_change_allocates_about_the_same_at_1000_and_20000_routes() {
     };
     let (few, _) = runtime().block_on(costs(1_000));
     let (many, configuration) = runtime().block_on(costs(20_000));
-    let table = format!("{few:?}\n{many:?}\nthe route configuration has {configuration} bytes");
+    let table = format!("{few:?}\n{many:?}\n{configuration:?}");
     println!("{table}");
+    assert!(configuration.sent < configuration.full, "the metadata is sent\n{table}");
     for ((description, few), many) in few.iter().zip(many.values()) {
         assert!(
             many.0 <= few.0 * 5 / 4 + TIMER_ALLOCATIONS,
             "allocations for: {description}\n{table}"
         );
-        // One copy of the route configuration, and lists of pointers to the routes.
+        // One copy of the route configuration with its metadata and one without, and lists of pointers to the routes.
         let linear = if ["endpoint", "certificate"].contains(description) {
             0
         } else {
-            configuration * 3 / 2
+            configuration.full * 3 / 2 + configuration.sent
         } + 20_000 * 32;
         assert!(many.1 <= few.1 * 5 / 4 + linear, "bytes for: {description}\n{table}");
     }

@@ -6,6 +6,7 @@ mod backends;
 mod compatibility;
 mod filters;
 mod listeners;
+mod metadata;
 mod policies;
 mod routing;
 #[cfg(test)]

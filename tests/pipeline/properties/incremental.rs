@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
 use gateway_pipeline_tests::certificates::{CertAndKey, TestCa, secret};
-use gateway_pipeline_tests::invariants;
+use gateway_pipeline_tests::{invariants, wire};
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::raw_object::{PolicyTarget, TargetKind};
 use gateway_shared::config::Config;
@@ -415,15 +415,19 @@ fn visible(outcome: &PipelineOutput) -> String {
     text.push_str(&format!("{statuses:?}\n"));
     for (key, snapshot) in &outcome.snapshots {
         text.push_str(&format!(
-            "{key}: {:?}\n{:?}\n{:?}\n",
-            snapshot.table, snapshot.problems, snapshot.held_back
+            "{key}: {:?}\n{:?}\n{:?}\n{}\n{:?}\n",
+            snapshot.table,
+            snapshot.problems,
+            snapshot.held_back,
+            snapshot.wire.version(),
+            snapshot.metadata_readers
         ));
     }
     text
 }
 
 fn fresh(resources: &Resources) -> PipelineOutput {
-    pipeline::run(resources, &config(), &mut Cache::default())
+    pipeline::run_for_proxies(resources, &config(), &mut Cache::default())
 }
 
 fn statuses<'a>(outcome: &'a PipelineOutput, config: &'a Config, held: &'a HeldFleets) -> Statuses<'a> {
@@ -446,7 +450,7 @@ fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
     let config = config();
     let mut resources: Resources = initial_objects().into_iter().collect();
     let mut cache = Cache::default();
-    let mut before = pipeline::run(&resources, &config, &mut cache);
+    let mut before = pipeline::run_for_proxies(&resources, &config, &mut cache);
     for change in changes {
         let object = object(change.object, change.variant);
         if change.remove {
@@ -454,7 +458,7 @@ fn check_each_change(changes: &[Change]) -> Result<(), TestCaseError> {
         } else {
             resources.insert(object)
         }
-        let incremental = pipeline::run(&resources, &config, &mut cache);
+        let incremental = pipeline::run_for_proxies(&resources, &config, &mut cache);
         prop_assert_eq!(visible(&incremental), visible(&fresh(&resources)));
         let held = HeldFleets::new();
         let old = statuses(&before, &config, &held);
@@ -532,6 +536,8 @@ proptest! {
         let outcome = fresh(&(0..OBJECTS).zip(variants).map(|(number, variant)| object(number, variant)).collect());
         for snapshot in outcome.snapshots.values().filter(|snapshot| snapshot.held_back.is_none()) {
             prop_assert_eq!(invariants::violations(&snapshot.table), [] as [&str; 0]);
+            let wrongly_sent = wire::violations(&snapshot.table, &snapshot.wire, &snapshot.metadata_readers);
+            prop_assert_eq!(wrongly_sent, [] as [&str; 0]);
         }
         // All routes that share a cluster define it identically.
         let mut shared = BTreeMap::new();

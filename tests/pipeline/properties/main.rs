@@ -4,6 +4,7 @@ mod api_fields;
 mod crds;
 mod fields_page;
 mod fields_with_effect;
+mod golden_wire;
 mod incremental;
 mod ir_round_trip;
 mod listener_order;

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use gateway_pipeline_tests::wire;
 use gateway_shared::diagnostic::Diagnostic;
 use gateway_shared::extension_server::HookResponses;
 use gateway_shared::ir::destination::{
@@ -15,6 +16,7 @@ use gateway_shared::ir::listener::tcp::{TcpListener, TcpRoute};
 use gateway_shared::ir::metadata::ResourceMetadata;
 use gateway_shared::ir::route::credential_injection::CredentialInjection;
 use gateway_shared::ir::route::custom_response::CustomResponse;
+use gateway_shared::ir::route::header::AddHeader;
 use gateway_shared::ir::route::http::HttpRoute;
 use gateway_shared::ir::route::session_persistence::{CookieBasedSessionPersistence, SessionPersistence};
 use gateway_shared::ir::route::string_match::StringMatch;
@@ -24,7 +26,9 @@ use gateway_shared::ir::tls::TlsConfig;
 use gateway_shared::ir::xds::Xds;
 use gateway_shared::xds::message::encode;
 use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::{self, TranslatedXds, ValidationCache, XdsBuildCache, XdsBuildOptions, plain_name};
+use gateway_shared::xds::{
+    self, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions, plain_name,
+};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;
@@ -153,6 +157,12 @@ fn setting(name: &str, host: u8) -> DestinationSetting {
     }
 }
 
+#[expect(clippy::expect_used, reason = "a test that can't go on has failed")]
+fn metadata_header() -> AddHeader {
+    let header = serde_json::json!({"name": "x-from", "value": ["%METADATA(ROUTE:envoy-gateway)%"]});
+    serde_json::from_value(header).expect("it is a header")
+}
+
 fn route(source: &Route) -> Arc<HttpRoute> {
     let Route {
         name,
@@ -182,6 +192,9 @@ fn route(source: &Route) -> Arc<HttpRoute> {
         })),
         ..HttpRoute::default()
     };
+    if (*path, *endpoint, *kind) == (0, 0, 8) {
+        made.add_response_headers = vec![metadata_header()];
+    }
     match kind {
         0 => made.cors = Some(Box::new(Cors::default())),
         1 => {
@@ -434,6 +447,8 @@ fn an_incremental_translation_equals_one_from_an_empty_cache() {
             ..Xds::default()
         };
         let mut cache = XdsBuildCache::default();
+        let mut wire_cache = WireCache::default();
+        let mut last = None;
         for step in &sequence {
             apply(&mut ir, step);
             let incremental = translate(&ir, &options, &mut cache).expect("names are unique");
@@ -441,7 +456,19 @@ fn an_incremental_translation_equals_one_from_an_empty_cache() {
             assert_eq!(summary(&incremental), summary(&fresh), "after {step:?}");
             assert_eq!(incremental.table, fresh.table);
             assert_eq!(incremental.problems, fresh.problems, "after {step:?}");
+
+            let table = Arc::new(incremental.table);
+            let sent = wire_cache.update(&table, &ir);
+            let fresh_sent = WireCache::default().update(&table, &ir);
+            assert_eq!(sent.readers, fresh_sent.readers, "after {step:?}");
+            assert!(sent.resources == fresh_sent.resources, "after {step:?}");
+            last = Some((table, sent));
         }
+        let (table, sent) = last.expect("a sequence has a step");
+        assert_eq!(
+            wire::violations(&table, &sent.resources, &sent.readers),
+            [] as [&str; 0]
+        );
         Ok(())
     });
     if let Err(failure) = result {

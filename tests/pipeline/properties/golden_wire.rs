@@ -1,0 +1,61 @@
+//! For every golden case, proxies are sent the table without its metadata, or the table itself.
+#![expect(clippy::expect_used, reason = "an unreadable case fails the test")]
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use gateway_pipeline_tests::wire;
+use gateway_shared::config::Config;
+use gateway_shared::pipeline::{self, Cache, PipelineOutput};
+use gateway_shared::resources::{Resources, decode};
+use gateway_shared::xds::{MetadataAccess, MetadataReader};
+
+use crate::reference;
+
+/// The extensions that count as readers. Any other is missing from the list of those that ignore the metadata.
+const READING_EXTENSIONS: [&str; 5] = [
+    ".lua.",
+    ".wasm.",
+    ".ext_proc.",
+    ".dynamic_modules.",
+    ".access_loggers.grpc.",
+];
+
+fn translate(case: &Path) -> PipelineOutput {
+    let config = match fs::read_to_string(case.join("config.yaml")) {
+        Ok(text) => Config::new(&decode::config("config.yaml", &text).expect("a configuration").config),
+        Err(_) => Config::default(),
+    };
+    let manifests = fs::read_to_string(case.join("in.yaml")).expect("a case has manifests");
+    let objects = decode::manifests("in.yaml", &manifests).objects;
+    let resources: Resources = objects.into_iter().map(|decoded| decoded.object).collect();
+    pipeline::run_for_proxies(&resources, &config, &mut Cache::default())
+}
+
+#[test]
+#[ignore = "needs the golden cases: make score"]
+fn golden_cases_lose_nothing_but_metadata_on_the_wire() {
+    let mut stripped = 0;
+    let mut extensions = BTreeSet::new();
+    for case in fs::read_dir(reference::folder("translate")).expect("the cases can be listed") {
+        let case = case.expect("the cases can be listed").path();
+        for snapshot in translate(&case).snapshots.values() {
+            let wrong = wire::violations(&snapshot.table, &snapshot.wire, &snapshot.metadata_readers);
+            assert_eq!(wrong, [] as [&str; 0], "{}", case.display());
+            stripped += usize::from(snapshot.wire != snapshot.table);
+            for reader in snapshot.metadata_readers.iter() {
+                if let MetadataReader::Resource {
+                    access: MetadataAccess::Extension(message),
+                    ..
+                } = reader
+                {
+                    extensions.insert(message.clone());
+                }
+            }
+        }
+    }
+    assert!(stripped > 0, "no case was stripped");
+    extensions.retain(|message| !READING_EXTENSIONS.iter().any(|part| message.contains(part)));
+    assert_eq!(extensions, BTreeSet::new());
+}
