@@ -1,7 +1,10 @@
 //! Answers from a translation that the plugin made itself: of files, of a support bundle or of a cluster's objects.
 
+use std::cell::RefCell;
+
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::config::Config;
+use gateway_shared::ir::values::regular_expression::cache::ExpressionCache;
 use gateway_shared::proto::v1::Target;
 use gateway_shared::reports::extension_kind::parse_type_and_name;
 use gateway_shared::reports::facts::ExplainContext;
@@ -53,6 +56,19 @@ pub(crate) fn graph(context: &ExplainContext<'_>, filter: &Filter, limit: u32) -
     };
     let selection = Selection::new(context, filter, ReadableObjects::Everything);
     graph::graph(context, &selection, limit)
+}
+
+/// Like [`trace`], for a client that makes a context for each request, and keeps the compiled `expressions` itself.
+pub(crate) fn trace_with_expressions(
+    context: &mut ExplainContext<'_>,
+    expressions: &RefCell<ExpressionCache>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, Failure> {
+    context.traces.expressions = expressions.take();
+    let traced = trace(context, request, gateway);
+    expressions.replace(std::mem::take(&mut context.traces.expressions));
+    traced
 }
 
 /// Traces `request`.

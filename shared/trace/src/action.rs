@@ -12,6 +12,7 @@ use envoy_types::pb::envoy::config::route::v3::route_match::PathSpecifier;
 use envoy_types::pb::envoy::config::route::v3::{RedirectAction, Route, RouteAction, VirtualHost, weighted_cluster};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::r#type::matcher::v3::RegexMatchAndSubstitute;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_xds::{MISSING_CLUSTER, RETRY_ON_HEADER};
 
 use crate::request::Request;
@@ -86,25 +87,25 @@ impl ClusterShare {
 }
 
 /// What `route` does with `request`.
-pub(crate) fn evaluate(route: &Route, request: &Request) -> ActionOutcome {
+pub(crate) fn evaluate(route: &Route, request: &Request, expressions: &ExpressionCache) -> ActionOutcome {
     match &route.action {
         Some(Action::DirectResponse(response)) => ActionOutcome::DirectResponse(response.status),
         Some(Action::Redirect(action)) => {
-            ActionOutcome::Redirect(redirect_status(action), location(route, action, request))
+            ActionOutcome::Redirect(redirect_status(action), location(route, action, request, expressions))
         }
         Some(Action::Route(RouteAction {
             cluster_specifier: Some(ClusterSpecifier::Cluster(name)),
             ..
         })) if name == MISSING_CLUSTER => ActionOutcome::DirectResponse(503),
         Some(Action::Route(action)) => {
-            forward(route, action, request).map_or(ActionOutcome::Unknown, ActionOutcome::Forward)
+            forward(route, action, request, expressions).map_or(ActionOutcome::Unknown, ActionOutcome::Forward)
         }
         _ => ActionOutcome::Unknown,
     }
 }
 
 /// Where `action` sends `request`; `None` if only Envoy can choose the cluster.
-fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<Forward> {
+fn forward(route: &Route, action: &RouteAction, request: &Request, expressions: &ExpressionCache) -> Option<Forward> {
     let clusters = cluster_shares(action)?;
     let not_found = match action.cluster_not_found_response_code() {
         ClusterNotFoundResponseCode::ServiceUnavailable => 503,
@@ -113,13 +114,13 @@ fn forward(route: &Route, action: &RouteAction, request: &Request) -> Option<For
     };
     let host = match clusters.as_slice() {
         [ClusterShare { host: Some(host), .. }] => Some(host.clone()),
-        _ => upstream_host(action, request),
+        _ => upstream_host(action, request, expressions),
     };
     Some(Forward {
         clusters,
         not_found,
         host,
-        path: upstream_path(route, action, request),
+        path: upstream_path(route, action, request, expressions),
         paths_differ: false,
     })
 }
@@ -141,39 +142,43 @@ fn cluster_shares(action: &RouteAction) -> Option<Vec<ClusterShare>> {
 }
 
 /// The host that the backend sees; `None` if it is the endpoint's own hostname.
-fn upstream_host(action: &RouteAction, request: &Request) -> Option<String> {
+fn upstream_host(action: &RouteAction, request: &Request, expressions: &ExpressionCache) -> Option<String> {
     let rewritten = match &action.host_rewrite_specifier {
         Some(HostRewriteSpecifier::AutoHostRewrite(auto)) if auto.value => return None,
         Some(HostRewriteSpecifier::HostRewriteLiteral(host)) => Some(host.clone()),
         Some(HostRewriteSpecifier::HostRewriteHeader(name)) => request.header(name),
-        Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => substitute_in_path(rewrite, request),
+        Some(HostRewriteSpecifier::HostRewritePathRegex(rewrite)) => substitute_in_path(rewrite, request, expressions),
         _ => None,
     };
     Some(rewritten.unwrap_or_else(|| request.authority.clone()))
 }
 
 /// The path that the backend sees, with the query.
-fn upstream_path(route: &Route, action: &RouteAction, request: &Request) -> String {
+fn upstream_path(route: &Route, action: &RouteAction, request: &Request, expressions: &ExpressionCache) -> String {
     if let Some(path) = with_prefix(route, request, &action.prefix_rewrite) {
         return path;
     }
     match &action.regex_rewrite {
-        Some(rewrite) => with_regex_rewrite(rewrite, request),
+        Some(rewrite) => with_regex_rewrite(rewrite, request, expressions),
         None => request.path.clone(),
     }
 }
 
 /// The request's path after `rewrite`, with the query.
-fn with_regex_rewrite(rewrite: &RegexMatchAndSubstitute, request: &Request) -> String {
-    match substitute_in_path(rewrite, request) {
+fn with_regex_rewrite(rewrite: &RegexMatchAndSubstitute, request: &Request, expressions: &ExpressionCache) -> String {
+    match substitute_in_path(rewrite, request, expressions) {
         Some(path) => path + query_suffix(request),
         None => request.path.clone(),
     }
 }
 
 /// Applies `rewrite` to the path without its query; `None` if nothing is left, since Envoy ignores an empty result.
-fn substitute_in_path(rewrite: &RegexMatchAndSubstitute, request: &Request) -> Option<String> {
-    regex_replace(rewrite, request.bare_path()).filter(|result| !result.is_empty())
+fn substitute_in_path(
+    rewrite: &RegexMatchAndSubstitute,
+    request: &Request,
+    expressions: &ExpressionCache,
+) -> Option<String> {
+    regex_replace(rewrite, request.bare_path(), expressions).filter(|result| !result.is_empty())
 }
 
 /// The weighted clusters of `route`.
@@ -230,10 +235,15 @@ pub(crate) fn with_all_clusters(route: &Route, backend_routes: &[&Route]) -> Rou
 }
 
 /// Combines `last`, the outcome of a route, with those of its `backend_routes`.
-pub(crate) fn with_backend_routes(last: Forward, backend_routes: &[&Route], request: &Request) -> Forward {
+pub(crate) fn with_backend_routes(
+    last: Forward,
+    backend_routes: &[&Route],
+    request: &Request,
+    expressions: &ExpressionCache,
+) -> Forward {
     let mut forwards = Vec::new();
     for route in backend_routes {
-        if let ActionOutcome::Forward(forward) = evaluate(route, request) {
+        if let ActionOutcome::Forward(forward) = evaluate(route, request, expressions) {
             forwards.push(forward);
         }
     }
@@ -308,7 +318,7 @@ fn redirect_status(action: &RedirectAction) -> u32 {
 }
 
 /// The redirect's location.
-fn location(route: &Route, action: &RedirectAction, request: &Request) -> String {
+fn location(route: &Route, action: &RedirectAction, request: &Request, expressions: &ExpressionCache) -> String {
     let old_scheme = if request.secure { "https" } else { "http" };
     let scheme = match &action.scheme_rewrite_specifier {
         Some(SchemeRewriteSpecifier::SchemeRedirect(scheme)) => scheme.as_str(),
@@ -316,7 +326,7 @@ fn location(route: &Route, action: &RedirectAction, request: &Request) -> String
         _ => old_scheme,
     };
     let authority = redirect_authority(action, request, scheme != old_scheme);
-    let path = redirect_path(route, action, request);
+    let path = redirect_path(route, action, request, expressions);
     let slash = if path.starts_with('/') { "" } else { "/" };
     format!("{scheme}://{authority}{slash}{path}")
 }
@@ -338,14 +348,14 @@ fn redirect_authority(action: &RedirectAction, request: &Request, changes_scheme
 }
 
 /// The path and query of a redirect.
-fn redirect_path(route: &Route, action: &RedirectAction, request: &Request) -> String {
+fn redirect_path(route: &Route, action: &RedirectAction, request: &Request, expressions: &ExpressionCache) -> String {
     let mut path = match &action.path_rewrite_specifier {
         Some(PathRewriteSpecifier::PathRedirect(path)) if path.contains('?') => path.clone(),
         Some(PathRewriteSpecifier::PathRedirect(path)) => format!("{path}{}", query_suffix(request)),
         Some(PathRewriteSpecifier::PrefixRewrite(prefix)) => {
             with_prefix(route, request, prefix).unwrap_or_else(|| request.path.clone())
         }
-        Some(PathRewriteSpecifier::RegexRewrite(rewrite)) => with_regex_rewrite(rewrite, request),
+        Some(PathRewriteSpecifier::RegexRewrite(rewrite)) => with_regex_rewrite(rewrite, request, expressions),
         // We never send a formatter.
         Some(PathRewriteSpecifier::PathRewrite(_)) | None => request.path.clone(),
     };
@@ -401,7 +411,12 @@ fn describe_added_header(header: &HeaderValue, suffix: &str) -> String {
 
 /// The protocol that `request` asks to upgrade to, if `route` doesn't allow it. Envoy ignores an upgrade to h2c,
 /// and to the protocols that `manager` lists.
-pub(crate) fn refused_upgrade(manager: &HttpConnectionManager, route: &Route, request: &Request) -> Option<String> {
+pub(crate) fn refused_upgrade(
+    manager: &HttpConnectionManager,
+    route: &Route,
+    request: &Request,
+    expressions: &ExpressionCache,
+) -> Option<String> {
     if !request.header_lists("connection", "upgrade") {
         return None;
     }
@@ -410,7 +425,7 @@ pub(crate) fn refused_upgrade(manager: &HttpConnectionManager, route: &Route, re
     let protocols: Vec<&str> = upgrade
         .split(',')
         .map(str::trim)
-        .filter(|protocol| !ignores_upgrade(manager, protocol))
+        .filter(|protocol| !ignores_upgrade(manager, protocol, expressions))
         .collect();
     let wanted = protocols.join(",");
     if wanted.is_empty() || wanted.eq_ignore_ascii_case("h2c") || allows_upgrade(route, &wanted) {
@@ -419,14 +434,14 @@ pub(crate) fn refused_upgrade(manager: &HttpConnectionManager, route: &Route, re
     Some(wanted)
 }
 
-fn ignores_upgrade(manager: &HttpConnectionManager, protocol: &str) -> bool {
+fn ignores_upgrade(manager: &HttpConnectionManager, protocol: &str, expressions: &ExpressionCache) -> bool {
     let Some(options) = &manager.http_protocol_options else {
         return false;
     };
     options
         .ignore_http_11_upgrade
         .iter()
-        .any(|matcher| string_matches(matcher, protocol) == Some(true))
+        .any(|matcher| string_matches(matcher, protocol, expressions) == Some(true))
 }
 
 fn allows_upgrade(route: &Route, protocol: &str) -> bool {
@@ -463,11 +478,14 @@ mod tests {
 
     #[test]
     fn redirect_keeps_the_url_parts_that_it_does_not_replace() {
-        let to =
-            |url: &str, action: RedirectAction| match evaluate(&route("/a", Action::Redirect(action)), &request(url)) {
-                ActionOutcome::Redirect(status, location) => format!("{status} {location}"),
-                other => format!("{other:?}"),
-            };
+        let to = |url: &str, action: RedirectAction| match evaluate(
+            &route("/a", Action::Redirect(action)),
+            &request(url),
+            &ExpressionCache::new(),
+        ) {
+            ActionOutcome::Redirect(status, location) => format!("{status} {location}"),
+            other => format!("{other:?}"),
+        };
         let https = || Some(SchemeRewriteSpecifier::SchemeRedirect("https".to_owned()));
         let secure = RedirectAction {
             scheme_rewrite_specifier: https(),
@@ -502,7 +520,11 @@ mod tests {
             host_rewrite_specifier: Some(HostRewriteSpecifier::HostRewriteLiteral("in".to_owned())),
             ..RouteAction::default()
         };
-        let ActionOutcome::Forward(forward) = evaluate(&route("/a", Action::Route(action)), &request("h/a/x?y")) else {
+        let ActionOutcome::Forward(forward) = evaluate(
+            &route("/a", Action::Route(action)),
+            &request("h/a/x?y"),
+            &ExpressionCache::new(),
+        ) else {
             panic!()
         };
         assert_eq!(

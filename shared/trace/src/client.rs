@@ -13,6 +13,7 @@ use envoy_types::pb::envoy::extensions::http::original_ip_detection::custom_head
 use envoy_types::pb::envoy::extensions::http::original_ip_detection::xff::v3::XffConfig;
 use gateway_ir::listener::client_trust::{ClientTrust, EXTERNAL_ADDRESS, FORWARDED_FOR};
 use gateway_ir::values::AddressRange;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_reports::traffic::listeners::request_headers::DEFAULT_HEADER_LIMIT_KIB;
 use prost::Message as _;
 
@@ -53,9 +54,10 @@ pub(crate) fn depends_on_client_address(header: &str) -> bool {
 pub(crate) fn prepare_request(
     manager: &HttpConnectionManager,
     request: &Request,
+    expressions: &ExpressionCache,
 ) -> Result<PreparedRequest, LocalRejection> {
     let mut request = request.clone();
-    apply_early_mutations(manager, &mut request);
+    apply_early_mutations(manager, &mut request, expressions);
 
     let detection = Detection::from_manager(manager);
     let changes = set_forwarded_proto(manager, &detection.trust, &mut request);
@@ -349,7 +351,7 @@ fn address_range(range: &CidrRange) -> Option<AddressRange> {
 }
 
 /// Applies the listener's early header mutations, which run before Envoy detects the client and sets its own headers.
-fn apply_early_mutations(manager: &HttpConnectionManager, request: &mut Request) {
+fn apply_early_mutations(manager: &HttpConnectionManager, request: &mut Request, expressions: &ExpressionCache) {
     for extension in &manager.early_header_mutation_extensions {
         let Some(config) = &extension.typed_config else {
             continue;
@@ -358,17 +360,17 @@ fn apply_early_mutations(manager: &HttpConnectionManager, request: &mut Request)
             continue;
         };
         for action in config.mutations.into_iter().filter_map(|mutation| mutation.action) {
-            apply_mutation(&action, request);
+            apply_mutation(&action, request, expressions);
         }
     }
 }
 
-fn apply_mutation(action: &Action, request: &mut Request) {
+fn apply_mutation(action: &Action, request: &mut Request, expressions: &ExpressionCache) {
     match action {
         Action::Remove(removed) => remove_headers(request, |name| name.eq_ignore_ascii_case(removed)),
         Action::RemoveOnMatch(removed) => {
             if let Some(matcher) = &removed.key_matcher {
-                remove_headers(request, |name| string_matches(matcher, name) == Some(true));
+                remove_headers(request, |name| string_matches(matcher, name, expressions) == Some(true));
             }
         }
         Action::Append(option) => append_header(request, option),
@@ -455,7 +457,7 @@ mod tests {
             "X-Envoy-External-Address: 9.9.9.9",
         ];
         let seen = |from: Option<&str>| {
-            let request = prepare_request(&manager, &request_from(&headers, from))
+            let request = prepare_request(&manager, &request_from(&headers, from), &ExpressionCache::new())
                 .unwrap()
                 .request;
             let is_hidden = |name: &str| request.hidden.iter().any(|hidden| hidden == name);
@@ -486,7 +488,7 @@ mod tests {
                 original_ip_detection_extensions: vec![extension],
                 ..HttpConnectionManager::default()
             };
-            prepare_request(&manager, &request_from(headers, from))
+            prepare_request(&manager, &request_from(headers, from), &ExpressionCache::new())
                 .unwrap()
                 .client
                 .unwrap()

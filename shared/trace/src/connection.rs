@@ -10,7 +10,6 @@ use envoy_types::pb::envoy::extensions::filters::network::http_connection_manage
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::DownstreamTlsContext;
 use envoy_types::pb::google::protobuf::Any;
 use gateway_reports::facts::index::{tcp_clusters, udp_clusters};
-use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
 use crate::report::{Requirement, RequirementKind, Trace};
@@ -63,15 +62,18 @@ pub(crate) enum ConnectionFailure {
 
 /// Finds where `request` arrives on `port`, the proxy's own port, which may differ from the one clients use.
 pub(crate) fn match_listener(
-    table: &XdsResources,
+    listeners: &[Listener],
     port: u32,
     request: &Request,
 ) -> Result<MatchedListener, ConnectionFailure> {
     let is_udp = request.protocol == request::Protocol::Udp;
     let protocol = if is_udp { Protocol::Udp } else { Protocol::Tcp };
-    let listener = find_listener(table, protocol, port).ok_or(ConnectionFailure::NoListener)?;
+    let listener = listeners
+        .iter()
+        .find(|listener| socket(listener) == Some((protocol, port)))
+        .ok_or(ConnectionFailure::NoListener)?;
 
-    let proxy_protocol = proxy_protocol(&listener);
+    let proxy_protocol = proxy_protocol(listener);
     if request.proxy_header && proxy_protocol.is_none() {
         return Err(ConnectionFailure::UnexpectedProxyHeader);
     }
@@ -79,28 +81,20 @@ pub(crate) fn match_listener(
         return Ok(match_udp_listener(listener));
     }
 
-    let Some(chain) = select_chain(&listener, request.sni()) else {
+    let Some(chain) = select_chain(listener, request.sni()) else {
         if request.secure {
             return Err(ConnectionFailure::NoFilterChain);
         }
         let is_http = listener.filter_chains.iter().all(|chain| manager(chain).is_some());
         return Err(ConnectionFailure::TlsMismatch { is_http });
     };
-    let handler = chain_handler(&listener, chain, request)?;
+    let handler = chain_handler(listener, chain, request)?;
     let needs_proxy_header = proxy_protocol.is_some_and(|config| !config.allow_requests_without_proxy_protocol);
     Ok(MatchedListener {
         listener: listener.name.clone(),
         requires: requirements(chain, needs_proxy_header, request),
         handler,
     })
-}
-
-fn find_listener(table: &XdsResources, protocol: Protocol, port: u32) -> Option<Listener> {
-    table
-        .of(ResourceType::Listener)
-        .iter()
-        .filter_map(|resource| Listener::decode(resource.body.as_ref()).ok())
-        .find(|listener| socket(listener) == Some((protocol, port)))
 }
 
 /// The listener's settings for the PROXY protocol, if it accepts that.
@@ -110,14 +104,14 @@ fn proxy_protocol(listener: &Listener) -> Option<ProxyProtocol> {
 }
 
 /// A UDP listener has no filter chains: a listener filter forwards the datagrams.
-fn match_udp_listener(listener: Listener) -> MatchedListener {
+fn match_udp_listener(listener: &Listener) -> MatchedListener {
     let handler = Handler::Forward(ForwardingChain {
         name: String::new(),
-        clusters: listener_filters(&listener).filter_map(udp_clusters).collect(),
+        clusters: listener_filters(listener).filter_map(udp_clusters).collect(),
         terminates_tls: false,
     });
     MatchedListener {
-        listener: listener.name,
+        listener: listener.name.clone(),
         requires: Vec::new(),
         handler,
     }

@@ -27,6 +27,7 @@ pub mod request;
 mod string_match;
 
 use std::net::IpAddr;
+use std::rc::Rc;
 use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
@@ -37,13 +38,13 @@ use gateway_evidence::live::InfraFacts;
 use gateway_findings::fix::Fix;
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{count, list};
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::provenance::source_object;
 use gateway_reports::traffic::rule::ServedRule;
 use gateway_xds::is_misdirected_host;
 use gateway_xds::table::route_configuration::with_hosts;
 use gateway_xds::table::{ResourceType, XdsResources};
-use prost::Message as _;
 
 use self::action::{ActionOutcome, Forward};
 use self::client::LocalRejection;
@@ -66,7 +67,7 @@ const MAX_LISTED_HOSTS: usize = 5;
 const MAX_REDIRECTS: usize = 20;
 
 /// Traces `request` at `gateway`, or else at the Gateway that its port, address and the Routes for its host select. The
-/// result has the verdict and the warnings of `explain`.
+/// result has the verdict and the warnings of `explain`. Trace many requests with one `context`: it keeps what they share.
 ///
 /// # Errors
 /// When more than one Gateway matches.
@@ -87,6 +88,7 @@ pub fn predict(
     request: &Request,
     gateway: Option<&ObjectKey>,
 ) -> Result<Trace, AmbiguousGateway> {
+    context.traces.expressions.begin_request();
     trace_one_hop(context, request, gateway, RecentTraffic::Considered).map(|trace| with_redirects(context, trace))
 }
 
@@ -227,7 +229,8 @@ fn trace_from_listener(
         Ok(table) => table,
         Err(reason) => return trace.without_answer("unknown", reason),
     };
-    let matched = match connection::match_listener(table, entry.port, request) {
+    let listeners = context.traces.listeners(&entry.ir_key, table);
+    let matched = match connection::match_listener(&listeners, entry.port, request) {
         Ok(matched) => matched,
         Err(failure) => {
             // The filter chain may be missing because its listener is invalid.
@@ -286,7 +289,7 @@ fn trace_http_request(
         }
     }
 
-    let prepared = match client::prepare_request(manager, &request) {
+    let prepared = match client::prepare_request(manager, &request, fleet.expressions()) {
         Ok(prepared) => prepared,
         Err(rejection) => return trace.with_rejection(rejection),
     };
@@ -297,7 +300,7 @@ fn trace_http_request(
         request.authority = request::without_trailing_dot(&request.authority);
     }
 
-    let Some(configuration) = route_configuration(fleet.table, manager, &request.authority) else {
+    let Some(configuration) = route_configuration(fleet, manager, &request.authority) else {
         let cause = format!("the listener {listener} is waiting for its routes");
         return trace.without_answer("no response yet", cause);
     };
@@ -367,6 +370,12 @@ struct TracedFleet<'a> {
     traffic: RecentTraffic,
 }
 
+impl TracedFleet<'_> {
+    const fn expressions(&self) -> &ExpressionCache {
+        &self.context.traces.expressions
+    }
+}
+
 /// The trace from the virtual host on: the route, the filters in front of it, and what it does.
 fn trace_from_virtual_host(
     fleet: &TracedFleet<'_>,
@@ -394,9 +403,9 @@ fn trace_from_virtual_host(
     }
 
     if let Some(route) = route
-        && let Some(protocol) = action::refused_upgrade(manager, route, request)
+        && let Some(protocol) = action::refused_upgrade(manager, route, request, fleet.expressions())
     {
-        return trace.with_rejection(upgrade_rejection(route, request, &protocol));
+        return trace.with_rejection(upgrade_rejection(fleet, route, request, &protocol));
     }
 
     // Filters run even if no route matches.
@@ -409,6 +418,7 @@ fn trace_from_virtual_host(
         rule: rule.as_ref(),
         client,
         now: current_time(context),
+        expressions: fleet.expressions(),
     };
     let filtered = filters::run_chain(manager, input);
     trace.filters = filtered.effects;
@@ -432,8 +442,8 @@ fn current_time(context: &ExplainContext<'_>) -> Option<i64> {
 }
 
 /// Why `route` refuses the upgrade to `protocol` that `request` asks for.
-fn upgrade_rejection(route: &Route, request: &Request, protocol: &str) -> LocalRejection {
-    match action::evaluate(route, request) {
+fn upgrade_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Request, protocol: &str) -> LocalRejection {
+    match action::evaluate(route, request, fleet.expressions()) {
         ActionOutcome::DirectResponse(status) | ActionOutcome::Redirect(status, _) if status != 503 => LocalRejection {
             status: 403,
             why: format!(
@@ -492,7 +502,7 @@ fn trace_action(
 ) -> Trace {
     trace.changes.extend(action::changes(route));
     let unless = unless_filtered(&trace);
-    match action::evaluate(route, request) {
+    match action::evaluate(route, request, fleet.expressions()) {
         ActionOutcome::Unknown => {
             trace.without_answer("unknown", "only Envoy can evaluate the route's action".to_owned())
         }
@@ -509,7 +519,7 @@ fn trace_action(
             }
         }
         ActionOutcome::Forward(forward) => {
-            let forward = action::with_backend_routes(forward, backend_routes, request);
+            let forward = action::with_backend_routes(forward, backend_routes, request, fleet.expressions());
             trace_to_backends(fleet, rule, &forward, request, trace)
         }
     }
@@ -518,7 +528,7 @@ fn trace_action(
 /// Why `route`, the route of a virtual host for misdirected requests, refuses `request`.
 fn misdirected_rejection(fleet: &TracedFleet<'_>, route: &Route, request: &Request) -> LocalRejection {
     let host = request.host();
-    let ActionOutcome::DirectResponse(status @ 421) = action::evaluate(route, request) else {
+    let ActionOutcome::DirectResponse(status @ 421) = action::evaluate(route, request, fleet.expressions()) else {
         return LocalRejection {
             status: 404,
             why: format!("the connection uses this listener, but another listener serves {host}"),
@@ -579,7 +589,7 @@ fn select_route<'c>(
         }
 
         let mismatch = match &route.r#match {
-            Some(wanted) => matching::route_mismatch(wanted, request),
+            Some(wanted) => matching::route_mismatch(wanted, request, &context.traces.expressions),
             None => Some(Mismatch::Unknown),
         };
         let taken = winner.is_none() && mismatch.is_none();
@@ -768,21 +778,21 @@ fn with_failing_backends(fleet: &TracedFleet<'_>, forward: &Forward, trouble: &s
 
 /// The route configuration of `manager`, with only the virtual hosts that may match `authority` and the first few others.
 fn route_configuration(
-    table: &XdsResources,
+    fleet: &TracedFleet<'_>,
     manager: &HttpConnectionManager,
     authority: &str,
-) -> Option<RouteConfiguration> {
+) -> Option<Rc<RouteConfiguration>> {
     let Some(RouteSpecifier::Rds(rds)) = &manager.route_specifier else {
         return None;
     };
-    let resource = table.of(ResourceType::Route).get(&rds.route_config_name)?;
+    let resource = fleet.table.of(ResourceType::Route).get(&rds.route_config_name)?;
 
     let mut hosts_seen = 0;
     let narrowed = with_hosts(&resource.body, |host| {
         hosts_seen += 1;
         hosts_seen <= MAX_LISTED_HOSTS || host.domains().any(|domain| may_match(domain, authority))
     });
-    RouteConfiguration::decode(narrowed.as_slice()).ok()
+    fleet.context.traces.route_configuration(narrowed)
 }
 
 /// Whether `domain` is a wildcard or the start of `authority`, which may end with a port.

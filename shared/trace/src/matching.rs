@@ -10,6 +10,7 @@ use envoy_types::pb::envoy::config::route::v3::{
 };
 use envoy_types::pb::envoy::r#type::matcher::v3::StringMatcher;
 use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_redaction::placeholders::is_placeholder;
 
 use crate::client::depends_on_client_address;
@@ -120,9 +121,9 @@ impl DomainMatch {
 }
 
 /// Why a route doesn't match `request`; `None` if it matches.
-pub(crate) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mismatch> {
+pub(crate) fn route_mismatch(route: &RouteMatch, request: &Request, expressions: &ExpressionCache) -> Option<Mismatch> {
     let mut doubt = None;
-    match path_matches(route.path_specifier.as_ref(), request) {
+    match path_matches(route.path_specifier.as_ref(), request, expressions) {
         Some(false) => return Some(Mismatch::Path),
         Some(true) if !has_runtime_conditions(route) => {}
         Some(true) | None => doubt = Some(Mismatch::Unknown),
@@ -131,15 +132,15 @@ pub(crate) fn route_mismatch(route: &RouteMatch, request: &Request) -> Option<Mi
     let headers = route
         .headers
         .iter()
-        .filter_map(|header| header_mismatch(header, request));
+        .filter_map(|header| header_mismatch(header, request, expressions));
     let parameters = route
         .query_parameters
         .iter()
-        .filter_map(|parameter| query_mismatch(parameter, request));
+        .filter_map(|parameter| query_mismatch(parameter, request, expressions));
     let cookies = route
         .cookies
         .iter()
-        .filter_map(|cookie| cookie_mismatch(cookie, request));
+        .filter_map(|cookie| cookie_mismatch(cookie, request, expressions));
     for mismatch in headers.chain(parameters).chain(cookies) {
         // One certain mismatch is enough.
         if !mismatch.is_unsure() {
@@ -162,7 +163,7 @@ fn has_runtime_conditions(route: &RouteMatch) -> bool {
         || !route.filter_state.is_empty()
 }
 
-fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<bool> {
+fn path_matches(specifier: Option<&PathSpecifier>, request: &Request, expressions: &ExpressionCache) -> Option<bool> {
     let path = request.bare_path();
     Some(match specifier? {
         PathSpecifier::Prefix(prefix) => path.starts_with(prefix),
@@ -170,14 +171,18 @@ fn path_matches(specifier: Option<&PathSpecifier>, request: &Request) -> Option<
         PathSpecifier::PathSeparatedPrefix(prefix) => path
             .strip_prefix(prefix.as_str())
             .is_some_and(|rest| rest.is_empty() || rest.starts_with('/')),
-        PathSpecifier::SafeRegex(expression) => regex_matches(&expression.regex, path)?,
+        PathSpecifier::SafeRegex(expression) => regex_matches(&expression.regex, path, expressions)?,
         PathSpecifier::ConnectMatcher(_) => request.method == "CONNECT",
         PathSpecifier::PathMatchPolicy(_) => return None,
     })
 }
 
 /// Why a header matcher of a route or filter doesn't match `request`; `None` if it matches.
-pub(crate) fn header_mismatch(matcher: &HeaderMatcher, request: &Request) -> Option<Mismatch> {
+pub(crate) fn header_mismatch(
+    matcher: &HeaderMatcher,
+    request: &Request,
+    expressions: &ExpressionCache,
+) -> Option<Mismatch> {
     let name = matcher.name.to_ascii_lowercase();
     if request.hidden.contains(&name) {
         return hidden_header_mismatch(matcher, &name, request);
@@ -197,7 +202,7 @@ pub(crate) fn header_mismatch(matcher: &HeaderMatcher, request: &Request) -> Opt
             if values.len() > 1 && matcher.invert_match {
                 return Some(Mismatch::Unknown);
             }
-            any_value_matches(wanted, &values)
+            any_value_matches(wanted, &values, expressions)
         }
         Some(HeaderMatchSpecifier::PresentMatch(wanted)) => Some(values.is_empty() != *wanted),
         None => Some(!values.is_empty()),
@@ -226,10 +231,10 @@ fn differing_header(matcher: &HeaderMatcher) -> Mismatch {
 }
 
 /// Whether one of `values` matches; `None` if none is known to, and only Envoy can evaluate some.
-fn any_value_matches(wanted: &StringMatcher, values: &[&str]) -> Option<bool> {
+fn any_value_matches(wanted: &StringMatcher, values: &[&str], expressions: &ExpressionCache) -> Option<bool> {
     let mut result = Some(false);
     for value in values {
-        match string_matches(wanted, value) {
+        match string_matches(wanted, value, expressions) {
             Some(true) => return Some(true),
             Some(false) => {}
             None => result = None,
@@ -238,19 +243,25 @@ fn any_value_matches(wanted: &StringMatcher, values: &[&str]) -> Option<bool> {
     result
 }
 
-fn query_mismatch(matcher: &QueryParameterMatcher, request: &Request) -> Option<Mismatch> {
+fn query_mismatch(
+    matcher: &QueryParameterMatcher,
+    request: &Request,
+    expressions: &ExpressionCache,
+) -> Option<Mismatch> {
     let fits = match (&matcher.query_parameter_match_specifier, request.query(&matcher.name)) {
         (_, None) => Some(false),
         (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) if is_redacted(wanted, value) => {
             return Some(Mismatch::Redacted(format!("query parameter {}", matcher.name)));
         }
-        (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) => string_matches(wanted, value),
+        (Some(QueryParameterMatchSpecifier::StringMatch(wanted)), Some(value)) => {
+            string_matches(wanted, value, expressions)
+        }
         (Some(QueryParameterMatchSpecifier::PresentMatch(_)) | None, Some(_)) => Some(true),
     };
     to_mismatch(fits, || Mismatch::Query(matcher.name.clone()))
 }
 
-fn cookie_mismatch(matcher: &CookieMatcher, request: &Request) -> Option<Mismatch> {
+fn cookie_mismatch(matcher: &CookieMatcher, request: &Request, expressions: &ExpressionCache) -> Option<Mismatch> {
     let CookieMatcher {
         name,
         string_match,
@@ -261,7 +272,7 @@ fn cookie_mismatch(matcher: &CookieMatcher, request: &Request) -> Option<Mismatc
         (Some(wanted), Some(value)) if is_redacted(wanted, &value) => {
             return Some(Mismatch::Redacted(format!("cookie {name}")));
         }
-        (Some(wanted), Some(value)) => string_matches(wanted, &value),
+        (Some(wanted), Some(value)) => string_matches(wanted, &value, expressions),
         (None, Some(_)) => Some(true),
     };
     to_mismatch(fits.map(|fits| fits != *invert_match), || {
@@ -445,7 +456,7 @@ mod tests {
             describe_match(&route),
             "PathPrefix /a, header x 1, query q 2, cookie c 3"
         );
-        let of = |url: &str, headers: &[&str]| route_mismatch(&route, &request(url, headers));
+        let of = |url: &str, headers: &[&str]| route_mismatch(&route, &request(url, headers), &ExpressionCache::new());
         assert_eq!(of("h/ab", &[]), Some(Mismatch::Path));
         assert_eq!(of("h/a/b", &[]), Some(Mismatch::Header("x".to_owned())));
         assert_eq!(

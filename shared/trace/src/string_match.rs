@@ -2,11 +2,11 @@
 
 use envoy_types::pb::envoy::r#type::matcher::v3::string_matcher::MatchPattern;
 use envoy_types::pb::envoy::r#type::matcher::v3::{RegexMatchAndSubstitute, StringMatcher};
-use gateway_ir::values::RegularExpression;
-use regex::bytes::{Captures, Regex};
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use regex::bytes::Captures;
 
 /// Whether `value` matches; `None` if that can't be evaluated outside Envoy.
-pub(crate) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<bool> {
+pub(crate) fn string_matches(matcher: &StringMatcher, value: &str, expressions: &ExpressionCache) -> Option<bool> {
     let StringMatcher {
         ignore_case,
         match_pattern,
@@ -24,23 +24,24 @@ pub(crate) fn string_matches(matcher: &StringMatcher, value: &str) -> Option<boo
         MatchPattern::Prefix(text) => folded.starts_with(&fold(text)),
         MatchPattern::Suffix(text) => folded.ends_with(&fold(text)),
         MatchPattern::Contains(text) => folded.contains(&fold(text)),
-        MatchPattern::SafeRegex(expression) => regex_matches(&expression.regex, value)?,
+        MatchPattern::SafeRegex(expression) => regex_matches(&expression.regex, value, expressions)?,
         MatchPattern::Custom(_) => return None,
     })
 }
 
 /// Whether the whole of `value` matches a regular expression of RE2.
-pub(crate) fn regex_matches(expression: &str, value: &str) -> Option<bool> {
-    let whole = RegularExpression::new(format!(r"\A(?:{expression})\z"))
-        .ok()?
-        .compiled()?;
+pub(crate) fn regex_matches(expression: &str, value: &str, expressions: &ExpressionCache) -> Option<bool> {
+    let whole = expressions.compiled(&format!(r"\A(?:{expression})\z"))?;
     Some(whole.is_match(value.as_bytes()))
 }
 
 /// `text` with every match replaced as RE2 does it: `\1` stands for the first group.
-pub(crate) fn regex_replace(substitution: &RegexMatchAndSubstitute, text: &str) -> Option<String> {
-    let pattern = substitution.pattern.as_ref()?.regex.clone();
-    let expression: Regex = RegularExpression::new(pattern).ok()?.compiled()?;
+pub(crate) fn regex_replace(
+    substitution: &RegexMatchAndSubstitute,
+    text: &str,
+    expressions: &ExpressionCache,
+) -> Option<String> {
+    let expression = expressions.compiled(&substitution.pattern.as_ref()?.regex)?;
     let replaced = expression.replace_all(text.as_bytes(), |groups: &Captures<'_>| {
         expand_groups(&substitution.substitution, groups)
     });
@@ -77,9 +78,13 @@ mod tests {
 
     #[test]
     fn regex_must_match_the_whole_value() {
-        assert_eq!(regex_matches("/a|/ab", "/ab"), Some(true));
-        assert_eq!(regex_matches("/a", "/ab"), Some(false));
-        assert_eq!(regex_matches(r"/\d+", "/٣"), Some(false), "digits are ASCII's");
+        assert_eq!(regex_matches("/a|/ab", "/ab", &ExpressionCache::new()), Some(true));
+        assert_eq!(regex_matches("/a", "/ab", &ExpressionCache::new()), Some(false));
+        assert_eq!(
+            regex_matches(r"/\d+", "/٣", &ExpressionCache::new()),
+            Some(false),
+            "digits are ASCII's"
+        );
     }
 
     #[test]
@@ -94,7 +99,13 @@ mod tests {
             pattern: regex("^/v1/(.*)$"),
             substitution: r"/\1/\\x".to_owned(),
         };
-        assert_eq!(regex_replace(&substitution, "/v1/cart").as_deref(), Some(r"/cart/\x"));
-        assert_eq!(regex_replace(&substitution, "/v2").as_deref(), Some("/v2"));
+        assert_eq!(
+            regex_replace(&substitution, "/v1/cart", &ExpressionCache::new()).as_deref(),
+            Some(r"/cart/\x")
+        );
+        assert_eq!(
+            regex_replace(&substitution, "/v2", &ExpressionCache::new()).as_deref(),
+            Some("/v2")
+        );
     }
 }

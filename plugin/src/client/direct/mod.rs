@@ -16,6 +16,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::inspect::levels::LogLevelList;
 use gateway_shared::inspect::resources::ResourceList;
 use gateway_shared::inspect::traffic::UnresponsiveProxy;
+use gateway_shared::ir::values::regular_expression::cache::ExpressionCache;
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::preview::report::Preview;
 use gateway_shared::proto::v1::{
@@ -63,6 +64,8 @@ pub(crate) struct DirectClient<'a> {
     loaded: RefCell<Option<Rc<TranslatedCluster>>>,
     /// The fleets of that reading whose proxies were queried.
     fleets: RefCell<BTreeMap<Arc<str>, FleetEvidence>>,
+    /// The regular expressions that earlier traces have compiled.
+    expressions: RefCell<ExpressionCache>,
 }
 
 impl std::fmt::Debug for DirectClient<'_> {
@@ -81,6 +84,7 @@ impl<'a> DirectClient<'a> {
             namespaces,
             loaded: RefCell::default(),
             fleets: RefCell::default(),
+            expressions: RefCell::default(),
         }
     }
 
@@ -342,9 +346,9 @@ impl Queries for DirectClient<'_> {
         let loaded = self.loaded(Vec::from_iter(named), &[])?;
 
         // A first trace without live data shows which proxies to query.
-        let context = loaded.context(None);
+        let mut context = loaded.context(None);
         let address_selects_gateway = gateway.is_none() && request.address.parse::<IpAddr>().is_ok();
-        let live = match local::trace(&context, request, gateway) {
+        let live = match local::trace_with_expressions(&mut context, &self.expressions, request, gateway) {
             Ok(first_trace) if !address_selects_gateway => {
                 let scope = concern::of_objects(&context, route_and_gateway(&first_trace));
                 self.evidence(&loaded, scope.keys())?
@@ -353,8 +357,9 @@ impl Queries for DirectClient<'_> {
             Ok(_) | Err(_) => self.evidence(&loaded, loaded.outcome.snapshots.keys())?,
         };
 
-        let context = loaded.context(Some(&live));
-        let (trace, unknown) = with_uncertainty(&context, local::trace(&context, request, gateway)?);
+        let mut context = loaded.context(Some(&live));
+        let trace = local::trace_with_expressions(&mut context, &self.expressions, request, gateway)?;
+        let (trace, unknown) = with_uncertainty(&context, trace);
         Ok(Trace {
             source: self.source(&loaded, unknown),
             ..trace

@@ -7,6 +7,7 @@ use std::path::Path;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::proto::v1::ClientTls;
+use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::trace::report::{LiveResult, Rating, Trace as Report};
 use gateway_shared::trace::request::Request;
@@ -24,7 +25,7 @@ use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// Where traces come from.
 enum TraceSource<'a> {
-    Files(&'a TranslatedCluster),
+    Files(&'a ExplainContext<'a>),
     Agent(QueryClient<'a>),
 }
 
@@ -107,21 +108,27 @@ fn trace_in_files(
 
     let is_text = matches!(args.output, Format::Table | Format::Wide) && args.junit.is_none();
     let is_relevant = |cluster: &TranslatedCluster| query.concerns(cluster);
-    input.run_per_cluster(&tree, is_text, is_relevant, printer, |cluster, printer| {
-        match query.run(args, &TraceSource::Files(cluster), printer) {
-            // Several Gateways match in this cluster. The other clusters are still traced.
-            Err(Failure::Message {
-                exit: Exit::Usage,
-                message,
-                hints,
-                forbidden: _,
-            }) => {
-                printer.error(&message, &hints);
-                Ok(Exit::Usage)
+    input.run_per_cluster(
+        tree.without_texts(),
+        is_text,
+        is_relevant,
+        printer,
+        |cluster, printer| {
+            match query.run(args, &TraceSource::Files(&cluster.context()), printer) {
+                // Several Gateways match in this cluster. The other clusters are still traced.
+                Err(Failure::Message {
+                    exit: Exit::Usage,
+                    message,
+                    hints,
+                    forbidden: _,
+                }) => {
+                    printer.error(&message, &hints);
+                    Ok(Exit::Usage)
+                }
+                other => other,
             }
-            other => other,
-        }
-    })
+        },
+    )
 }
 
 impl TraceQuery {
@@ -144,7 +151,7 @@ impl TraceQuery {
         let Requests::Single(request) = &self.requests else {
             return true;
         };
-        match TraceSource::Files(cluster).trace(request, self.gateway.as_ref()) {
+        match TraceSource::Files(&cluster.context()).trace(request, self.gateway.as_ref()) {
             Ok(report) => report.winner().is_some(),
             // Several Gateways of this cluster match. Tracing the request there reports that.
             Err(_) => true,
@@ -363,7 +370,7 @@ impl TraceSource<'_> {
     /// Whether the files may have Routes that couldn't be read, such as those of a remote chart.
     fn has_unchecked_routes(&self) -> bool {
         match self {
-            Self::Files(translated) => translated.cluster.sources.unknowns.routes.is_some(),
+            Self::Files(context) => context.sources.unknowns.routes.is_some(),
             Self::Agent(_) => false,
         }
     }
@@ -371,7 +378,7 @@ impl TraceSource<'_> {
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Report, Failure> {
         match self {
             Self::Agent(live) => live.trace(request, gateway),
-            Self::Files(cluster) => local::trace(&cluster.context(), request, gateway),
+            Self::Files(context) => local::trace(context, request, gateway),
         }
     }
 }

@@ -29,7 +29,11 @@ pub(crate) enum HeaderValue {
     AlwaysOrNever,
     Exact(String),
     /// It matches a part of the value.
-    Pattern(RegularExpression),
+    Pattern {
+        pattern: RegularExpression,
+        /// `None` if it is too large to compile here.
+        compiled: Option<regex::bytes::Regex>,
+    },
 }
 
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
@@ -70,7 +74,10 @@ fn header_value(annotations: &mut Annotations<'_>) -> Option<HeaderValue> {
         return None;
     }
     match RegularExpression::new(pattern) {
-        Ok(expression) => Some(HeaderValue::Pattern(expression)),
+        Ok(pattern) => Some(HeaderValue::Pattern {
+            compiled: pattern.compiled(),
+            pattern,
+        }),
         Err(why) => {
             notes.not_converted("canary-by-header-pattern", &format!("RE2: {why}"));
             None

@@ -71,6 +71,8 @@ pub(crate) enum SnippetPath {
     Regex {
         pattern: String,
         ignores_case: bool,
+        /// `None` if it can't be compiled here.
+        compiled: Option<regex::Regex>,
     },
 }
 
@@ -83,13 +85,7 @@ impl Snippet {
 impl SnippetPath {
     /// Whether it is an expression that matches `path`.
     pub(crate) fn is_regex_for(&self, path: &str) -> bool {
-        let Self::Regex { pattern, ignores_case } = self else {
-            return false;
-        };
-        regex::RegexBuilder::new(pattern)
-            .case_insensitive(*ignores_case)
-            .build()
-            .is_ok_and(|regex| regex.is_match(path))
+        matches!(self, Self::Regex { compiled: Some(regex), .. } if regex.is_match(path))
     }
 }
 
@@ -323,6 +319,10 @@ fn snippet_path(words: &[&str]) -> Option<SnippetPath> {
         [modifier @ ("~" | "~*"), pattern] if RegularExpression::new(*pattern).is_ok() => Some(SnippetPath::Regex {
             pattern: (*pattern).to_owned(),
             ignores_case: *modifier == "~*",
+            compiled: regex::RegexBuilder::new(pattern)
+                .case_insensitive(*modifier == "~*")
+                .build()
+                .ok(),
         }),
         _ => None,
     }

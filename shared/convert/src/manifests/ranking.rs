@@ -129,7 +129,11 @@ fn snippet_match(path: &SnippetPath, is_regex: bool) -> Option<PathMatch> {
         // The root's expression matches every path first.
         SnippetPath::Beginning(_) if is_regex => None,
         SnippetPath::Beginning(path) => Some(PathMatch::Regex(format!("{}.*", quoted(path)))),
-        SnippetPath::Regex { pattern, ignores_case } => {
+        SnippetPath::Regex {
+            pattern,
+            ignores_case,
+            compiled: _,
+        } => {
             let flags = if *ignores_case { "(?i)" } else { "" };
             Some(PathMatch::Regex(format!("{flags}{}", whole(pattern))))
         }
@@ -204,6 +208,7 @@ fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, '
                 SnippetPath::Regex {
                     pattern,
                     ignores_case: _,
+                    compiled: _,
                 } => collect_pattern_literals(pattern, &mut bytes),
             }
             source = source.or(Some(owner));

@@ -276,7 +276,7 @@ fn canary_choices(canary: &Canary, main: &Map<String, Value>, alternative: &Map<
             select(exact_header(name, "never"), main);
         }
         Some((name, HeaderValue::Exact(value))) => select(exact_header(name, value), alternative),
-        Some((name, HeaderValue::Pattern(pattern))) => {
+        Some((name, HeaderValue::Pattern { pattern, compiled: _ })) => {
             select(regex_header(name, &whole(pattern.as_str())), alternative)
         }
         None => {}

@@ -272,7 +272,7 @@ fn selected_by_header(canary: &Canary, request: &TestRequest) -> Option<bool> {
     match wanted {
         HeaderValue::AlwaysOrNever => always_or_never(value),
         HeaderValue::Exact(wanted) => (value == wanted).then_some(true),
-        HeaderValue::Pattern(pattern) => pattern.compiled()?.is_match(value.as_bytes()).then_some(true),
+        HeaderValue::Pattern { pattern: _, compiled } => compiled.as_ref()?.is_match(value.as_bytes()).then_some(true),
     }
 }
 

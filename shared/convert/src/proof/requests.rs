@@ -120,6 +120,7 @@ fn snippet_examples(path: &SnippetPath) -> Vec<String> {
         SnippetPath::Regex {
             pattern,
             ignores_case: _,
+            compiled: _,
         } => examples::matching(pattern),
     }
 }
@@ -227,7 +228,7 @@ fn header_examples(selecting: &HeaderValue) -> Vec<String> {
     match selecting {
         HeaderValue::AlwaysOrNever => {}
         HeaderValue::Exact(value) => values.push(value.clone()),
-        HeaderValue::Pattern(pattern) => values.extend(examples::matching(pattern.as_str())),
+        HeaderValue::Pattern { pattern, compiled: _ } => values.extend(examples::matching(pattern.as_str())),
     }
     values.retain(|value| !value.is_empty() && value.chars().all(|c| c.is_ascii_graphic()));
     values

@@ -6,10 +6,12 @@ pub mod index;
 pub mod localities;
 mod origins;
 pub mod provenance;
+pub mod shared_clusters;
 pub mod socket_address;
 pub mod sources;
 pub mod stale;
 pub mod suppression;
+pub mod trace_cache;
 pub mod traffic;
 pub mod usage;
 pub mod visibility;
@@ -37,6 +39,8 @@ use serde_json::Value;
 use self::extension_uses::{ExtensionUseIndex, ExtensionUses};
 use self::index::XdsIndex;
 use self::origins::Sources;
+use self::shared_clusters::{SharedCluster, SharedClusters};
+use self::trace_cache::TraceCache;
 use self::usage::Usage;
 use self::visibility::VisibleObjects;
 use crate::direct::reading::ClusterRead;
@@ -51,10 +55,14 @@ pub struct ExplainContext<'a> {
     pub sources: &'a Sources,
     /// Live state from a running agent; `None` when no agent was queried.
     pub live: Option<&'a LiveEvidence>,
+    /// What the traces of several requests share. Filled lazily.
+    pub traces: TraceCache,
     /// The resource index of each fleet, by IR key. Filled lazily.
     indexes: RefCell<BTreeMap<Arc<str>, Rc<XdsIndex>>>,
     /// The usage of objects, by kind. Filled lazily.
     usages: RefCell<BTreeMap<ObjectKind, Rc<BTreeMap<ObjectKey, Usage>>>>,
+    /// The shared clusters of each fleet that has any, by IR key. Computed on first use.
+    shared_clusters: OnceCell<BTreeMap<Arc<str>, SharedClusters>>,
     /// Where extension resources are used. Computed on first use.
     extension_uses: OnceCell<ExtensionUseIndex>,
     /// The findings about traffic. Computed on first use.
@@ -83,8 +91,10 @@ impl<'a> ExplainContext<'a> {
             outcome,
             sources,
             live,
+            traces: TraceCache::new(),
             indexes: RefCell::new(BTreeMap::new()),
             usages: RefCell::new(BTreeMap::new()),
+            shared_clusters: OnceCell::new(),
             extension_uses: OnceCell::new(),
             symptoms: OnceCell::new(),
             listener_traffic: OnceCell::new(),
@@ -100,6 +110,23 @@ impl<'a> ExplainContext<'a> {
     #[must_use]
     pub fn with_visibility(self, visible: VisibleObjects) -> Self {
         Self { visible, ..self }
+    }
+
+    /// The shared clusters of each fleet that has any, by IR key.
+    pub fn shared_clusters(&self) -> &BTreeMap<Arc<str>, SharedClusters> {
+        self.shared_clusters
+            .get_or_init(|| shared_clusters::of_fleets(&self.outcome.translation))
+    }
+
+    /// The cluster `name` of the fleet `ir_key`, if it belongs to a backend and not to a rule.
+    pub fn shared_cluster(&self, ir_key: &str, name: &str) -> Option<&SharedCluster> {
+        self.shared_clusters().get(ir_key)?.get(name)
+    }
+
+    /// Whether several Routes send traffic to a cluster, so that its counters are those of none of them.
+    pub fn has_several_routes(&self, ir_key: &str, cluster: &str) -> bool {
+        self.shared_cluster(ir_key, cluster)
+            .is_some_and(|shared| shared.routes.len() > 1)
     }
 
     /// What is known beside the objects, if the plugin read them from an API server.

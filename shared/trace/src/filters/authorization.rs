@@ -11,6 +11,7 @@ use gateway_api::security_policy::authorization::{
 };
 use gateway_findings::words::list;
 use gateway_ir::security::authorization::{Authorization, AuthorizationRule, Principal};
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use serde_json::Value;
 
 use super::effect::FilterEffect;
@@ -31,6 +32,7 @@ pub(super) struct AuthorizationInput<'a> {
     pub(super) claims: &'a HashMap<String, Value>,
     /// Whether an earlier filter may have changed its headers.
     pub(super) is_changed: bool,
+    pub(super) expressions: &'a ExpressionCache,
 }
 
 /// What `authorization` does with a request. `rejects` says what happens to clients that it doesn't allow.
@@ -97,6 +99,8 @@ pub(crate) fn authorize_connection(authorization: &Authorization, request: &Requ
         client: request.from,
         claims: &HashMap::new(),
         is_changed: false,
+        // A connection has no path to match.
+        expressions: &ExpressionCache::new(),
     };
     let effect = effect(Some(authorization), &input, "rejects");
 
@@ -144,7 +148,7 @@ fn differences(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Vec<
             needed.push(format!("the method {}", list(methods, "or")));
         }
         if let Some(path) = &operation.path
-            && path_matches(path, request) == Some(false)
+            && path_matches(path, request, input.expressions) == Some(false)
         {
             needed.push("another path".to_owned());
         }
@@ -252,7 +256,7 @@ fn rule_matches(rule: &AuthorizationRule, input: &AuthorizationInput<'_>) -> Opt
     if let Some(operation) = operation {
         conditions.push(Some(method_matches(operation, input.request)));
         if let Some(path) = &operation.path {
-            conditions.push(path_matches(path, input.request));
+            conditions.push(path_matches(path, input.request, input.expressions));
         }
     }
     if cel.is_some() {
@@ -312,14 +316,18 @@ fn header_matches(header: &AuthorizationHeaderMatch, request: &Request) -> bool 
         .is_some_and(|value| header.values.contains(&value))
 }
 
-fn path_matches(PathMatch { r#type, value, invert }: &PathMatch, request: &Request) -> Option<bool> {
+fn path_matches(
+    PathMatch { r#type, value, invert }: &PathMatch,
+    request: &Request,
+    expressions: &ExpressionCache,
+) -> Option<bool> {
     let path = request.bare_path();
     let fits = match r#type {
         None | Some(PathMatchType::PathPrefix) => path
             .strip_prefix(value.trim_end_matches('/'))
             .is_some_and(|rest| rest.is_empty() || rest.starts_with(['/', ';'])),
         Some(PathMatchType::Exact) => path.split(';').next() == Some(value),
-        Some(PathMatchType::RegularExpression) => regex_matches(value, &request.path)?,
+        Some(PathMatchType::RegularExpression) => regex_matches(value, &request.path, expressions)?,
         Some(PathMatchType::Other(_)) => return None,
     };
     Some(fits != invert.unwrap_or_default())

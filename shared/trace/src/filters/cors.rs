@@ -3,6 +3,7 @@
 use envoy_types::pb::envoy::extensions::filters::http::cors::v3::CorsPolicy;
 use gateway_findings::catalogue::PREFLIGHT_REFUSED;
 use gateway_findings::words::list;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 
 use super::effect::Refusal;
 use crate::request::Request;
@@ -46,12 +47,12 @@ struct NotAllowed {
 }
 
 /// What the filter does with `request`; `None` if it has no `Origin`.
-pub(super) fn evaluate(policy: &CorsPolicy, request: &Request) -> Option<CorsResult> {
+pub(super) fn evaluate(policy: &CorsPolicy, request: &Request, expressions: &ExpressionCache) -> Option<CorsResult> {
     let origin = request.header("origin")?;
     let allows_origin = policy
         .allow_origin_string_match
         .iter()
-        .any(|matcher| string_matches(matcher, &origin) == Some(true));
+        .any(|matcher| string_matches(matcher, &origin, expressions) == Some(true));
 
     let forwards_preflight = !allows_origin
         && policy

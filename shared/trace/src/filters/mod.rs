@@ -39,6 +39,7 @@ use envoy_types::pb::envoy::r#type::v3::fractional_percent::DenominatorType;
 use envoy_types::pb::envoy::r#type::v3::{FractionalPercent, TokenBucket};
 use envoy_types::pb::google::protobuf::{Any, Duration};
 use gateway_api::security_policy::authorization::AuthorizationAction;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use gateway_reports::traffic::rule::ServedRule;
 use gateway_xds::http_filter_effects;
 use prost::Message;
@@ -87,6 +88,7 @@ pub(crate) struct ChainInput<'a> {
     pub(crate) client: Option<IpAddr>,
     /// The time, in seconds since 1970.
     pub(crate) now: Option<i64>,
+    pub(crate) expressions: &'a ExpressionCache,
 }
 
 /// A filter, with the request and route it applies to.
@@ -331,7 +333,7 @@ fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         && config
             .headers
             .iter()
-            .all(|header| header_mismatch(header, request).is_none());
+            .all(|header| header_mismatch(header, request, context.input.expressions).is_none());
     let passes_through = config.pass_through_mode.is_some_and(|mode| mode.value);
     if !is_health_check || passes_through {
         return Vec::new();
@@ -415,7 +417,7 @@ fn cors(context: &FilterContext<'_>) -> Vec<FilterEffect> {
     let Some(policy) = context.route_config::<CorsPolicy>() else {
         return Vec::new();
     };
-    let Some(result) = cors::evaluate(&policy, context.input.request) else {
+    let Some(result) = cors::evaluate(&policy, context.input.request, context.input.expressions) else {
         return Vec::new();
     };
 
@@ -446,6 +448,7 @@ fn rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         request: context.input.request,
         client: context.input.client,
         claims: context.claims,
+        expressions: context.input.expressions,
         is_changed: !context.before.iter().all(keeps_headers),
     };
     let rules = context
@@ -460,6 +463,7 @@ fn pre_auth_rbac(context: &FilterContext<'_>) -> Vec<FilterEffect> {
         request: context.input.request,
         client: context.input.client,
         claims: context.claims,
+        expressions: context.input.expressions,
         is_changed: false,
     };
     let rules = context

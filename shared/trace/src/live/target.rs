@@ -64,6 +64,7 @@ pub fn target(
     let entry = served_entry_point(context, request, gateway)?;
     let port = u16::try_from(entry.port).map_err(|_| format!("{} is not a valid port", entry.port))?;
     let table = context.table(&entry.ir_key)?;
+    let listeners = context.traces.listeners(&entry.ir_key, table);
 
     let mut target = LiveTarget {
         ir_key: entry.ir_key,
@@ -72,7 +73,7 @@ pub fn target(
         uses_http2: request.is_grpc(),
         log: Err("the connection closes before a request is sent".to_owned()),
     };
-    let matched = match connection::match_listener(table, entry.port, request) {
+    let matched = match connection::match_listener(&listeners, entry.port, request) {
         Ok(matched) => matched,
         Err(failure) => {
             target.probe = probe_despite_failure(failure, request)?;

@@ -1,9 +1,14 @@
 //! RE2 regular expressions, as Envoy uses them.
 
+pub mod cache;
+
 use regex::bytes::{Regex, RegexBuilder};
 use serde::{Deserialize, Serialize};
 
 use super::re2;
+
+/// The size limit of a compiled expression, in bytes.
+const LARGEST_PROGRAM: usize = 64 << 20;
 
 /// A regular expression that Envoy accepts.
 ///
@@ -64,8 +69,7 @@ impl RegularExpression {
 
 /// Compiles an expression in Rust's syntax.
 fn compile(expression: &str) -> Option<Regex> {
-    const LARGEST: usize = 64 << 20;
-    RegexBuilder::new(expression).size_limit(LARGEST).build().ok()
+    RegexBuilder::new(expression).size_limit(LARGEST_PROGRAM).build().ok()
 }
 
 impl TryFrom<String> for RegularExpression {

@@ -1,0 +1,58 @@
+//! What the traces of many requests share, so that it isn't compiled or decoded again for each.
+
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::sync::Arc;
+
+use envoy_types::pb::envoy::config::listener::v3::Listener;
+use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_xds::table::{ResourceType, XdsResources};
+use prost::Message as _;
+
+/// What the traces through one translation share.
+#[derive(Default)]
+pub struct TraceCache {
+    /// The compiled regular expressions.
+    pub expressions: ExpressionCache,
+    /// The listeners of each fleet, by IR key.
+    listeners: RefCell<BTreeMap<Arc<str>, Rc<[Listener]>>>,
+    /// The last route configuration, encoded and decoded. The requests for one host mostly follow each other.
+    routes: RefCell<Option<(Vec<u8>, Rc<RouteConfiguration>)>>,
+}
+
+impl TraceCache {
+    pub(super) const fn new() -> Self {
+        Self {
+            expressions: ExpressionCache::new(),
+            listeners: RefCell::new(BTreeMap::new()),
+            routes: RefCell::new(None),
+        }
+    }
+
+    /// The decoded listeners in `table`, which is that of the fleet `ir_key`.
+    pub fn listeners(&self, ir_key: &Arc<str>, table: &XdsResources) -> Rc<[Listener]> {
+        let mut by_fleet = self.listeners.borrow_mut();
+        let listeners = by_fleet.entry(Arc::clone(ir_key)).or_insert_with(|| {
+            let encoded = table.of(ResourceType::Listener).iter();
+            encoded
+                .filter_map(|resource| Listener::decode(resource.body.as_ref()).ok())
+                .collect()
+        });
+        Rc::clone(listeners)
+    }
+
+    /// Decodes a route configuration; `None` if `encoded` is none.
+    pub fn route_configuration(&self, encoded: Vec<u8>) -> Option<Rc<RouteConfiguration>> {
+        let mut last = self.routes.borrow_mut();
+        if let Some((last_encoded, decoded)) = last.as_ref()
+            && *last_encoded == encoded
+        {
+            return Some(Rc::clone(decoded));
+        }
+        let decoded = Rc::new(RouteConfiguration::decode(encoded.as_slice()).ok()?);
+        *last = Some((encoded, Rc::clone(&decoded)));
+        Some(decoded)
+    }
+}
