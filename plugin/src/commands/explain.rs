@@ -304,10 +304,11 @@ fn explain_files(
     let is_relevant = |cluster: &TranslatedCluster| has_selected_object(args, selection, cluster);
 
     let mut exit_after_fixes = None;
-    let exit = input.run_per_cluster(&tree, is_text, is_relevant, printer, |translated, printer| {
+    let piped = tree.piped.clone();
+    let exit = input.run_per_cluster(tree, is_text, is_relevant, printer, |translated, printer| {
         let questions = questions_in_cluster(args, selection, translated)?;
         let reports = reports_with_locations(&questions, translated);
-        let mut fixer = TreeFixer::new(&input, &translated.cluster, tree.piped.as_deref());
+        let mut fixer = TreeFixer::new(&input, &translated.cluster, piped.as_deref());
         match args.fix {
             Some(FixMode::Apply) => {
                 let applied = fixer.apply(&fix::fixes(&reports, printer), printer)?;

@@ -51,12 +51,18 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
 
     let is_text = matches!(output, Format::Table | Format::Wide);
     let is_relevant = |cluster: &TranslatedCluster| has_rows(&filter, cluster);
-    input.run_per_cluster(&tree, is_text, is_relevant, printer, |cluster, printer| {
-        let filter = filter_for_cluster(&filter, cluster)?;
-        let list = status::status(&cluster.context(), &filter);
-        show(None, &list, &filter, *output, printer)?;
-        Ok(exit_for_list(&list, &filter, false, *fail_on, printer))
-    })
+    input.run_per_cluster(
+        tree.without_texts(),
+        is_text,
+        is_relevant,
+        printer,
+        |cluster, printer| {
+            let filter = filter_for_cluster(&filter, cluster)?;
+            let list = status::status(&cluster.context(), &filter);
+            show(None, &list, &filter, *output, printer)?;
+            Ok(exit_for_list(&list, &filter, false, *fail_on, printer))
+        },
+    )
 }
 
 fn has_rows(filter: &Filter, cluster: &TranslatedCluster) -> bool {

@@ -28,18 +28,16 @@ use crate::offline::{Configuration, with_default_namespace};
 const MAX_SYNTAX_ERRORS: usize = 100;
 
 /// The objects of one cluster.
-#[derive(Clone, Default)]
+#[derive(Default)]
 pub(crate) struct TreeCluster {
     /// Its name; empty if the tree has only this one.
     pub(crate) name: String,
-    /// Every object, in order. Of duplicates the last one wins, as when they are applied in turn.
+    /// Every object, in order. Of duplicates the last one wins, as when they are applied in turn. Translation takes them.
     pub(crate) objects: Vec<DecodedObject>,
     /// Their locations, what could not be read, and what is unknown.
     pub(crate) sources: Sources,
     /// The document of each object.
     pub(crate) documents: BTreeMap<KindAndKey, Document>,
-    /// Every place that defines an object.
-    places: BTreeSet<(KindAndKey, String)>,
     /// The files with a document that has an error or isn't read.
     pub(crate) invalid_files: Vec<Arc<SourceFile>>,
     pub(crate) configuration: Configuration,
@@ -78,7 +76,7 @@ fn is_reported_duplicate(earlier: &Document, later: &Document, is_known_place: b
     if later.is_named {
         return true;
     }
-    let is_changed_service = later.is("", "Service") && earlier.value() != later.value();
+    let is_changed_service = later.is("", "Service") && earlier.read_value() != later.read_value();
     if !later.is_of_gateway() && !is_changed_service {
         return false;
     }
@@ -86,7 +84,7 @@ fn is_reported_duplicate(earlier: &Document, later: &Document, is_known_place: b
         return true;
     }
     // Two Applications may deploy one file. That matters only if they render it differently.
-    earlier.location("") == later.location("") && earlier.value().get("spec") != later.value().get("spec")
+    earlier.location("") == later.location("") && earlier.read_value().get("spec") != later.read_value().get("spec")
 }
 
 /// The text that the decoder gets for `document`. It is borrowed if it is the text of the file.
@@ -154,6 +152,8 @@ struct Decoding<'a> {
     /// The namespace of objects that have none.
     namespace: Option<&'a str>,
     extension_kinds: Vec<GroupVersionKind>,
+    /// The places of the definitions that a later one of their object has replaced.
+    replaced_places: BTreeSet<(KindAndKey, String)>,
     /// How many documents had a syntax error.
     syntax_errors: usize,
     /// The errors that matter only if a Gateway, Route or policy refers to their object.
@@ -248,6 +248,7 @@ impl TreeCluster {
             as_stored,
             namespace,
             extension_kinds: cluster.configuration.settings.extension_kinds(),
+            replaced_places: BTreeSet::new(),
             syntax_errors: 0,
             incidental_errors: Vec::new(),
             incidental_warnings: Vec::new(),
@@ -332,12 +333,12 @@ impl TreeCluster {
             self.invalid_files.push(Arc::clone(&document.file));
         }
         for object in objects {
-            self.add_object(object, document, decoding.namespace);
+            self.add_object(object, document, decoding);
         }
     }
 
-    fn add_object(&mut self, mut decoded: DecodedObject, document: &Document, namespace: Option<&str>) {
-        if let Some(namespace) = namespace
+    fn add_object(&mut self, mut decoded: DecodedObject, document: &Document, decoding: &mut Decoding<'_>) {
+        if let Some(namespace) = decoding.namespace
             && let Some(moved) = with_default_namespace(&decoded.object, namespace)
         {
             decoded.object = moved;
@@ -345,7 +346,11 @@ impl TreeCluster {
         let id = (decoded.object.kind().to_owned(), decoded.object.key());
         let place = document.location("");
 
-        let is_known_place = !self.places.insert((id.clone(), place.clone()));
+        let mut is_known_place = false;
+        if let Some(replaced) = self.sources.origins.insert(id.clone(), place.clone()) {
+            decoding.replaced_places.insert((id.clone(), replaced));
+            is_known_place = decoding.replaced_places.contains(&(id.clone(), place.clone()));
+        }
         if let Some(earlier) = self.documents.insert(id.clone(), document.clone())
             && is_reported_duplicate(&earlier, document, is_known_place)
         {
@@ -355,7 +360,6 @@ impl TreeCluster {
             self.sources.warnings.push(warning);
         }
 
-        self.sources.origins.insert(id, place);
         self.objects.push(decoded);
     }
 

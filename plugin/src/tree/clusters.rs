@@ -4,10 +4,12 @@
 //! as `staging` and `production`, then name clusters everywhere in the tree. So do the directories in `clusters/`, and the
 //! destinations of Argo CD. What has no such name in its path belongs to every cluster.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use gateway_shared::reports::words::list;
+use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::Content;
@@ -173,10 +175,9 @@ struct Definition<'p> {
 }
 
 impl Definition<'_> {
-    /// Whether the two definitions can't both be meant for one cluster.
-    fn conflicts_with(&self, other: &Self) -> bool {
-        let is_copied_gateway = self.document.kind == "Gateway" && self.document.file.name != other.document.file.name;
-        self.document.value() != other.document.value() || is_copied_gateway
+    /// Whether both define a Gateway, in different files. Even equal ones can't both be meant for one cluster.
+    fn is_copied_gateway(&self, other: &Self) -> bool {
+        self.document.kind == "Gateway" && self.document.file.name != other.document.file.name
     }
 }
 
@@ -235,19 +236,25 @@ impl Rivals {
 
     /// If two `definitions` of one object conflict, the first steps in which their paths differ exclude each other.
     fn add_conflicts(&mut self, definitions: &[Definition<'_>], budget: &RenderBudget) {
-        for (index, definition) in definitions.iter().enumerate() {
+        if definitions.len() < 2 {
+            return;
+        }
+        let mut earlier_values: Vec<Cow<'_, Value>> = Vec::new();
+        for definition in definitions {
             if budget.is_spent() {
                 return;
             }
-            for earlier in definitions.iter().take(index) {
+            let value = definition.document.read_value();
+            for (earlier, earlier_value) in definitions.iter().zip(&earlier_values) {
                 let mut step_pairs = definition.steps.iter().zip(earlier.steps);
-                if definition.conflicts_with(earlier)
+                if (value != *earlier_value || definition.is_copied_gateway(earlier))
                     && let Some((first, second)) = step_pairs.find(|(first, second)| first != second)
                 {
                     let object = definition.document.reported().to_string();
                     self.add_pair(first, second, Some(&object), budget);
                 }
             }
+            earlier_values.push(value);
         }
     }
 

@@ -94,6 +94,10 @@ impl Tree {
 
         let contents = clusters::sort_into_clusters(&loader.parts, budget);
         budget.check()?;
+        let possible_names = possible_names(files, &loader.parts);
+        // Each cluster has its own copy.
+        loader.parts = Vec::new();
+
         let mut clusters = Vec::new();
         for content in contents {
             budget.check()?;
@@ -103,8 +107,18 @@ impl Tree {
             clusters,
             skipped: loader.skipped,
             piped: loader.piped,
-            possible_names: possible_names(files, &loader.parts),
+            possible_names,
         })
+    }
+
+    /// Frees the texts of the files, for a command that neither locates a field nor edits a file.
+    pub(crate) fn without_texts(mut self) -> Self {
+        self.piped = None;
+        for cluster in &mut self.clusters {
+            cluster.documents.clear();
+            cluster.invalid_files.clear();
+        }
+        self
     }
 
     /// Keeps only the cluster `name`, if one is given.

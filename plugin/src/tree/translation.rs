@@ -118,10 +118,12 @@ impl<'a> TreeInput<'a> {
     /// Translates `cluster`, with the objects that it expects and with ready pods.
     pub(crate) fn translate(&self, mut cluster: TreeCluster) -> TranslatedCluster {
         let settings = &cluster.configuration.settings;
-        let objects = cluster.objects.iter().map(|decoded| &decoded.object);
+        let decoded_objects = std::mem::take(&mut cluster.objects);
+        let objects = decoded_objects.iter().map(|decoded| &decoded.object);
         let mut resources: Resources = objects.clone().cloned().collect();
 
         assumed::assume_oidc_hmac_secret(&mut resources, objects, &settings.controller_namespace);
+        drop(decoded_objects);
         let has_assumed_pods = assumed::assume_ready_endpoints(&mut resources) > 0;
         assumed::add_stand_ins(&mut resources, &cluster.expected.stand_ins);
         if let Some(time) = self.files.at.or_else(offline::now) {
@@ -149,34 +151,42 @@ impl<'a> TreeInput<'a> {
     /// have several.
     pub(crate) fn run_per_cluster(
         &self,
-        tree: &Tree,
+        tree: Tree,
         is_text: bool,
         is_relevant: impl Fn(&TranslatedCluster) -> bool,
         printer: &mut Printer<'_>,
         mut run: impl FnMut(&TranslatedCluster, &mut Printer<'_>) -> CommandResult,
     ) -> CommandResult {
-        let mut clusters = Vec::new();
-        for cluster in &tree.clusters {
-            clusters.push(self.translate(cluster.clone()));
+        let has_several = tree.clusters.len() > 1;
+        let mut remaining = tree.clusters.into_iter().map(|cluster| self.translate(cluster));
+
+        // Text is printed before the next cluster is translated, once one is known to be relevant.
+        let mut first = Vec::new();
+        for translated in remaining.by_ref() {
+            if has_several && is_relevant(&translated) {
+                first = vec![translated];
+                break;
+            }
+            first.push(translated);
         }
-        let has_several = clusters.len() > 1;
-        if has_several && clusters.iter().any(&is_relevant) {
-            clusters.retain(is_relevant);
-        }
-        if clusters.len() > 1 && !is_text {
-            return Err(several_clusters_error(&clusters));
+        let mut later = remaining.filter(&is_relevant);
+        if !is_text {
+            first.extend(later.by_ref());
+            if first.len() > 1 {
+                return Err(several_clusters_error(&first));
+            }
         }
 
         if let Some(line) = skipped(&tree.skipped) {
             printer.note(&line);
         }
         let mut exit = Exit::Success;
-        for (index, translated) in clusters.iter().enumerate() {
+        for (index, translated) in first.into_iter().chain(later).enumerate() {
             if has_several {
                 translated.print_heading(index == 0, is_text, printer)?;
             }
             translated.print_notes(printer);
-            let command_exit = run(translated, printer)?;
+            let command_exit = run(&translated, printer)?;
             exit = exit.and(translated.exit_code(command_exit));
         }
         Ok(exit)

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::{Content, MissingVariable};
-use super::document::{Document, child_path, field_name, parse_within};
+use super::document::{Document, child_path, field_name, parse_within, string_at};
 
 /// The annotation or label with which an object turns substitution off.
 const SWITCH: &str = "kustomize.toolkit.fluxcd.io~1substitute";
@@ -324,31 +324,35 @@ fn rejected_paths<'f>(manifest: &Value, fields: &'f [(String, String)]) -> Vec<&
     rejected
 }
 
-/// Whether `document` may have a variable, and doesn't turn substitution off.
-fn needs_substitution(document: &Document) -> bool {
-    let may_have_variable = document.rendered.is_some() || document.source_text().contains("${");
-    if !may_have_variable || document.kind == "CustomResourceDefinition" {
-        return false;
-    }
-    let is_disabled_in = |field: &str| document.string_at(&format!("/metadata/{field}/{SWITCH}")) == "disabled";
-    !is_disabled_in("annotations") && !is_disabled_in("labels")
+fn may_have_variable(document: &Document) -> bool {
+    document.kind != "CustomResourceDefinition"
+        && (document.rendered.is_some() || document.source_text().contains("${"))
+}
+
+fn turns_substitution_off(object: &Value) -> bool {
+    let is_disabled_in = |field: &str| string_at(object, &format!("/metadata/{field}/{SWITCH}")) == "disabled";
+    is_disabled_in("annotations") || is_disabled_in("labels")
 }
 
 impl Variables {
     /// `document` with its variables replaced. Those without a value are noted in `content` if they affect the result.
     pub(super) fn substitute(&self, document: Document, content: &mut Content, budget: &RenderBudget) -> Document {
-        if !needs_substitution(&document) {
+        if !may_have_variable(&document) {
+            return document;
+        }
+        let original = document.read_value();
+        if turns_substitution_off(&original) {
             return document;
         }
 
-        let mut value = document.value().clone();
+        let mut value = Value::clone(&original);
         let mut substitution = Substitution {
             variables: self,
             budget,
             unknown: Vec::new(),
         };
         substitution.substitute_value(&mut value, "");
-        if value == *document.value() || budget.is_spent() {
+        if value == *original || budget.is_spent() {
             return document;
         }
         budget.spend_value(&value);

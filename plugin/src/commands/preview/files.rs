@@ -93,7 +93,8 @@ fn is_suppressed_by_annotation(finding: &Finding, cluster: &TreeCluster) -> bool
     let Some(document) = cluster.document_of(&finding.object) else {
         return false;
     };
-    let annotations = document.value().pointer("/metadata/annotations");
+    let object = document.read_value();
+    let annotations = object.pointer("/metadata/annotations");
     let Some(codes) = annotations.and_then(|annotations| annotations.get(SUPPRESS)?.as_str()) else {
         return false;
     };

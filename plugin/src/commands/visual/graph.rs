@@ -59,11 +59,17 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
     let is_text = *output == GraphFormat::Tree;
     let every_cluster = |_: &TranslatedCluster| true;
-    input.run_per_cluster(&tree, is_text, every_cluster, printer, |cluster, printer| {
-        let filter = filter_for_cluster(&filter, cluster)?;
-        let drawn = local::graph(&cluster.context(), &filter, limit);
-        show(&drawn, &filter, false, *output, printer)
-    })
+    input.run_per_cluster(
+        tree.without_texts(),
+        is_text,
+        every_cluster,
+        printer,
+        |cluster, printer| {
+            let filter = filter_for_cluster(&filter, cluster)?;
+            let drawn = local::graph(&cluster.context(), &filter, limit);
+            show(&drawn, &filter, false, *output, printer)
+        },
+    )
 }
 
 /// Prints `drawn`, and says on stderr what it lacks.

@@ -5,7 +5,7 @@ use gateway_shared::reports::report::ReportedObject;
 use serde_json::Value;
 
 use super::Document;
-use super::fields::{field_name, first_non_empty, string_at, unquoted, value_at, walk};
+use super::fields::{field_name, first_non_empty, unquoted, value_at, walk};
 
 /// A string or number that rendering has set or changed.
 struct ChangedField {
@@ -32,11 +32,11 @@ impl Document {
 
     /// The object as its file names it, before kustomize changed its name or namespace.
     pub(crate) fn as_written(&self) -> Option<ReportedObject> {
-        let source = self.source()?;
+        let identity = self.written_identity()?;
         Some(ReportedObject {
-            kind: string_at(source, "/kind").to_owned(),
-            namespace: first_non_empty([string_at(source, "/metadata/namespace"), "default"]).to_owned(),
-            name: string_at(source, "/metadata/name").to_owned(),
+            kind: identity.kind.to_string(),
+            namespace: first_non_empty([&identity.namespace, "default"]).to_owned(),
+            name: identity.name.to_string(),
             generation: None,
             origin: None,
         })
@@ -119,9 +119,10 @@ impl Document {
 
     /// The strings and numbers in `rendered`, the value at `path`, that are neither in the source nor from a variable.
     fn changed_fields(&self, rendered: &Value, path: &str) -> Vec<ChangedField> {
+        let source = self.read_source();
         let mut changed = Vec::new();
         walk(rendered, path, &mut |path, value| {
-            let written = self.source().and_then(|source| value_at(source, path));
+            let written = source.as_deref().and_then(|source| value_at(source, path));
             let is_variable = written.and_then(Value::as_str).is_some_and(|text| text.contains("${"));
             if written != Some(value) && !is_variable && (value.is_string() || value.is_number()) {
                 changed.push(ChangedField {

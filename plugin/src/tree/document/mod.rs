@@ -3,6 +3,7 @@
 mod fields;
 mod location;
 
+use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
@@ -29,7 +30,7 @@ pub(crate) struct Document {
     pub(crate) api_version: String,
     /// Its `kind`; empty if it has none.
     pub(crate) kind: String,
-    pub(super) parsed: Arc<OnceLock<Option<Value>>>,
+    pub(super) parsed: Arc<Parsed>,
     /// What kustomize, Helm or variables made of it; `None` if it is applied as it is written.
     pub(crate) rendered: Option<Arc<Value>>,
     /// Whether a template or a generator made it, so that its text isn't the object.
@@ -40,6 +41,32 @@ pub(crate) struct Document {
     pub(crate) unknown_fields: Vec<(String, String)>,
     /// Whether its file was named on the command line, so that it has to be a manifest.
     pub(crate) is_named: bool,
+}
+
+/// What is kept of parsing a document's text. Each part is filled on first use, with `None` if the text isn't YAML.
+#[derive(Debug, Default)]
+pub(super) struct Parsed {
+    identity: OnceLock<Option<Identity>>,
+    /// It takes about 15 times the memory of the text, so most documents never keep it.
+    value: OnceLock<Option<Box<Value>>>,
+}
+
+/// The object that a text names. A field that it lacks is empty.
+#[derive(Debug)]
+struct Identity {
+    kind: Box<str>,
+    namespace: Box<str>,
+    name: Box<str>,
+}
+
+impl Identity {
+    fn of(value: &Value) -> Self {
+        Self {
+            kind: string_at(value, "/kind").into(),
+            namespace: string_at(value, "/metadata/namespace").into(),
+            name: string_at(value, "/metadata/name").into(),
+        }
+    }
 }
 
 /// The value of a field at the top of a block mapping, found without parsing.
@@ -73,35 +100,38 @@ impl Document {
         let mut documents = Vec::new();
         for found in decode::documents(&file.text) {
             let mut document = Self::at(file, found.line, found.start..found.start + found.text.len());
-            [document.api_version, document.kind] = document.written_type().map(str::to_owned);
+            [document.api_version, document.kind] = document.written_type();
             documents.push(document);
         }
         documents
     }
 
     /// The `apiVersion` and `kind` in its text. The text is parsed only if its lines don't show both.
-    fn written_type(&self) -> [&str; 2] {
+    fn written_type(&self) -> [String; 2] {
         let text = self.source_text();
         let api_version = top_level(text, "apiVersion");
         let kind = top_level(text, "kind");
         if let Some(api_version) = api_version
             && let Some(kind) = kind
         {
-            return [api_version, kind];
+            return [api_version, kind].map(str::to_owned);
         }
         if !text.contains("apiVersion") && !text.contains("kind") {
-            return ["", ""];
+            return [String::new(), String::new()];
         }
-        match self.source() {
-            Some(value) => [string_at(value, "/apiVersion"), string_at(value, "/kind")],
-            None => [api_version.unwrap_or_default(), kind.unwrap_or_default()],
+        match self.read_source() {
+            Some(value) => [string_at(&value, "/apiVersion"), string_at(&value, "/kind")].map(str::to_owned),
+            None => [api_version.unwrap_or_default(), kind.unwrap_or_default()].map(str::to_owned),
         }
     }
 
     /// All of `file` as one document, which isn't parsed.
     pub(crate) fn unparsed(file: &Arc<SourceFile>) -> Self {
         Self {
-            parsed: Arc::new(None.into()),
+            parsed: Arc::new(Parsed {
+                identity: OnceLock::from(None),
+                value: OnceLock::from(None),
+            }),
             ..Self::at(file, 1, 0..file.text.len())
         }
     }
@@ -146,15 +176,46 @@ impl Document {
         self.file.text.get(self.range.clone()).unwrap_or_default()
     }
 
-    /// The document as it is written; `None` if that isn't YAML, or it is generated.
+    /// The document as it is written; `None` if that isn't YAML, or it is generated. The document keeps the result.
     pub(crate) fn source(&self) -> Option<&Value> {
         if self.is_generated {
             return None;
         }
-        self.parsed.get_or_init(|| parse(self.source_text())).as_ref()
+        let parse_text = || parse(self.source_text()).map(Box::new);
+        self.parsed.value.get_or_init(parse_text).as_deref()
     }
 
-    /// The document as it is applied; null if it isn't YAML.
+    /// Like [`Self::source`], but the document keeps only its identity.
+    fn read_source(&self) -> Option<Cow<'_, Value>> {
+        if self.is_generated {
+            return None;
+        }
+        let source = match self.parsed.value.get() {
+            Some(kept) => kept.as_deref().map(Cow::Borrowed),
+            None => parse(self.source_text()).map(Cow::Owned),
+        };
+        self.parsed.identity.get_or_init(|| source.as_deref().map(Identity::of));
+        source
+    }
+
+    /// The object that [`Self::source`] names.
+    fn written_identity(&self) -> Option<&Identity> {
+        if self.parsed.identity.get().is_none() {
+            self.read_source()?;
+        }
+        self.parsed.identity.get()?.as_ref()
+    }
+
+    /// Like [`Self::value`], for a step that may visit every object of a tree: the document doesn't keep the result.
+    pub(crate) fn read_value(&self) -> Cow<'_, Value> {
+        // A list would be parsed again for each of its items.
+        if self.rendered.is_some() || self.kind.ends_with("List") {
+            return Cow::Borrowed(self.value());
+        }
+        self.read_source().unwrap_or(Cow::Owned(Value::Null))
+    }
+
+    /// The document as it is applied; null if it isn't YAML. The document keeps the result.
     pub(crate) fn value(&self) -> &Value {
         match self.rendered.as_deref() {
             Some(rendered) => rendered,
@@ -182,11 +243,17 @@ impl Document {
     }
 
     pub(crate) fn name(&self) -> &str {
-        self.string_at("/metadata/name")
+        match &self.rendered {
+            Some(rendered) => string_at(rendered, "/metadata/name"),
+            None => self.written_identity().map_or("", |identity| &identity.name),
+        }
     }
 
     pub(crate) fn namespace(&self) -> &str {
-        self.string_at("/metadata/namespace")
+        match &self.rendered {
+            Some(rendered) => string_at(rendered, "/metadata/namespace"),
+            None => self.written_identity().map_or("", |identity| &identity.namespace),
+        }
     }
 
     /// Its API group.
@@ -248,15 +315,16 @@ impl Document {
         if namespace.is_empty() || self.kind == "CustomResourceDefinition" || !self.namespace().is_empty() {
             return self;
         }
+        let applied = self.read_value();
         // If no other document shares the rendered value, the copy replaces it and needs no more memory.
         if self.rendered.as_ref().is_none_or(|value| Arc::strong_count(value) > 1) {
-            budget.spend_value(self.value());
+            budget.spend_value(&applied);
         }
         budget.spend_bytes(namespace.len());
         if budget.is_spent() {
             return self;
         }
-        let mut value = self.value().clone();
+        let mut value = applied.into_owned();
         let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) else {
             return self;
         };

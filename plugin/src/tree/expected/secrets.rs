@@ -44,7 +44,7 @@ fn has_annotation(value: &Value, words: &[&str]) -> bool {
 /// Whether `document` is an empty Secret or ConfigMap that a controller fills from another one.
 pub(crate) fn is_replica(document: &Document) -> bool {
     let words = ["/reflects", "/replicate-from", "secret-generator.", "/inject-cabundle"];
-    has_annotation(field_or_null(document.value(), "metadata"), &words)
+    has_annotation(field_or_null(&document.read_value(), "metadata"), &words)
 }
 
 /// Whether cert-manager creates the certificates of the Gateway or ListenerSet `document`.

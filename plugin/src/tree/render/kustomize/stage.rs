@@ -380,9 +380,10 @@ fn is_kustomize_object(document: &Document) -> bool {
 
 /// The items of `document` if it is a list, or else its one object.
 fn objects_in(document: &Document) -> Vec<Value> {
-    match document.value().get("items") {
+    let value = document.read_value();
+    match value.get("items") {
         Some(Value::Array(items)) if document.kind.ends_with("List") => items.clone(),
-        _ => vec![document.value().clone()],
+        _ => vec![value.into_owned()],
     }
 }
 
