@@ -47,6 +47,14 @@ pub struct BackendCluster {
     pub use_client_protocol: Option<bool>,
 }
 
+impl BackendCluster {
+    /// Whether `name` is that of a shared cluster, such as `service/shop/cart/80/http`.
+    pub fn is_name(name: &str) -> bool {
+        let mut parts = name.split('/');
+        matches!(parts.next(), Some("service" | "serviceimport" | "backend")) && parts.nth(2).is_some()
+    }
+}
+
 /// A reference to a shared cluster.
 #[apply(ir_struct!)]
 pub struct BackendClusterRef {

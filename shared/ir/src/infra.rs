@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::gateway_api::http_route_rule_filter::HttpHeader;
 use serde::{Deserialize, Serialize};
 
@@ -35,6 +36,9 @@ pub struct ProxyInfra {
     /// Its EnvoyProxy configuration.
     #[serde(with = "typed")]
     pub config: Option<Box<EnvoyProxy>>,
+    /// Its profile: that of its EnvoyProxy, or else the installation's.
+    #[serde(skip_serializing_if = "is_default")]
+    pub profile: ProxyProfile,
     /// Ports it exposes.
     pub listeners: Vec<ProxyListener>,
     /// The addresses requested for it.

@@ -8,6 +8,7 @@ use gateway_api::envoy_proxy::EnvoyProxy;
 use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway_class::GatewayClass;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
+use gateway_api::raw_object::RawKind;
 use gateway_ir as ir;
 use gateway_ir::destination::{BackendCluster, RouteDestination};
 use gateway_ir::xds::GlobalResources;
@@ -20,7 +21,7 @@ use super::decision::{RouteFragment, RouteKind};
 use super::engine::assembly::{Assembly, ListenerSummary, RouteId};
 use super::engine::memo::Memo;
 use super::engine::policy_index::{Decider, PolicyIndex};
-use super::engine::view::{Attachments, TrackedResources};
+use super::engine::view::{Attachments, TrackedResources, all_extension_policies};
 use super::fleets::classes::{self, ClassDecision};
 use super::fleets::fleet::{Fleet, GatewayContext};
 use super::fleets::{self, FleetPlan};
@@ -221,7 +222,7 @@ impl TranslationCache {
 /// Translates `resources`, recomputing only what depends on something that changed since the last call with `cache`.
 /// The result is the same as with an empty cache.
 pub fn translate(resources: &Resources, config: &Config, cache: &mut TranslationCache) -> Translation {
-    let mut changed = cache.resources.changed_lookups(resources);
+    let mut changed = changed_lookups(&cache.resources, resources);
     let mut touched = FxHashSet::default();
     let classes = classes::decide(resources, config);
     update_fleets(resources, config, &classes, &mut changed, cache);
@@ -231,6 +232,16 @@ pub fn translate(resources: &Resources, config: &Config, cache: &mut Translation
     cache.resources = resources.clone();
     cache.last = translation.clone();
     translation
+}
+
+/// The look-ups whose answers differ between `old` and `new`.
+fn changed_lookups(old: &Resources, new: &Resources) -> FxHashSet<LookupKey> {
+    let mut changed = old.changed_lookups(new);
+    let mut policies = old.raw_objects().changed(new.raw_objects());
+    if policies.any(|id| id.kind == RawKind::EnvoyExtensionPolicy) {
+        changed.insert(all_extension_policies());
+    }
+    changed
 }
 
 /// Translates the fleets that are new or have changed inputs. A Gateway whose context changed is added to `changed`, so

@@ -230,6 +230,7 @@ pub(super) mod tests {
             envoy_proxy_warnings: Vec::new(),
             traffic: None,
             merge_backends: None,
+            lean_sharing: None,
         });
         let mut attachments = Attachments::default();
         attachments.insert(ObjectKey::new("infra", "edge"), context);

@@ -34,6 +34,11 @@ use crate::policies::attachment::decision::PolicyDecision;
 /// The Gateways in our fleets, as routes see them.
 pub type Attachments = FxHashMap<ObjectKey, Arc<GatewayContext>>;
 
+/// The look-up of all EnvoyExtensionPolicies. No object has its empty name.
+pub(crate) fn all_extension_policies() -> LookupKey {
+    LookupKey::named(LookupKind::Object(ObjectKind::EnvoyExtensionPolicy), "")
+}
+
 /// A read-only view of the inputs that records every look-up.
 #[derive(Debug)]
 pub struct TrackedResources<'a> {
@@ -238,6 +243,13 @@ impl<'a> TrackedResources<'a> {
         self.reads.borrow_mut().extend(reads.iter().cloned());
         let raw_objects = self.resources.raw_objects();
         reads.into_iter().flat_map(|read| raw_objects.looked_up(read))
+    }
+
+    /// All EnvoyExtensionPolicies, whatever they target.
+    pub(crate) fn extension_policies(&self) -> impl Iterator<Item = &'a Arc<RawObject>> + use<'a> {
+        self.reads.borrow_mut().push(all_extension_policies());
+        let kind = RawKind::EnvoyExtensionPolicy.names().kind;
+        self.resources.raw_objects().of_kind(kind)
     }
 
     /// One object of a kind defined by an extension server.

@@ -99,7 +99,7 @@ fn decide_one(resources: &Resources, config: &Config, class: &Arc<GatewayClass>)
     if let Some(merge_gateways) = proxy.spec.merge_gateways {
         decision.merge_gateways = merge_gateways;
     }
-    decision.envoy_proxy_faults = envoy_proxy::validate(&proxy.spec, config);
+    decision.envoy_proxy_faults = envoy_proxy::faults(&proxy, config);
     decision.envoy_proxy_warnings = envoy_proxy::warnings(&proxy.spec, config);
     decision.part_fault = client_certificate::fault_of_proxy(&proxy, config, |key| resources.secrets().get(key));
     if let Some(fault) = decision.envoy_proxy_faults.first() {

@@ -1,5 +1,6 @@
 //! A fleet's data: the Gateways that share an IR key, their listeners, and their IR before routes are added.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_api::diagnostic::Diagnostic;
@@ -105,6 +106,15 @@ pub struct GatewayContext {
     pub traffic: Option<InheritedPolicy>,
     /// Which backends share clusters.
     pub merge_backends: Option<MergeBackendsConfig>,
+    /// Set if its routes share clusters because of the lean profile, without `mergeBackends`.
+    pub lean_sharing: Option<LeanSharing>,
+}
+
+/// How the lean profile shares the clusters of one Gateway.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LeanSharing {
+    /// The routes that keep their own clusters, because something refers to those by name.
+    pub except: BTreeSet<ObjectKey>,
 }
 
 impl GatewayContext {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
+use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::envoy_proxy::{EnvoyProxy, EnvoyProxySpec, MergeBackendsConfig};
 use gateway_api::gateway_api::gateway::{AddressType, Gateway, LocalParametersReference};
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
@@ -57,6 +58,7 @@ impl FleetGateway {
             envoy_proxy_warnings: self.warnings.clone(),
             traffic: None,
             merge_backends: self.merge_backends.clone(),
+            lean_sharing: None,
         }
     }
 }
@@ -74,7 +76,7 @@ pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gatew
     let rejected = reference_fault.or_else(|| non_fatal_fault(view, class, gateway, own_proxy.as_deref()));
 
     let own_faults = match &own_proxy {
-        Some(proxy) => envoy_proxy::validate(&proxy.spec, config),
+        Some(proxy) => envoy_proxy::faults(proxy, config),
         None => Vec::new(),
     };
 
@@ -92,7 +94,9 @@ pub(crate) fn evaluate(view: &TrackedResources<'_>, class: &ClassDecision, gatew
     {
         Some(cannot_be_used(&proxy.key(), fault))
     } else {
-        class_fault(class, own_proxy.as_deref()).or_else(|| unsupported_address(gateway))
+        class_fault(class, own_proxy.as_deref())
+            .or_else(|| inherited_profile_fault(class, effective.as_deref()))
+            .or_else(|| unsupported_address(gateway))
     };
 
     FleetGateway {
@@ -240,6 +244,12 @@ fn class_fault(class: &ClassDecision, own: Option<&EnvoyProxy>) -> Option<Diagno
         INVALID_PARAMETERS,
         message,
     ))
+}
+
+/// The fault of a profile annotation that the `effective` EnvoyProxy got by a merge with the class's.
+fn inherited_profile_fault(class: &ClassDecision, effective: Option<&EnvoyProxy>) -> Option<Diagnostic> {
+    let fault = ProxyProfile::annotation_fault(effective?)?;
+    Some(cannot_be_used(&class.envoy_proxy.as_ref()?.key(), &fault))
 }
 
 /// The fault for setting both `mergeGateways` and `mergeBackends`.

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::envoy_proxy::{EnvoyProxy, EnvoyProxyStatus};
 use gateway_api::gateway_api::gateway::{AddressType, Gateway};
 use gateway_api::gateway_api::gateway_class::GatewayClass;
@@ -49,11 +50,13 @@ pub(crate) fn infra(
     } else {
         plan.ir_key.to_string()
     };
+    let envoy_proxy = last_accepted.and_then(|member| member.envoy_proxy.as_deref());
     let proxy = ProxyInfra {
         metadata: Some(metadata(plan, gateway, in_gateway_namespace)),
         name,
         namespace: namespace(view, gateway),
         config: last_accepted.and_then(config).map(Box::new),
+        profile: ProxyProfile::of(view.config(), envoy_proxy),
         listeners: listeners.to_vec(),
         addresses: last_accepted
             .map(|member| addresses(&member.gateway))

@@ -7,6 +7,7 @@ pub(super) mod fleet_gateway;
 pub(super) mod infra;
 mod invalid_settings;
 mod labels;
+mod lean;
 pub(super) mod proxy_service;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -152,10 +153,14 @@ pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
     decision::sort(&mut policies);
 
     let frame = xds_without_routes(view, plan, &accepted, xds, observability.last());
+    let mut gateways = gateway_contexts(plan, &members, tls, observability, gateway_listeners);
+    for (context, member) in gateways.iter_mut().zip(&members) {
+        context.lean_sharing = lean::sharing(view, member, merged, &frame.envoy_patch_policies);
+    }
     Fleet {
         ir_key: Arc::clone(&plan.ir_key),
         class: Arc::clone(&plan.class.name),
-        gateways: gateway_contexts(plan, &members, tls, observability, gateway_listeners),
+        gateways: gateways.into_iter().map(Arc::new).collect(),
         frame: Arc::new(frame),
         infra: Arc::new(infra),
         policies,
@@ -243,7 +248,7 @@ fn gateway_contexts(
     tls: Vec<GatewayTls>,
     observability: Vec<FleetTelemetry>,
     listeners: Vec<GatewayListeners>,
-) -> Vec<Arc<GatewayContext>> {
+) -> Vec<GatewayContext> {
     let neighbours: Vec<_> = (0..listeners.len())
         .map(|index| neighbours_of(index, &listeners))
         .collect();
@@ -270,7 +275,7 @@ fn gateway_contexts(
             let telemetry_fault = observability.next().unwrap_or_default().fault;
             context.rejected = context.rejected.or(telemetry_fault);
         }
-        contexts.push(Arc::new(context));
+        contexts.push(context);
     }
     contexts
 }

@@ -82,7 +82,7 @@ fn place_on_listeners(rules: &[RuleRoutes], gateway: Option<&GatewayContext>, li
     }
 }
 
-/// How the rules that could share clusters (`mergeBackends`) do so at one listener.
+/// How the rules that could share clusters do so at one listener.
 #[derive(Default)]
 struct ClusterSharing {
     /// The rules whose policies require clusters of their own.
@@ -103,7 +103,14 @@ fn cluster_sharing(
             continue;
         };
         let policies = decision.policies_of_rule(index);
-        if listener.is_some_and(|listener| shared_clusters::needs_own_clusters(listener, policies)) {
+        let is_apart = match (gateway, listener) {
+            (Some(gateway), Some(listener)) if gateway.lean_sharing.is_some() => {
+                shared_clusters::differs_from_lean_cluster(gateway, listener, policies)
+            }
+            (_, Some(listener)) => shared_clusters::needs_own_clusters(listener, policies),
+            (_, None) => false,
+        };
+        if is_apart {
             sharing.apart.push(index);
         } else {
             sharing.clusters.extend_from_slice(&shared.clusters);

@@ -318,6 +318,7 @@ mod tests {
             envoy_proxy_warnings: Vec::new(),
             traffic: None,
             merge_backends: None,
+            lean_sharing: None,
         }
     }
 

@@ -20,6 +20,7 @@ use gateway_api::envoy_proxy::bootstrap::{BootstrapType, ProxyBootstrap};
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::envoy_proxy::filter_order::FilterPosition;
 use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
+use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use gateway_api::envoy_proxy::{EnvoyProxy, EnvoyProxySpec};
 use gateway_api::isolation;
@@ -147,6 +148,13 @@ fn merge(
 fn unusable_merge(error: impl std::fmt::Display) -> Diagnostic {
     let message = format!("the merged EnvoyProxy can't be used: {error}");
     invalid(FieldPath::field("mergeType"), message).within("spec")
+}
+
+/// The faults of an EnvoyProxy's `spec` and of its annotations, with paths into the object.
+pub(super) fn faults(proxy: &EnvoyProxy, config: &Config) -> Vec<Diagnostic> {
+    let mut faults = validate(&proxy.spec, config);
+    faults.extend(ProxyProfile::annotation_fault(proxy));
+    faults
 }
 
 /// Validates an EnvoyProxy beyond what its types enforce. The faults have paths into the object.

@@ -12,6 +12,7 @@ use gateway_ir::listener::tcp::TcpRoute;
 use gateway_ir::metadata::{PolicyMetadata, ResourceMetadata};
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
+use gateway_ir::traffic::ClusterTrafficFeatures;
 
 use crate::policies::attachment::decision::reason;
 use crate::policies::attachment::spec::ParsedSpec;
@@ -119,6 +120,14 @@ impl AppliedPolicy {
     /// Whether it enables HTTP/3 towards backends.
     pub(super) fn has_http3(&self) -> bool {
         matches!(&self.effect, Some(PolicySettings::Traffic(traffic)) if traffic.has_http3())
+    }
+
+    /// The cluster settings of a valid BackendTrafficPolicy, if they have the same effect in a shared cluster.
+    pub(crate) fn shareable_settings(&self) -> Option<ClusterTrafficFeatures> {
+        match &self.effect {
+            Some(PolicySettings::Traffic(traffic)) if self.faults.is_empty() => traffic.shareable_settings(),
+            _ => None,
+        }
     }
 
     /// Applies it to a cluster that several routes share.

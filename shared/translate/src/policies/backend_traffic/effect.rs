@@ -7,7 +7,7 @@ use gateway_ir::destination::{AppProtocol, BackendCluster};
 use gateway_ir::listener::tcp::TcpRoute;
 use gateway_ir::listener::udp::UdpRoute;
 use gateway_ir::route::http::HttpRoute;
-use gateway_ir::traffic::timeout::HttpTimeout;
+use gateway_ir::traffic::timeout::{HttpTimeout, Timeout};
 use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 
 use super::telemetry;
@@ -63,6 +63,52 @@ impl BackendTraffic {
     /// Whether backends get the client's HTTP version.
     pub(in crate::policies) fn uses_client_protocol(&self) -> bool {
         self.use_client_protocol == Some(true)
+    }
+
+    /// The settings of a rule's cluster, if they have the same effect in a cluster that other rules use too.
+    pub(in crate::policies) fn shareable_settings(&self) -> Option<ClusterTrafficFeatures> {
+        let ClusterTrafficFeatures {
+            load_balancer,
+            proxy_protocol: _,
+            health_check,
+            admission_control,
+            circuit_breaker,
+            timeout,
+            tcp_keepalive: _,
+            backend_connection: _,
+            http1: _,
+            http2: _,
+            http3,
+            dns: _,
+        } = &self.features.cluster;
+        let Timeout { tcp, http } = timeout.clone().unwrap_or_default();
+        let http = http.unwrap_or_default().cluster;
+
+        // One rule's requests would use up another's limit, or eject its endpoints.
+        let counts_requests = circuit_breaker.is_some() || admission_control.is_some() || health_check.is_some();
+        // A rule's own cluster gets these in a way that depends on the rule.
+        let depends_on_rule = self.uses_client_protocol()
+            || http3.is_some()
+            || http.max_stream_duration.is_some()
+            || load_balancer
+                .as_ref()
+                .is_some_and(|balancer| balancer.consistent_hash.is_some());
+        if counts_requests || depends_on_rule {
+            return None;
+        }
+
+        let http = HttpTimeout {
+            cluster: http,
+            ..HttpTimeout::default()
+        };
+        let timeout = Timeout {
+            tcp,
+            http: (http != HttpTimeout::default()).then_some(http),
+        };
+        Some(ClusterTrafficFeatures {
+            timeout: (timeout != Timeout::default()).then_some(timeout),
+            ..self.features.cluster.clone()
+        })
     }
 
     /// Applies the settings to a route.

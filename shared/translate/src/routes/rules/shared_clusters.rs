@@ -1,5 +1,5 @@
-//! `mergeBackends`: routes of one Gateway that refer to the same backend share its cluster, provided they need the same
-//! cluster settings.
+//! `mergeBackends` and the lean profile: routes of one Gateway that refer to the same backend share its cluster, provided
+//! they need the same cluster settings. The profile shares only where requests are handled as in a rule's own cluster.
 
 use std::sync::Arc;
 
@@ -10,11 +10,12 @@ use gateway_api::kubernetes::service::Service;
 use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::{BackendCluster, BackendClusterRef, DestinationSetting, RouteDestination};
+use gateway_ir::traffic::ClusterTrafficFeatures;
 use serde_json::Value;
 
 use crate::backends::BackendTarget;
 use crate::backends::references::kind;
-use crate::fleets::fleet::ListenerContext;
+use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::{grpc_health_check, of_backend};
 use crate::routes::scope::RouteScope;
@@ -31,7 +32,11 @@ pub struct SharedDestination {
 /// The name of the shared cluster for the backend `target`; `None` if the rule needs its own cluster.
 pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &DestinationSetting) -> Option<Arc<str>> {
     let gateway = scope.gateway?;
-    let MergeBackendsConfig { selector } = gateway.merge_backends.as_ref()?;
+    let selector = match &gateway.merge_backends {
+        Some(MergeBackendsConfig { selector }) => selector.as_ref(),
+        None if is_shared_by_profile(scope, gateway, setting) => None,
+        None => return None,
+    };
 
     let gets_traffic = !setting.invalid && setting.weight != Some(0) && !setting.endpoints.is_empty();
     if !gets_traffic || setting.is_dynamic_resolver || setting.is_custom_backend || !target.filters.is_empty() {
@@ -58,6 +63,17 @@ pub fn name(scope: &RouteScope<'_, '_>, target: &BackendTarget<'_>, setting: &De
     Some(format!("{kind}/{key}/{port}{protocol}").to_lowercase().into())
 }
 
+/// Whether the lean profile lets the route share the cluster of the backend with this `setting`.
+fn is_shared_by_profile(scope: &RouteScope<'_, '_>, gateway: &GatewayContext, setting: &DestinationSetting) -> bool {
+    let Some(sharing) = &gateway.lean_sharing else {
+        return false;
+    };
+    // A GRPCRoute would get a cluster of the same name that doesn't force HTTP/1.1.
+    let is_ambiguous = setting.force_http1_upstream && setting.speaks_http2();
+    // The listener names the cluster of a TCP, TLS or UDP route, so it would drain when a policy ends the sharing.
+    scope.kind.is_http() && !sharing.except.contains(scope.route) && !is_ambiguous
+}
+
 /// The labels of the backend `key`; `None` if it doesn't exist.
 fn labels<'a>(scope: &RouteScope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option<&'a Labels> {
     let metadata = match kind {
@@ -69,6 +85,7 @@ fn labels<'a>(scope: &RouteScope<'_, 'a>, kind: &str, key: &ObjectKey) -> Option
 }
 
 /// Whether the backends of one rule must stay in one cluster: for failover, consistent hashing or session persistence.
+/// The lean profile always keeps them there, so that retries and unhealthy endpoints move requests between them.
 pub fn need_single_cluster(
     scope: &RouteScope<'_, '_>,
     settings: &[DestinationSetting],
@@ -80,6 +97,9 @@ pub fn need_single_cluster(
     let Some(context) = scope.gateway else {
         return false;
     };
+    if context.lean_sharing.is_some() {
+        return true;
+    }
     if !context
         .traffic
         .as_ref()
@@ -190,6 +210,31 @@ pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPol
         }
     }
     false
+}
+
+/// Whether a rule with these effective policies would get another cluster by itself than the lean profile shares.
+pub(crate) fn differs_from_lean_cluster(
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+    policies: &[Arc<AppliedPolicy>],
+) -> bool {
+    if let Some(http1) = &listener.http1
+        && (http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some())
+    {
+        return true;
+    }
+
+    let settings_of = |policy: Option<&Arc<AppliedPolicy>>| match policy {
+        Some(policy) => policy.shareable_settings(),
+        None => Some(ClusterTrafficFeatures::default()),
+    };
+    let Some(shared) = settings_of(gateway.traffic.as_ref().map(|inherited| &inherited.applied)) else {
+        return true;
+    };
+    let of_rule = policies
+        .iter()
+        .find(|applied| applied.policy.kind == RawKind::BackendTrafficPolicy);
+    settings_of(of_rule) != Some(shared)
 }
 
 #[cfg(test)]

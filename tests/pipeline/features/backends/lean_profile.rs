@@ -1,0 +1,236 @@
+//! The lean profile: which fleets have it, and which rules share the cluster of their backend.
+
+#![expect(clippy::indexing_slicing, reason = "a test that can't go on has failed")]
+
+use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
+use gateway_pipeline_tests::pipeline::Pipeline;
+use gateway_shared::api::envoy_proxy::profile::{PROFILE_ANNOTATION, ProxyProfile};
+use gateway_shared::xds::table::ResourceType;
+
+const LEAN: &str = "proxyProfile: Lean\n";
+const EDGE: &str = "infra/edge";
+const TO_CART: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
+
+const SHARED: &str = "service/shop/cart/80/http";
+const ONE: &str = "httproute/shop/one/rule/0";
+const TWO: &str = "httproute/shop/two/rule/0";
+
+/// The HTTPRoutes `one` and `two` to the Service `cart`, and `more` objects, which replace those of the same name.
+fn two_routes(configuration: &str, more: &[&str]) -> Pipeline {
+    let [one, two] = ["one", "two"].map(|name| http_route(name, &format!("  hostnames: [{name}.test]\n{TO_CART}")));
+    let [cart, stock] = ["cart", "stock"].map(|name| service("shop", name, &[("10.0.0.1", 8080)]));
+    let mut pipeline = Pipeline::with_config(configuration, &[GATEWAY, &cart, &stock, &one, &two]);
+    pipeline.write("overrides.yaml", more);
+    pipeline
+}
+
+/// The clusters of routes and backends in a fleet.
+fn clusters(pipeline: &Pipeline, ir_key: &str) -> Vec<String> {
+    let proxy = pipeline.proxy(ir_key);
+    let mut names = proxy.names(ResourceType::Cluster);
+    names.retain(|name| name.contains("/shop/"));
+    names.into_iter().map(str::to_owned).collect()
+}
+
+fn profile(pipeline: &Pipeline, ir_key: &str) -> Option<ProxyProfile> {
+    let infra = &pipeline.output().translation.fleets[ir_key].infra;
+    infra.proxy.as_ref().map(|proxy| proxy.profile)
+}
+
+/// The GatewayClass with an EnvoyProxy that has this profile annotation, unless it is empty, and these members of `spec`.
+fn class_with_proxy(annotation: &str, spec: &str) -> String {
+    let annotations = if annotation.is_empty() {
+        String::new()
+    } else {
+        format!("{PROFILE_ANNOTATION}: {annotation}")
+    };
+    format!(
+        "apiVersion: gateway.networking.k8s.io/v1
+kind: GatewayClass
+metadata: {{name: eg}}
+spec:
+  controllerName: gateway.envoyproxy.io/gatewayclass-controller
+  parametersRef: {{group: gateway.envoyproxy.io, kind: EnvoyProxy, name: proxy, namespace: infra}}
+---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {{name: proxy, namespace: infra, annotations: {{{annotations}}}}}
+spec: {{{spec}}}"
+    )
+}
+
+/// A policy on the Gateway `edge`, or on the HTTPRoute `target`.
+fn policy(kind: &str, target: &str, settings: &str) -> String {
+    let (namespace, target_kind) = if target == "edge" {
+        ("infra", "Gateway")
+    } else {
+        ("shop", "HTTPRoute")
+    };
+    let reference = format!("{{group: gateway.networking.k8s.io, kind: {target_kind}, name: {target}}}");
+    let targets = if kind == "EnvoyPatchPolicy" {
+        format!("targetRef: {reference}")
+    } else {
+        format!("targetRefs: [{reference}]")
+    };
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: {kind}\nmetadata: {{name: {target}, namespace: {namespace}}}\n\
+         spec: {{{targets}, {settings}}}"
+    )
+}
+
+fn cluster_patch(cluster: &str) -> String {
+    let patch = format!(
+        "{{type: type.googleapis.com/envoy.config.cluster.v3.Cluster, name: {cluster}, \
+         operation: {{op: add, path: /alt_stat_name, value: patched}}}}"
+    );
+    policy(
+        "EnvoyPatchPolicy",
+        "edge",
+        &format!("type: JSONPatch, jsonPatches: [{patch}]"),
+    )
+}
+
+#[test]
+fn profile_of_the_installation_or_the_envoy_proxy_reaches_the_infra_ir_and_shares_clusters() {
+    for (configuration, annotation, expected, expected_clusters) in [
+        ("", None, ProxyProfile::Compatible, &[ONE, TWO][..]),
+        (LEAN, None, ProxyProfile::Lean, &[SHARED]),
+        ("", Some("Lean"), ProxyProfile::Lean, &[SHARED]),
+        (LEAN, Some("Compatible"), ProxyProfile::Compatible, &[ONE, TWO]),
+    ] {
+        let class = annotation.map(|value| class_with_proxy(value, "")).unwrap_or_default();
+        let pipeline = two_routes(configuration, &[&class]);
+        assert_eq!(profile(&pipeline, EDGE), Some(expected), "{annotation:?}");
+        assert_eq!(clusters(&pipeline, EDGE), expected_clusters, "{annotation:?}");
+    }
+}
+
+#[test]
+fn misspelt_profile_is_reported_with_its_field_and_the_fleet_keeps_its_configuration() {
+    let pipeline = two_routes("", &[&class_with_proxy("lean", "")]);
+    let status = pipeline.status("GatewayClass", "eg").to_string();
+    assert!(
+        status.contains("metadata.annotations") && status.contains("InvalidParameters"),
+        "{status}"
+    );
+    assert!(pipeline.output().translation.keeps_current_config(EDGE));
+}
+
+#[test]
+fn merged_gateways_are_lean_with_a_cluster_for_each_rule() {
+    let pipeline = two_routes(LEAN, &[&class_with_proxy("", "mergeGateways: true")]);
+    assert_eq!(profile(&pipeline, "eg"), Some(ProxyProfile::Lean));
+    assert_eq!(clusters(&pipeline, "eg"), [ONE, TWO]);
+}
+
+#[test]
+fn envoy_proxy_that_selects_backends_or_relies_on_rule_names_ends_sharing() {
+    for spec in [
+        "mergeBackends: {selector: {matchLabels: {tier: none}}}",
+        "telemetry: {metrics: {clusterStatName: '%ROUTE_NAME%'}}",
+        "telemetry: {metrics: {matches: [{type: Prefix, value: cluster.httproute}]}}",
+        "telemetry: {accessLog: {settings: [{format: {type: Text, text: '%UPSTREAM_CLUSTER%'}, \
+         sinks: [{type: File, file: {path: /dev/stdout}}]}]}}",
+    ] {
+        let pipeline = two_routes(LEAN, &[&class_with_proxy("", spec)]);
+        assert_eq!(clusters(&pipeline, EDGE), [ONE, TWO], "{spec}");
+    }
+}
+
+#[test]
+fn rule_keeps_its_cluster_only_if_a_policy_would_act_differently_in_a_shared_one() {
+    let traffic = |target, settings| policy("BackendTrafficPolicy", target, settings);
+    let check = "healthCheck: {active: {type: HTTP, http: {path: /healthz}}}";
+    let header_case = policy("ClientTrafficPolicy", "edge", "http1: {preserveHeaderCase: true}");
+    for (policy, expected) in [
+        (traffic("one", "retry: {numRetries: 2}"), &[SHARED][..]),
+        (traffic("one", "timeout: {http: {requestTimeout: 2s}}"), &[SHARED]),
+        (traffic("edge", "timeout: {tcp: {connectTimeout: 1s}}"), &[SHARED]),
+        (traffic("one", "timeout: {tcp: {connectTimeout: 1s}}"), &[ONE, SHARED]),
+        (traffic("one", "circuitBreaker: {maxConnections: 2}"), &[ONE, SHARED]),
+        (traffic("edge", "circuitBreaker: {maxConnections: 2}"), &[ONE, TWO]),
+        (
+            traffic("edge", "healthCheck: {passive: {consecutive5XxErrors: 3}}"),
+            &[ONE, TWO],
+        ),
+        (traffic("edge", check), &[ONE, TWO]),
+        (header_case, &[ONE, TWO]),
+    ] {
+        assert_eq!(clusters(&two_routes(LEAN, &[&policy]), EDGE), expected, "{policy}");
+    }
+}
+
+#[test]
+fn rule_that_overrides_the_connection_settings_of_its_gateway_does_not_get_them_by_sharing() {
+    let of_gateway = policy("BackendTrafficPolicy", "edge", "timeout: {tcp: {connectTimeout: 1s}}");
+    let of_route = policy("BackendTrafficPolicy", "one", "retry: {numRetries: 2}");
+    let pipeline = two_routes(LEAN, &[&of_gateway, &of_route]);
+    assert_eq!(clusters(&pipeline, EDGE), [ONE, SHARED]);
+    pipeline.proxy(EDGE).expect_cluster(SHARED, "connectTimeout: 1s");
+    pipeline.proxy(EDGE).expect_cluster(ONE, "connectTimeout: 10s");
+}
+
+#[test]
+fn weights_missing_backends_and_statuses_are_those_of_the_compatible_profile() {
+    let idle = service("shop", "idle", &[]);
+    for references in [
+        "{name: cart, port: 80, weight: 9}, {name: stock, port: 80, weight: 1}",
+        "{name: cart, port: 80}, {name: idle, port: 80}",
+        "{name: cart, port: 80}, {name: missing, port: 80}",
+        "{name: idle, port: 80}",
+    ] {
+        let route = http_route(
+            "one",
+            &format!("  hostnames: [one.test]\n  rules: [{{backendRefs: [{references}]}}]"),
+        );
+        let [lean, compatible] = [LEAN, ""].map(|configuration| two_routes(configuration, &[&idle, &route]));
+        assert_eq!(
+            lean.proxy(EDGE).route("one.test"),
+            compatible.proxy(EDGE).route("one.test")
+        );
+        assert_eq!(
+            lean.status("HTTPRoute", "shop/one"),
+            compatible.status("HTTPRoute", "shop/one")
+        );
+    }
+}
+
+#[test]
+fn tcp_route_keeps_its_cluster_so_that_a_policy_changes_no_listener() {
+    let gateway = GATEWAY.replace(
+        "  listeners:\n",
+        "  listeners:\n  - {name: tcp, protocol: TCP, port: 9000, allowedRoutes: {namespaces: {from: All}}}\n",
+    );
+    let route = http_route("stream", TO_CART).replace("HTTPRoute", "TCPRoute");
+    let mut pipeline = two_routes(LEAN, &[&gateway, &route]);
+    assert_eq!(clusters(&pipeline, EDGE), [SHARED, "tcproute/shop/stream/rule/-1"]);
+
+    let listeners = pipeline.proxy(EDGE).text(ResourceType::Listener);
+    let limit = policy("BackendTrafficPolicy", "edge", "circuitBreaker: {maxConnections: 2}");
+    pipeline.write("policy.yaml", &[&limit]);
+    assert_eq!(pipeline.proxy(EDGE).text(ResourceType::Listener), listeners);
+}
+
+#[test]
+fn patch_applies_to_the_cluster_of_a_rule_or_of_a_backend() {
+    for (cluster, expected) in [(ONE, &[ONE, SHARED][..]), (SHARED, &[SHARED])] {
+        let pipeline = two_routes(LEAN, &[&cluster_patch(cluster)]);
+        assert_eq!(clusters(&pipeline, EDGE), expected);
+        pipeline.proxy(EDGE).expect_cluster(cluster, "altStatName: patched");
+    }
+}
+
+#[test]
+fn cluster_that_a_script_of_another_route_names_exists_as_long_as_the_script() {
+    let script = format!("upstream = \"{TWO}\" function envoy_on_request(handle) end");
+    let lua = policy(
+        "EnvoyExtensionPolicy",
+        "one",
+        &format!("lua: [{{type: Inline, inline: '{script}'}}]"),
+    );
+    let mut pipeline = two_routes(LEAN, &[]);
+    pipeline.write("lua.yaml", &[&lua]);
+    assert_eq!(clusters(&pipeline, EDGE), [TWO, SHARED]);
+    pipeline.remove("lua.yaml");
+    assert_eq!(clusters(&pipeline, EDGE), [SHARED]);
+}
