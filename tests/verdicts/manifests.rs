@@ -1,5 +1,6 @@
 //! The manifests of these tests. All objects are in the namespace `shop`.
 
+use gateway_shared::api::envoy_proxy::profile::PROFILE_ANNOTATION;
 use gateway_tests::oidc::JWKS;
 
 /// The hostname of the Routes and certificates.
@@ -18,6 +19,12 @@ spec:
     }
     let parameters = "parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: proxy, namespace: shop}";
     format!("{class}  {parameters}\n---\n{}", object("EnvoyProxy", "proxy", proxy))
+}
+
+/// Like [`class`], with the lean profile.
+pub(crate) fn lean_class(proxy: &[&str]) -> String {
+    let annotated = format!("metadata: {{name: proxy, annotations: {{{PROFILE_ANNOTATION}: Lean}},");
+    class(&[proxy, &["mergeGateways: false"]].concat()).replace("metadata: {name: proxy,", &annotated)
 }
 
 /// An object with these members of `spec`, one on each line.

@@ -52,6 +52,8 @@ pub async fn redact_traffic(
                 place,
                 route,
                 counts: _,
+                shared_clusters: _,
+                is_estimated: _,
             } = &series;
             // Seeing the Route is enough, since it names its backends.
             let object = route.as_ref().unwrap_or(&place.object);
@@ -133,10 +135,8 @@ mod tests {
     /// The traffic that a user with the `allowed` permissions gets of two namespaces, for a query that names `named`.
     async fn visible_traffic(allowed: &'static [&'static str], named: Option<&ReportedObject>) -> Vec<String> {
         let requester = Requester::with_permissions(allowed);
-        let series = |object: ReportedObject, route: Option<ReportedObject>| Series {
-            place: TrafficPoint { object, port: None },
-            route,
-            counts: Counts::default(),
+        let series = |object: ReportedObject, route: Option<ReportedObject>| {
+            Series::new(TrafficPoint { object, port: None }, route, Counts::default())
         };
         let cart = object("HTTPRoute", "shop", "cart");
         let vault = object("HTTPRoute", "bank", "vault");

@@ -5,8 +5,10 @@
 //! The window ends with the last request, so that a verdict doesn't change while nothing arrives. The types here store
 //! times as [`Moment`]s. [`Tally::read`] converts them to [`RuleRequests`], which has ages and is sent to other replicas.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
+use gateway_shared::inspect::traffic::Counts;
+use gateway_shared::ir::destination::BackendCluster;
 use gateway_shared::reports::facts::history::TimeSpent;
 use gateway_shared::reports::facts::requests::{
     ClientSet, EndpointAttempts, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests, Streak, TrafficHealth,
@@ -27,6 +29,8 @@ const MAX_FAILURES: usize = 32;
 const MAX_ENDPOINTS: usize = 4;
 /// The most endpoints whose attempts are counted.
 const FAILING_ENDPOINTS: usize = 8;
+/// The most shared clusters whose requests are counted. A rule has no more backends.
+const MAX_SHARED_CLUSTERS: usize = 16;
 /// The most bytes that are kept of a field.
 const FIELD_BYTES: usize = 256;
 
@@ -159,12 +163,19 @@ pub(super) struct Tally {
     rejected: u64,
     failed_below_400: u64,
     local_replies: u64,
+    shared_clusters: BTreeMap<String, Counts>,
     /// When the last request ended.
     pub(super) last: Moment,
 }
 
 fn truncated(field: &str) -> &str {
     field.get(..field.floor_char_boundary(FIELD_BYTES)).unwrap_or_default()
+}
+
+/// `milliseconds`, rounded down to two significant digits as in Envoy's histograms.
+fn histogram_bin(milliseconds: u64) -> u64 {
+    let digits_after_two = milliseconds.max(1).ilog10().saturating_sub(1);
+    milliseconds - milliseconds % 10_u64.pow(digits_after_two)
 }
 
 /// The bit of a client in [`ClientSet`]. All replicas hash alike, so their sets can be merged.
@@ -301,10 +312,43 @@ impl Tally {
         let is_counted = line.details.starts_with("ext_authz_denied") || line.details == "request_rate_limited";
         if (400..500).contains(&line.status) && !has_endpoint && !is_counted {
             self.rejected += weight;
-        } else if (1..400).contains(&line.status) && !has_endpoint {
+            return;
+        }
+        if (1..400).contains(&line.status) && !has_endpoint {
             self.local_replies += weight;
-        } else if (1..400).contains(&line.status) && event.cause.is_some_and(Cause::is_failure) {
+            return;
+        }
+        if (1..400).contains(&line.status) && event.cause.is_some_and(Cause::is_failure) {
             self.failed_below_400 += weight;
+        }
+        if line.status > 0 && BackendCluster::is_name(line.cluster) {
+            self.count_in_shared_cluster(event);
+        }
+    }
+
+    /// Counts a request that Envoy's statistics have only together with those of other rules.
+    fn count_in_shared_cluster(&mut self, event: &FinishedRequest<'_>) {
+        let cluster = event.line.cluster;
+        if !self.shared_clusters.contains_key(cluster) {
+            if self.shared_clusters.len() >= MAX_SHARED_CLUSTERS {
+                self.shared_clusters.clear();
+            }
+            self.shared_clusters.insert(cluster.to_owned(), Counts::default());
+        }
+        let Some(counts) = self.shared_clusters.get_mut(cluster) else {
+            return;
+        };
+
+        let weight = u64::from(event.weight);
+        counts.total += weight;
+        match event.line.status {
+            400..500 => counts.refused += weight,
+            500.. => counts.failed += weight,
+            _ => {}
+        }
+        if let Some(time) = event.time {
+            let bin = histogram_bin(time.queue.saturating_add(time.backend));
+            *counts.times.entry(bin).or_default() += weight;
         }
     }
 
@@ -379,6 +423,7 @@ impl Tally {
             rejected: counted.rejected,
             failed_below_400: counted.failed_below_400,
             local_replies: counted.local_replies,
+            shared_clusters: counted.shared_clusters,
             sampling: counted.sampling,
             outage,
             ..RuleRequests::default()
@@ -416,6 +461,7 @@ impl Tally {
             rejected: self.rejected,
             failed_below_400: self.failed_below_400,
             local_replies: self.local_replies,
+            shared_clusters: self.shared_clusters.clone(),
             failures_since_success: self.failures_since_success,
             streak: self.streak.to_streak(now),
             clients: self.clients,
@@ -477,6 +523,20 @@ mod tests {
 
     const GOOD: &str = "200 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
     const BAD: &str = "500 - 1 httproute/a/b/rule/0/match/0/* c 10.0.0.1:80 via_upstream -";
+
+    #[test]
+    fn requests_to_a_shared_cluster_are_totalled_by_its_name_and_outlast_the_window() {
+        let shared = "service/a/b/80/http";
+        let mut tally = Tally::default();
+        add(&mut tally, GOOD, 100_000);
+        for line in [GOOD, GOOD, BAD] {
+            add(&mut tally, &line.replace(" c ", &format!(" {shared} ")), 100_000);
+        }
+        let clusters = read(&tally, 900_000).shared_clusters;
+        assert_eq!(clusters.keys().collect::<Vec<_>>(), [shared]);
+        assert_eq!((clusters[shared].total, clusters[shared].failed), (3, 1));
+        assert_eq!([0, 99, 128, 2_750].map(histogram_bin), [0, 99, 120, 2_700]);
+    }
 
     #[test]
     fn an_outage_outlasts_the_window_until_a_request_succeeds() {

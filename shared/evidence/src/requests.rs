@@ -14,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use crate::cause::{Cause, CauseEffect};
 use crate::certificate::Certificate;
 use crate::login_failure::without_quotes;
+use crate::traffic_counts::Counts;
 
 /// For how long a request is recent.
 pub const WINDOW_SECONDS: u64 = 30;
@@ -137,6 +138,9 @@ pub struct RuleRequests {
     pub failed_below_400: u64,
     /// How many requests Envoy has answered itself with a status below 400, such as redirects. It only grows.
     pub local_replies: u64,
+    /// The rule's part of the statistics of each shared cluster, by the cluster's name. They only grow.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub shared_clusters: BTreeMap<String, Counts>,
     /// How many requests have failed since `last_success`.
     pub failures_since_success: u64,
     /// The latest requests, all of which succeeded or all of which didn't.
@@ -382,6 +386,7 @@ impl RuleRequests {
             rejected,
             failed_below_400,
             local_replies,
+            shared_clusters,
             failures_since_success,
             streak,
             clients,
@@ -400,6 +405,9 @@ impl RuleRequests {
         self.failed_below_400 += failed_below_400;
         self.retried += retried;
         self.local_replies += local_replies;
+        for (cluster, counts) in shared_clusters {
+            self.shared_clusters.entry(cluster).or_default().add(&counts);
+        }
         self.restarted = self.restarted.into_iter().chain(restarted).min();
         self.clients.0 |= clients.0;
         self.sampling = self.sampling.max(sampling);

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use gateway_api::kubernetes::metadata::Object as _;
+use gateway_evidence::requests::{RecentRequests, RuleId};
 use gateway_evidence::traffic_counts::Counts;
 use gateway_findings::report::ReportedObject;
 use gateway_ir::listener::http::HttpListener;
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::localities::localities;
 use gateway_reports::facts::provenance::source_object;
+use gateway_translate::engine::assembly::RouteId;
 use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
@@ -106,36 +108,101 @@ impl ClusterStatNames {
                 let Some(clusters) = self.clusters.get(stat_name) else {
                     continue;
                 };
-                let route = common_route(context, clusters);
+                let route = common_route(context, ir_key, clusters);
                 // Use only the Route's own unit: the connections that carry requests are counted too.
                 if unit != route.as_ref().map_or(Unit::Requests, Unit::of) {
                     continue;
                 }
+                let mut of_clusters = Totals::default();
                 if let Some(route) = &route {
-                    totals.add_route(route, counts);
+                    of_clusters.add(place_of_route(route), None, counts);
                 }
-                totals.add_backends(table, clusters, route, counts, regions);
+                of_clusters.add_backends(table, clusters, route.clone(), counts, regions);
+
+                let shared = clusters
+                    .iter()
+                    .find(|name| context.shared_cluster(ir_key, name).is_some());
+                for mut series in of_clusters.into_series() {
+                    series
+                        .shared_clusters
+                        .extend(shared.map(|name| (name.to_string(), route.clone())));
+                    totals.add_series(series);
+                }
             }
         }
         totals.into_series()
     }
 }
 
+/// `series` with the logged `requests` that Routes sent to a cluster that they share. Envoy's statistics have only their
+/// sum. `with_backends` also adds each Route's part of the backend's traffic.
+pub fn with_shared_requests(
+    context: &ExplainContext<'_>,
+    series: Vec<Series>,
+    requests: &RecentRequests,
+    with_backends: bool,
+) -> Vec<Series> {
+    let mut totals = Totals::default();
+    for series in series {
+        totals.add_series(series);
+    }
+
+    for (id, requests) in requests {
+        for (cluster, forwarded) in &requests.shared_clusters {
+            if !context.has_several_routes(&id.ir_key, cluster) {
+                continue;
+            }
+            let Some(route) = RuleId::route(&id.rule) else { continue };
+            let route = route_object(context, &route);
+
+            let mut places = vec![(place_of_route(&route), None)];
+            if with_backends && let Ok(table) = context.table(&id.ir_key) {
+                let backend = backends(table, &[Arc::from(cluster.as_str())]).into_values().next();
+                places.extend(backend.map(|backend| (backend, Some(route))));
+            }
+            for (place, route) in places {
+                totals.add_series(Series {
+                    shared_clusters: [(cluster.clone(), None)].into(),
+                    is_estimated: requests.is_sampled(),
+                    ..Series::new(place, route, forwarded.clone())
+                });
+            }
+        }
+    }
+    totals.into_series()
+}
+
+fn place_of_route(route: &ReportedObject) -> TrafficPoint {
+    TrafficPoint {
+        object: route.clone(),
+        port: None,
+    }
+}
+
 /// The sum of the counters of each place, by the Route through which it was reached.
 #[derive(Default)]
-struct Totals(BTreeMap<(TrafficPoint, Option<ReportedObject>), Counts>);
+struct Totals(BTreeMap<(TrafficPoint, Option<ReportedObject>), Series>);
 
 impl Totals {
     fn add(&mut self, place: TrafficPoint, route: Option<ReportedObject>, counts: &Counts) {
-        self.0.entry((place, route)).or_default().add(counts);
+        self.add_series(Series::new(place, route, counts.clone()));
     }
 
-    fn add_route(&mut self, route: &ReportedObject, counts: &Counts) {
-        let place = TrafficPoint {
-            object: route.clone(),
-            port: None,
-        };
-        self.add(place, None, counts);
+    fn add_series(&mut self, series: Series) {
+        let Series {
+            place,
+            route,
+            counts,
+            shared_clusters,
+            is_estimated,
+        } = series;
+        let sum = self
+            .0
+            .entry((place, route))
+            .or_insert_with_key(|(place, route)| Series::new(place.clone(), route.clone(), Counts::default()));
+        sum.counts.add(&counts);
+        sum.shared_clusters.extend(shared_clusters);
+        sum.is_estimated |= is_estimated;
     }
 
     /// Adds `counts` to the backend of `clusters`. If they have several, each gets the counters of its `regions`.
@@ -169,25 +236,29 @@ impl Totals {
     }
 
     fn into_series(self) -> Vec<Series> {
-        self.0
-            .into_iter()
-            .map(|((place, route), counts)| Series { place, route, counts })
-            .collect()
+        self.0.into_values().collect()
     }
 }
 
-/// The Route that all `clusters` are named after.
-fn common_route(context: &ExplainContext<'_>, clusters: &[Arc<str>]) -> Option<ReportedObject> {
+/// The Route that all traffic of `clusters` belongs to.
+fn common_route(context: &ExplainContext<'_>, ir_key: &str, clusters: &[Arc<str>]) -> Option<ReportedObject> {
     let (first, others) = clusters.split_first()?;
-    let route = route_of_cluster(context, first)?;
+    let route = route_of_cluster(context, ir_key, first)?;
     let is_common = others
         .iter()
-        .all(|cluster| route_of_cluster(context, cluster).as_ref() == Some(&route));
+        .all(|cluster| route_of_cluster(context, ir_key, cluster).as_ref() == Some(&route));
     is_common.then_some(route)
 }
 
-/// The Route that a cluster is named after.
-fn route_of_cluster(context: &ExplainContext<'_>, cluster: &str) -> Option<ReportedObject> {
+fn route_object(context: &ExplainContext<'_>, route: &RouteId) -> ReportedObject {
+    without_version(context.subject(route.kind.kind(), &route.key))
+}
+
+/// The Route that a cluster is named after, or the only one that uses a shared cluster.
+fn route_of_cluster(context: &ExplainContext<'_>, ir_key: &str, cluster: &str) -> Option<ReportedObject> {
+    if let Some(shared) = context.shared_cluster(ir_key, cluster) {
+        return Some(route_object(context, shared.only_route()?));
+    }
     let (object, _) = source_object(context, cluster)?;
     if !object.kind.ends_with("Route") {
         return None;

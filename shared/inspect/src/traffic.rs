@@ -22,6 +22,23 @@ impl Sample {
     pub fn counting(&self) -> usize {
         self.proxies.iter().filter(|proxy| proxy.unknown.is_none()).count()
     }
+
+    /// The shared clusters whose counters belong to another Route, or to none, since `earlier`.
+    fn reassigned_clusters(&self, earlier: &Self) -> BTreeSet<&str> {
+        let before: BTreeMap<_, _> = earlier.shared_clusters().collect();
+        let mut reassigned = BTreeSet::new();
+        for (cluster, route) in self.shared_clusters() {
+            if before.get(cluster).is_some_and(|before| *before != route) {
+                reassigned.insert(cluster.as_str());
+            }
+        }
+        reassigned
+    }
+
+    fn shared_clusters(&self) -> impl Iterator<Item = (&String, &Option<ReportedObject>)> {
+        let series = self.proxies.iter().flat_map(|proxy| &proxy.series);
+        series.flat_map(|series| &series.shared_clusters)
+    }
 }
 
 /// What one proxy counted.
@@ -38,23 +55,44 @@ pub struct ProxySample {
 }
 
 impl ProxySample {
-    /// Adds to `places` what this proxy has counted since `earlier`.
-    fn add_increase<'s>(&'s self, earlier: &Self, places: &mut BTreeMap<&'s TrafficPoint, (Unit, Counts)>) {
-        let mut earlier_counts = BTreeMap::new();
+    /// Adds to `places` what this proxy has counted since `earlier`. A series with one of the `reassigned` clusters has
+    /// no comparable earlier value, and is left out.
+    fn add_increase<'s>(
+        &'s self,
+        earlier: &Self,
+        reassigned: &BTreeSet<&str>,
+        places: &mut BTreeMap<&'s TrafficPoint, Increase>,
+    ) {
+        let mut earlier_series = BTreeMap::new();
         for series in &earlier.series {
-            earlier_counts.insert((&series.place, &series.route), &series.counts);
+            earlier_series.insert((&series.place, &series.route), series);
         }
 
-        for Series { place, route, counts } in &self.series {
-            let unit = Unit::of(route.as_ref().unwrap_or(&place.object));
-            let (_, total) = places.entry(place).or_insert_with(|| (unit, Counts::default()));
-            match earlier_counts.get(&(place, route)) {
-                Some(earlier) => total.add(&counts.since(earlier)),
+        for series in &self.series {
+            let before = earlier_series.get(&(&series.place, &series.route));
+            if series.has_any(reassigned) || before.is_some_and(|before| before.has_any(reassigned)) {
+                continue;
+            }
+            let increase = places.entry(&series.place).or_insert_with(|| Increase {
+                unit: Unit::of(series.route.as_ref().unwrap_or(&series.place.object)),
+                ..Increase::default()
+            });
+            increase.is_estimated |= series.is_estimated;
+            match before {
+                Some(before) => increase.counts.add(&series.counts.since(&before.counts)),
                 // A series missing from the earlier sample had no traffic yet.
-                None => total.add(counts),
+                None => increase.counts.add(&series.counts),
             }
         }
     }
+}
+
+/// What all proxies have counted at one place between two samples.
+#[derive(Default)]
+struct Increase {
+    unit: Unit,
+    counts: Counts,
+    is_estimated: bool,
 }
 
 /// The counters of one place. Each pair of place and Route occurs once.
@@ -67,6 +105,34 @@ pub struct Series {
     pub route: Option<ReportedObject>,
     /// The counters.
     pub counts: Counts,
+    /// The shared clusters that it counts, each with its Route if it has only one.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub shared_clusters: BTreeMap<String, Option<ReportedObject>>,
+    /// Whether the counters come from a sample of the requests.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_estimated: bool,
+}
+
+impl Series {
+    /// Exact counters, of no shared cluster.
+    pub const fn new(place: TrafficPoint, route: Option<ReportedObject>, counts: Counts) -> Self {
+        Self {
+            place,
+            route,
+            counts,
+            shared_clusters: BTreeMap::new(),
+            is_estimated: false,
+        }
+    }
+
+    /// Whether it counts a cluster that several Routes share.
+    pub fn has_cluster_of_several_routes(&self) -> bool {
+        self.shared_clusters.values().any(Option::is_none)
+    }
+
+    fn has_any(&self, clusters: &BTreeSet<&str>) -> bool {
+        self.shared_clusters.keys().any(|name| clusters.contains(name.as_str()))
+    }
 }
 
 /// Where traffic passes: a port of a Gateway, a Route, or a port of a backend.
@@ -261,6 +327,12 @@ impl Traffic {
             ..Self::empty()
         };
 
+        let reassigned = later.reassigned_clusters(earlier);
+        if !reassigned.is_empty() {
+            let gap = "the Routes that share a backend's cluster have changed, so their traffic is left out";
+            traffic.gaps.push(gap.to_owned());
+        }
+
         let mut places = BTreeMap::new();
         for sample in &later.proxies {
             let before = earlier
@@ -272,13 +344,13 @@ impl Traffic {
                 (None, None) => traffic.add_unknown(&sample.proxy, "no earlier sample yet"),
                 (None, Some(before)) => {
                     traffic.milliseconds = traffic.milliseconds.max(sample.at.saturating_sub(before.at));
-                    sample.add_increase(before, &mut places);
+                    sample.add_increase(before, &reassigned, &mut places);
                 }
             }
         }
 
-        for (place, (unit, counts)) in places {
-            traffic.add_flow(place.clone(), unit, &counts);
+        for (place, increase) in places {
+            traffic.add_flow(place.clone(), &increase);
         }
         traffic
     }
@@ -291,8 +363,14 @@ impl Traffic {
     }
 
     /// Adds the flow at `place` to the list for its kind of object.
-    fn add_flow(&mut self, place: TrafficPoint, unit: Unit, counts: &Counts) {
-        let mut flow = Flow::new(place, unit, counts, self.milliseconds);
+    fn add_flow(&mut self, place: TrafficPoint, increase: &Increase) {
+        let Increase {
+            unit,
+            counts,
+            is_estimated,
+        } = increase;
+        let mut flow = Flow::new(place, *unit, counts, self.milliseconds);
+        flow.estimated = is_estimated.then_some(true);
         match flow.place.object.kind.as_str() {
             "Gateway" => self.gateways.push(flow),
             kind if kind.ends_with("Route") => self.routes.push(flow),
@@ -326,7 +404,11 @@ impl Traffic {
                     ..row.object.clone()
                 };
                 let place = TrafficPoint { object, port: None };
-                self.add_flow(place, Unit::of(&row.object), &Counts::default());
+                let idle = Increase {
+                    unit: Unit::of(&row.object),
+                    ..Increase::default()
+                };
+                self.add_flow(place, &idle);
             }
         }
 
@@ -472,14 +554,11 @@ mod tests {
             times: times.iter().copied().collect(),
             ..Counts::default()
         };
-        Series {
-            place: TrafficPoint {
-                object: subject("HTTPRoute", "cart"),
-                port: None,
-            },
-            route: None,
-            counts,
-        }
+        let place = TrafficPoint {
+            object: subject("HTTPRoute", "cart"),
+            port: None,
+        };
+        Series::new(place, None, counts)
     }
 
     fn proxy_sample(proxy: &str, at: u64, series: Vec<Series>) -> ProxySample {
@@ -531,6 +610,21 @@ mod tests {
         assert_eq!(traffic.routes[0].in_flight, Some(30));
         assert_eq!(traffic.routes[0].latency.unwrap().p50, 2_700);
         assert_eq!(traffic.backends[0].latency, None);
+    }
+
+    #[test]
+    fn earlier_requests_of_a_shared_cluster_are_not_counted_for_the_route_that_remains() {
+        let at = |milliseconds, total, only_route: Option<&str>| {
+            let mut counted = series(total, 0, &[]);
+            counted.place.object = subject("Service", "cart");
+            counted.route = only_route.map(|name| subject("HTTPRoute", name));
+            counted.shared_clusters = [("service/shop/cart/80/http".to_owned(), counted.route.clone())].into();
+            sample(vec![proxy_sample("a", milliseconds, vec![counted])])
+        };
+        let during = Traffic::between(&at(1_000, 900, None), &at(2_000, 910, Some("cart")));
+        assert_eq!((during.flows().count(), during.gaps.len()), (0, 1));
+        let after = Traffic::between(&at(2_000, 910, Some("cart")), &at(3_000, 920, Some("cart")));
+        assert_eq!((after.backends[0].count, after.gaps.len()), (10, 0));
     }
 
     #[test]

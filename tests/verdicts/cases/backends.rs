@@ -148,12 +148,13 @@ pub(super) fn one_endpoint_of_three() -> Result<()> {
     endpoint_is_named_and_removed(&fixture, &client, "1 of 3")
 }
 
-pub(super) fn retries_hide_dead_endpoint() -> Result<()> {
+pub(super) fn retries_hide_dead_endpoint(is_lean: bool) -> Result<()> {
     let endpoints = [Success, Status(503)].map(Behavior::always).into();
     let retry = "retry: {numRetries: 5, retryOn: {triggers: [retriable-status-codes], httpStatusCodes: [503]}, \
                  perRetry: {backOff: {baseInterval: 1ms}}}";
     let fixture = CaseFixture::start(
         Setup {
+            is_lean,
             endpoints,
             ..Setup::with_endpoint(Behavior::Closed)
         }

@@ -33,6 +33,8 @@ const PAUSE: Duration = Duration::from_millis(40);
 pub(super) struct Setup {
     /// The members of the EnvoyProxy's `spec`.
     pub(super) proxy: Vec<String>,
+    /// Whether the EnvoyProxy chooses the lean profile.
+    pub(super) is_lean: bool,
     /// The listener's fields, besides its name and port.
     pub(super) listener: &'static str,
     /// The Route's kind.
@@ -55,6 +57,7 @@ impl Setup {
         let endpoints = vec![endpoint];
         Self {
             proxy: Vec::new(),
+            is_lean: false,
             listener,
             kind,
             rule: &[],
@@ -178,6 +181,7 @@ impl CaseFixture {
     pub(super) fn start(setup: Setup) -> anyhow::Result<Self> {
         let Setup {
             proxy,
+            is_lean,
             listener,
             kind,
             rule,
@@ -190,8 +194,13 @@ impl CaseFixture {
             servers.push(block_on(Server::start_on(ports::server(index), behavior)));
         }
         let port = ports::listener(0);
+        let class = if is_lean {
+            manifests::lean_class
+        } else {
+            manifests::class
+        };
         let base = [
-            manifests::class(&proxy.iter().map(String::as_str).collect::<Vec<_>>()),
+            class(&proxy.iter().map(String::as_str).collect::<Vec<_>>()),
             manifests::gateway("edge", port, listener),
             manifests::route(
                 kind,

@@ -3,6 +3,7 @@
 mod backends;
 mod clients;
 mod fixture;
+mod lean;
 mod listeners;
 mod policies;
 mod protocols;
@@ -14,7 +15,7 @@ type Case = (&'static str, fn() -> anyhow::Result<()>);
 /// The cases, by name.
 pub(crate) const CASES: &[Case] = &[
     ("allow-list-behind-balancer", policies::allow_list_behind_balancer),
-    ("backend-deadlock", stuck::backend_deadlock),
+    ("backend-deadlock", || stuck::backend_deadlock(false)),
     ("continue-then-silence", clients::continue_then_silence),
     ("cors-origin-other-scheme", policies::cors_origin_other_scheme),
     ("cors-preflight-meets-jwt", policies::cors_preflight_meets_jwt),
@@ -29,6 +30,12 @@ pub(crate) const CASES: &[Case] = &[
     ("jwt-read-from-wrong-place", policies::jwt_read_from_wrong_place),
     ("jwt-scope-misspelled", policies::jwt_scope_misspelled),
     ("keepalive-race", backends::keepalive_race),
+    ("lean-backend-deadlock", || stuck::backend_deadlock(true)),
+    ("lean-one-route-fails", lean::one_route_fails),
+    ("lean-one-route-hangs", lean::one_route_hangs),
+    ("lean-retries-hide-dead-endpoint", || {
+        backends::retries_hide_dead_endpoint(true)
+    }),
     ("login-loop", clients::login_loop),
     ("lua-error-skips-check", policies::lua_error_skips_check),
     ("lua-refuses-all", policies::lua_refuses_all),
@@ -45,7 +52,9 @@ pub(crate) const CASES: &[Case] = &[
     ("queue-at-circuit-breaker", stuck::queue_at_circuit_breaker),
     ("redirect-loop-by-application", backends::redirect_loop_by_application),
     ("redirect-loop-on-https", listeners::redirect_loop_on_https),
-    ("retries-hide-dead-endpoint", backends::retries_hide_dead_endpoint),
+    ("retries-hide-dead-endpoint", || {
+        backends::retries_hide_dead_endpoint(false)
+    }),
     ("rewrite-makes-404", backends::rewrite_makes_404),
     ("standby-serves", stuck::standby_serves),
     ("stalled-uploads", clients::stalled_uploads),

@@ -18,10 +18,10 @@ use super::fixture::{BACKEND, CaseFixture, ExpectedFinding, ROUTE, Setup};
 use crate::{block_on, manifests};
 
 /// Longer than any case.
-const FOREVER: Duration = Duration::from_mins(10);
+pub(super) const FOREVER: Duration = Duration::from_mins(10);
 
 /// Starts `count` clients that each send one request after the other, until the result is dropped.
-fn busy_clients(fixture: &CaseFixture, count: usize) -> JoinSet<()> {
+pub(super) fn busy_clients(fixture: &CaseFixture, count: usize) -> JoinSet<()> {
     let mut clients = JoinSet::new();
     for _ in 0..count {
         let client = Client {
@@ -33,8 +33,9 @@ fn busy_clients(fixture: &CaseFixture, count: usize) -> JoinSet<()> {
     clients
 }
 
-pub(super) fn backend_deadlock() -> Result<()> {
+pub(super) fn backend_deadlock(is_lean: bool) -> Result<()> {
     let fixture = CaseFixture::start(Setup {
+        is_lean,
         rule: &["timeouts: {request: 0s}"],
         ..Setup::with_endpoint(Behavior::always(Slow(FOREVER)))
     })?;

@@ -2,6 +2,7 @@
 
 use gateway_api::kubernetes::metadata::Timestamp;
 use gateway_findings::words::count;
+use gateway_ir::destination::BackendCluster;
 use gateway_trace::live::access_log::{AccessLog, AccessLogEntry};
 
 use super::request::{AccessLogRequest, FLAGS, GRPC_STATUS, Operators, PATH, ROUTE, STATUS, TIME, has};
@@ -109,6 +110,13 @@ impl AccessLogReader {
         let selects_routes = self.selection.route.is_some() || self.selection.namespace.is_some();
         if selects_routes && !has(&entry, ROUTE) {
             self.add_missing(ROUTE, "requests can't be selected by Route");
+            return None;
+        }
+        if selects_routes && BackendCluster::is_name(&request.route) {
+            self.add_missing(
+                ROUTE,
+                "requests to a cluster that Routes share can't be selected by Route",
+            );
             return None;
         }
         if !self.is_selected(&request) {
@@ -274,6 +282,14 @@ mod tests {
             assert_eq!(request.path, "/cart");
         }
         assert!(reader.gaps().is_empty());
+    }
+
+    #[test]
+    fn line_with_only_a_shared_cluster_is_a_gap_if_a_route_is_selected() {
+        let format = AccessLogFormat::Text("%RESPONSE_CODE% %UPSTREAM_CLUSTER%".to_owned());
+        let mut reader = reader_with(format, cart_only());
+        assert_eq!(reader.read("200 service/shop/cart/80/http"), None);
+        assert!(reader.gaps().concat().contains("ROUTE_NAME"), "{:?}", reader.gaps());
     }
 
     #[test]

@@ -9,6 +9,7 @@ use gateway_evidence::requests::RuleId;
 use gateway_findings::catalogue::{NO_PROXY, NOT_AT_PROXY};
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject};
 use gateway_findings::words::{self, list};
+use gateway_ir::destination::BackendCluster;
 use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 
@@ -153,6 +154,7 @@ fn missing_at_proxy(admin: &AdminFacts, generated: &GeneratedResources) -> Vec<S
         route_configurations: _,
         virtual_hosts: _,
         counted: _,
+        rule: _,
     } = generated;
 
     let mut missing = Vec::new();
@@ -175,7 +177,10 @@ fn missing_at_proxy(admin: &AdminFacts, generated: &GeneratedResources) -> Vec<S
     missing
 }
 
+/// Whether the proxy may serve the rule of `cluster` with another cluster: one of that rule, or a shared one.
 fn has_cluster_of_same_rule(admin: &AdminFacts, cluster: &str) -> bool {
     let rule = RuleId::prefix(cluster);
-    admin.endpoints.keys().any(|other| RuleId::prefix(other) == rule)
+    let may_share = RuleId::route(cluster).is_some_and(|route| route.kind.is_http());
+    let mut others = admin.endpoints.keys();
+    others.any(|other| RuleId::prefix(other) == rule || (may_share && BackendCluster::is_name(other)))
 }

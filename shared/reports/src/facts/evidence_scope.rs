@@ -177,6 +177,23 @@ pub fn requests(scope: &EvidenceScope, objects: &[(ExplainKind, ObjectKey)]) -> 
     }
 }
 
+/// Adds to `requests` the Routes that share a cluster of `scope`. Their past shows whose requests wait there.
+pub fn add_sharing_routes(context: &ExplainContext<'_>, scope: &EvidenceScope, requests: &mut RequestScope) {
+    let Some(prefixes) = &mut requests.routes else {
+        return;
+    };
+    for (ir_key, clusters) in scope {
+        let ClusterSelection::Named(names) = clusters else {
+            continue;
+        };
+        for cluster in names.iter().filter_map(|name| context.shared_cluster(ir_key, name)) {
+            for route in &cluster.routes {
+                prefixes.insert(RuleId::of_route(route.kind.kind(), &route.key));
+            }
+        }
+    }
+}
+
 /// The prefixes of the rule names of `objects`; `None` unless there are objects and all of them are Routes.
 fn route_prefixes(objects: &[(ExplainKind, ObjectKey)]) -> Option<BTreeSet<String>> {
     if objects.is_empty() {

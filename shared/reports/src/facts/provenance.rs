@@ -39,6 +39,8 @@ pub struct GeneratedResources {
     pub routes: BTreeSet<String>,
     /// Whether the rate limit service counts requests for it.
     pub counted: bool,
+    /// The index of the one rule that they are for, if a cluster's name doesn't show it.
+    pub rule: Option<usize>,
 }
 
 /// The Envoy resources generated from an object, by the fleet's IR key.
@@ -190,6 +192,7 @@ pub(crate) fn of_rule(route: &RouteFragment, rule: usize) -> Provenance {
         let generated = provenance.entry(Arc::clone(ir_key)).or_default();
         for http_route in routes_of(parent, rule) {
             generated.add_clusters_of(http_route);
+            generated.rule = Some(rule);
         }
         // TLS, TCP and UDP Routes have a single rule.
         for (_, layer4_route) in parent.layer4_routes() {
@@ -397,6 +400,7 @@ impl GeneratedResources {
             virtual_hosts: _,
             routes: _,
             counted: _,
+            rule: _,
         } = self;
         let listeners = listeners.iter().map(|name| (ResourceType::Listener, name.as_str()));
         let routes = route_configurations
@@ -489,6 +493,7 @@ pub(crate) fn for_report(provenance: &Provenance) -> Vec<GeneratedNames> {
             virtual_hosts,
             routes: _,
             counted: _,
+            rule: _,
         } = generated;
         by_fleet.push(GeneratedNames {
             fleet: fleet.to_string(),

@@ -286,8 +286,8 @@ fn unready_backend_finding(
 /// Findings for settings that have no effect on the Backends that a Route sends to.
 fn without_effect(context: &ExplainContext<'_>, parent: &ParentDecision) -> Vec<Finding> {
     let mut keys = BTreeSet::new();
-    for (_, destination) in listener_destinations(parent) {
-        for setting in &destination.settings {
+    for (listener, destination) in listener_destinations(parent) {
+        for setting in settings(listener, destination) {
             if let Some(metadata) = &setting.metadata
                 && metadata.kind == Backend::KIND
             {

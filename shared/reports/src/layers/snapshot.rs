@@ -89,6 +89,7 @@ fn describe_resources(generated: &GeneratedResources) -> String {
         virtual_hosts: _,
         routes: _,
         counted: _,
+        rule: _,
     } = generated;
     format!(
         "{}, {}, {}",

@@ -304,13 +304,15 @@ fn clusters_of(route: &RouteFragment, backend: &RuleBackendRef) -> (Provenance, 
         let ParentOutcome::Ours { ir_key, listeners, .. } = &parent.outcome else {
             continue;
         };
-        let clusters = &mut provenance.entry(Arc::clone(ir_key)).or_default().clusters;
+        let generated = provenance.entry(Arc::clone(ir_key)).or_default();
+        let clusters = &mut generated.clusters;
 
         for shared in listeners.iter().flat_map(|listener| &listener.clusters) {
             if let Some(setting) = &shared.setting
                 && backend.is_source_of(setting.metadata.as_deref())
             {
                 clusters.insert(shared.name.to_string());
+                generated.rule = route.kind.is_http().then_some(backend.rule);
             }
         }
         for ir_route in provenance::routes_of(parent, backend.rule) {

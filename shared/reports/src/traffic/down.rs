@@ -7,7 +7,7 @@ use gateway_evidence::cause::Cause;
 use gateway_evidence::live::AdminFacts;
 use gateway_evidence::requests::{RuleId, RuleRequests, TrafficHealth};
 use gateway_findings::report::{Finding, Severity};
-use gateway_ir::destination::DestinationSetting;
+use gateway_ir::destination::{BackendCluster, DestinationSetting};
 use gateway_translate::decision::RouteFragment;
 use gateway_translate::engine::assembly::RouteId;
 
@@ -108,6 +108,16 @@ pub(super) fn possible_users<'f>(context: &ExplainContext<'f>, clusters: &BTreeS
     let routes = &context.outcome.translation.routes;
     let mut ids = BTreeSet::new();
     for cluster in clusters {
+        if BackendCluster::is_name(cluster) {
+            for shared in context
+                .shared_clusters()
+                .values()
+                .filter_map(|fleet| fleet.get(*cluster))
+            {
+                ids.extend(shared.routes.iter().cloned());
+            }
+            continue;
+        }
         let Some((id, _)) = RuleId::parse(cluster) else {
             // A cluster that isn't named after a Route may be used by any.
             return routes.values().map(Arc::as_ref).collect();

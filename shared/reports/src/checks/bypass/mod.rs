@@ -73,7 +73,7 @@ fn rule_findings(rule: &ServedRule<'_>, ir_key: &str, listeners: &[HttpListener]
 /// The routes with `hostname` at `listener` that reach a backend of `rule` without credentials.
 fn open_routes<'f>(rule: &ServedRule<'f>, ir_key: &str, listener: &HttpListener, hostname: &str) -> Vec<&'f HttpRoute> {
     let mut routes = routes_of_host(rule.context, ir_key, &listener.core.name, hostname);
-    routes.retain(|route| is_open_way_to(route, rule.ir));
+    routes.retain(|route| is_open_way_to(route, rule, ir_key));
     routes
 }
 
@@ -84,7 +84,7 @@ fn is_first_route_open(rule: &ServedRule<'_>, ir_key: &str, listener: &HttpListe
         return None;
     }
     let first = routes.into_iter().find(|route| takes_requests_of(route, rule.ir));
-    Some(first.is_some_and(|route| is_open_way_to(route, rule.ir)))
+    Some(first.is_some_and(|route| is_open_way_to(route, rule, ir_key)))
 }
 
 /// Whether `route` matches the requests that `protected` matches.
@@ -97,45 +97,40 @@ fn takes_requests_of(route: &HttpRoute, protected: &HttpRoute) -> bool {
     covers_path && (has_same_conditions || !has_conditions(route))
 }
 
-/// Whether `route` sends requests without credentials to a backend of `protected`.
-fn is_open_way_to(route: &HttpRoute, protected: &HttpRoute) -> bool {
+/// Whether `route` sends requests without credentials to a backend of `protected`, in the fleet `ir_key`.
+fn is_open_way_to(route: &HttpRoute, protected: &ServedRule<'_>, ir_key: &str) -> bool {
     // An extension may authenticate requests.
     if route.requires_credentials() || route.envoy_extensions.is_some() || !route.extension_refs.is_empty() {
         return false;
     }
-    if !forwards(route) || protected.redirect.is_some() {
+    if !forwards(route) || protected.ir.redirect.is_some() {
         return false;
     }
-    match (&route.destination, &protected.destination) {
-        (Some(destination), Some(other)) => share_a_backend(destination, other),
-        _ => false,
-    }
+    let (Some(first), Some(second)) = (&route.destination, &protected.ir.destination) else {
+        return false;
+    };
+    let protected_backends = backends(protected.context, ir_key, second);
+    backends(protected.context, ir_key, first)
+        .into_iter()
+        .any(|backend| protected_backends.iter().any(|other| is_same_backend(backend, other)))
 }
 
-fn share_a_backend(first: &RouteDestination, second: &RouteDestination) -> bool {
-    for cluster in &first.backend_cluster_refs {
-        if second
-            .backend_cluster_refs
-            .iter()
-            .any(|other| other.name == cluster.name)
-        {
-            return true;
+/// The objects behind the backends of `destination`, in its own clusters and in shared ones.
+fn backends<'d>(
+    context: &'d ExplainContext<'_>,
+    ir_key: &str,
+    destination: &'d RouteDestination,
+) -> Vec<&'d ResourceMetadata> {
+    let mut backends = Vec::new();
+    for setting in &destination.settings {
+        backends.extend(setting.metadata.as_deref());
+    }
+    for reference in &destination.backend_cluster_refs {
+        if let Some(shared) = context.shared_cluster(ir_key, &reference.name) {
+            backends.extend(shared.backend.as_deref());
         }
     }
-    for backend in backends(first) {
-        if backends(second).any(|other| is_same_backend(backend, other)) {
-            return true;
-        }
-    }
-    false
-}
-
-/// The objects behind the backends of `destination`.
-fn backends(destination: &RouteDestination) -> impl Iterator<Item = &ResourceMetadata> {
-    destination
-        .settings
-        .iter()
-        .filter_map(|setting| setting.metadata.as_deref())
+    backends
 }
 
 fn is_same_backend(first: &ResourceMetadata, second: &ResourceMetadata) -> bool {

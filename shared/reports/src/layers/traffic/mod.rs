@@ -16,6 +16,7 @@ use gateway_findings::catalogue::{self, FindingType, has_code};
 use gateway_findings::distribution::Distribution;
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
+use gateway_ir::destination::BackendCluster;
 use gateway_xds::plain_name;
 use gateway_xds::table::ResourceType;
 use prost::Message as _;
@@ -42,7 +43,7 @@ struct ProxyObservations<'a> {
     healthy_endpoints: BTreeSet<&'a str>,
     /// Where clients reach the proxies.
     addresses: Vec<&'a str>,
-    /// The requests at the object's clusters that haven't ended.
+    /// The requests at the object's clusters that haven't ended, without the clusters of several Routes.
     in_flight: u64,
     /// Those that wait for a connection.
     queued: u64,
@@ -155,7 +156,7 @@ impl<'a> ProxyObservations<'a> {
         self.healthy_endpoints.extend(fleet.healthy_endpoints(admin));
         self.findings.extend(fleet.proxy_findings(node, admin));
         for (cluster, load) in &admin.loads {
-            if fleet.generated.clusters.contains(cluster) {
+            if fleet.generated.clusters.contains(cluster) && !fleet.context.has_several_routes(fleet.ir_key, cluster) {
                 self.in_flight = self.in_flight.saturating_add(load.in_flight);
                 self.queued = self.queued.saturating_add(load.queued);
             }
@@ -257,8 +258,10 @@ impl<'a> FleetResources<'a> {
             if is_layer4 && self.has_connection_log {
                 return HealthSource::Connections;
             }
-            let is_used_by_routes =
-                self.subject.kind.ends_with("Route") || RuleId::route(cluster).is_some() || cluster.contains("policy/");
+            let is_used_by_routes = self.subject.kind.ends_with("Route")
+                || RuleId::route(cluster).is_some()
+                || BackendCluster::is_name(cluster)
+                || cluster.contains("policy/");
             if !is_layer4 && is_used_by_routes {
                 return HealthSource::Requests;
             }

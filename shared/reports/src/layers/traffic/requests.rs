@@ -24,6 +24,7 @@ use crate::facts::traffic::{ListenerTraffic, RuleFinding};
 use crate::traffic::findings::{has_unknown_health, requests_of, rule_findings};
 use crate::traffic::history::rules_of;
 use crate::traffic::layer4::{tcp, udp};
+use crate::traffic::rule::ServedRule;
 use crate::traffic::{listeners, stages};
 
 /// The ID of the Route that `subject` is; `None` for an object of another kind.
@@ -46,6 +47,9 @@ fn has_listeners(subject: &ReportedObject) -> bool {
 /// Whether `generated`, which may be those of one rule or one backend of a Route, include the rule with this index.
 /// Resources that aren't named after a rule may belong to any.
 fn includes_rule(generated: &GeneratedResources, index: usize) -> bool {
+    if let Some(rule) = generated.rule {
+        return rule == index;
+    }
     let names = if generated.routes.is_empty() {
         &generated.clusters
     } else {
@@ -335,7 +339,7 @@ pub(super) fn why_inconclusive(
             for (id, requests) in requests_of(context, ir_key, &route) {
                 // A TCP or TLS Route has a single rule.
                 let index = RuleId::parse(&id.rule).map_or(0, |(_, index)| index);
-                if !has_unknown_health(context, id, requests) || !is_rule_of(subject, generated, id, index) {
+                if !has_unknown_health(context, id, requests) || !is_rule_of(context, subject, generated, id, index) {
                     continue;
                 }
                 let rule = describe_rule(context, subject, &route, index);
@@ -381,7 +385,13 @@ fn routes_to_judge(
     }
     if !is_parent(subject) {
         let names = generated.routes.iter().chain(&generated.clusters);
-        return names.filter_map(|name| RuleId::route(name)).collect();
+        let mut routes: BTreeSet<RouteId> = names.filter_map(|name| RuleId::route(name)).collect();
+        for name in &generated.clusters {
+            if let Some(shared) = context.shared_cluster(ir_key, name) {
+                routes.extend(shared.routes.iter().cloned());
+            }
+        }
+        return routes;
     }
     let recent = context.live.and_then(|live| live.requests.as_ref());
     let mut routes = BTreeSet::new();
@@ -394,13 +404,27 @@ fn routes_to_judge(
 }
 
 /// Whether the rule `id`, which has this `index`, is among what was `generated` from `subject`.
-fn is_rule_of(subject: &ReportedObject, generated: &GeneratedResources, id: &RuleId, index: usize) -> bool {
+fn is_rule_of(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    generated: &GeneratedResources,
+    id: &RuleId,
+    index: usize,
+) -> bool {
     if route_id(subject).is_some() {
         return includes_rule(generated, index);
     }
     let mut names = generated.routes.iter().chain(&generated.clusters);
     let is_layer4 = RuleId::parse(&id.rule).is_none();
-    is_parent(subject) || is_layer4 || names.any(|name| RuleId::prefix(name) == &*id.rule)
+    if is_parent(subject) || is_layer4 || names.any(|name| RuleId::prefix(name) == &*id.rule) {
+        return true;
+    }
+    let rule = ServedRule::from_envoy_name(context, &id.ir_key, &id.rule, None);
+    let Some(destination) = rule.and_then(|rule| rule.ir.destination.as_deref()) else {
+        return false;
+    };
+    let mut shared = destination.backend_cluster_refs.iter();
+    shared.any(|cluster| generated.clusters.contains(&*cluster.name))
 }
 
 /// The rule of `route` with this `index`, as a report on `subject` names it.

@@ -5,7 +5,6 @@
 use gateway_api::duration::Duration;
 use gateway_evidence::admin::load::{ClusterLoad, LastingLoad, MIN_WAITING};
 use gateway_evidence::history::HISTORY_SECONDS;
-use gateway_evidence::requests::RuleId;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{Finding, ReportedObject};
@@ -13,6 +12,7 @@ use gateway_findings::words::{age, list};
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::RouteKind;
 
+use super::suspects::{RuleWithPast, Suspects};
 use super::users::{BackendFinding, ClusterUser, Past, describe_backends, only_backend};
 use crate::traffic::rule::{ServedRule, addresses};
 
@@ -33,23 +33,100 @@ const NEARLY_ALL: u64 = 90;
 /// The most endpoints that are named.
 const MAX_NAMED_ENDPOINTS: usize = 3;
 
-/// The finding for the requests of `user` that hang, if any do.
-pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<BackendFinding> {
-    let lasting = load.lasting?;
-    let Some(rule) = &user.rule else {
-        return silent_connections(user, lasting);
+/// The findings for the requests that hang in one cluster, each with the one of its `users` that it concerns.
+pub(super) fn findings<'u, 'f>(
+    users: &'u [ClusterUser<'f>],
+    load: &ClusterLoad,
+) -> Vec<(&'u ClusterUser<'f>, BackendFinding)> {
+    let Some(lasting) = load.lasting else {
+        return Vec::new();
     };
+    let are_backends_of_rules = users.iter().all(|user| user.rule.is_some() && user.service.is_none());
+    if users.len() > 1 && are_backends_of_rules {
+        return of_shared_cluster(users, load, lasting);
+    }
 
-    let past = user.past();
+    let mut findings = Vec::new();
+    for user in users {
+        let past = user.past();
+        let open = OpenRequests::new(lasting, load.has_responded, &past, usual_wait(&past));
+        let found = match &user.rule {
+            Some(rule) => finding(user, rule, load, open),
+            None => silent_connections(user, lasting),
+        };
+        findings.extend(found.map(|found| (user, found)));
+    }
+    findings
+}
+
+/// The findings for a cluster that several rules share. Its requests are judged together, and reported for the rules
+/// that they may belong to.
+fn of_shared_cluster<'u, 'f>(
+    users: &'u [ClusterUser<'f>],
+    load: &ClusterLoad,
+    lasting: LastingLoad,
+) -> Vec<(&'u ClusterUser<'f>, BackendFinding)> {
+    let Suspects { suspected, cleared } = Suspects::among(users);
+
+    let past_of_all = Past::sum(suspected.iter().chain(&cleared).map(|(_, past)| past));
+    let usual = longest_usual_wait(&suspected);
+    let usual_of_all = usual.max(longest_usual_wait(&cleared));
+    let of_all = OpenRequests::new(lasting, load.has_responded, &past_of_all, usual_of_all);
+
+    // The responses of a busy rule would hide that another one gets none.
+    let past = Past::sum(suspected.iter().map(|(_, past)| past));
+    let has_responded = load.has_responded && past.last_request.is_some();
+    let of_suspected = OpenRequests::new(without_usual_load(lasting, &cleared), has_responded, &past, usual);
+
+    let mut findings = Vec::new();
+    for (user, _) in &suspected {
+        let Some(rule) = &user.rule else { continue };
+        let mut found = finding(user, rule, load, of_all);
+        if found.is_none() && !cleared.is_empty() {
+            found = finding(user, rule, load, of_suspected);
+        }
+        findings.extend(found.map(|found| (*user, found)));
+    }
+    findings
+}
+
+fn longest_usual_wait(rules: &[RuleWithPast<'_, '_>]) -> Option<u64> {
+    rules.iter().filter_map(|(_, past)| usual_wait(past)).max()
+}
+
+/// `lasting` without the requests that got a response, and without as many as the `responding` rules may have open.
+fn without_usual_load(lasting: LastingLoad, responding: &[RuleWithPast<'_, '_>]) -> LastingLoad {
+    let mut open: u64 = 0;
+    for (_, past) in responding {
+        let (recent, time) = past.within(RATE_WINDOW);
+        let wait = usual_wait(past)
+            .max(recent.latencies.percentile(99))
+            .unwrap_or_default();
+        let longest_wait = wait.saturating_mul(TIMES_USUAL);
+        open = open.saturating_add(recent.total().estimated.saturating_mul(longest_wait).div_ceil(time));
+    }
+    LastingLoad {
+        waiting_at_least: lasting.waiting_at_least.saturating_sub(open),
+        waiting_at_most: lasting.waiting_at_least.saturating_sub(open),
+        sent: lasting.sent.saturating_sub(lasting.answered),
+        answered: 0,
+        has_sent_bytes: lasting.has_sent_bytes && lasting.answered == 0,
+        ..lasting
+    }
+}
+
+/// The finding for `rule` of `user`, if the `open` requests hang.
+fn finding(
+    user: &ClusterUser<'_>,
+    rule: &ServedRule<'_>,
+    load: &ClusterLoad,
+    open: OpenRequests<'_>,
+) -> Option<BackendFinding> {
     let open = OpenRequests {
-        lasting,
-        has_responded: load.has_responded,
         // The request timeout starts after the filters.
         timeout: if user.service.is_some() { None } else { timeout(rule.ir) },
-        is_shared: user.service.is_none() && RuleId::route(user.cluster).is_none(),
         is_grpc: user.route.kind == RouteKind::Grpc,
-        usual: usual_wait(&past),
-        past: &past,
+        ..open
     };
     let hanging = open.hanging()?;
 
@@ -64,8 +141,9 @@ pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
     };
     let backend = only_backend(&backends);
     let object = backend.clone().unwrap_or_else(|| user.subject());
-    let mut finding = open
-        .with_facts(catalogue::REQUESTS_HANG.found(object, cause))
+    let finding = open.with_facts(catalogue::REQUESTS_HANG.found(object, cause));
+    let mut finding = user
+        .with_sharing_note(finding)
         .fix(format!("find out what blocks {names}, or restart it"));
 
     if let Some(service) = &user.service {
@@ -97,19 +175,29 @@ fn usual_wait(past: &Past) -> Option<u64> {
     Some(counts.latencies.percentile(99)?.max(mean))
 }
 
-/// What is known about the open requests of one rule. Times are in milliseconds.
+/// What is known about the open requests of one cluster. Times are in milliseconds.
+#[derive(Clone, Copy)]
 struct OpenRequests<'p> {
     lasting: LastingLoad,
     has_responded: bool,
     timeout: Option<u64>,
-    /// Whether other Routes may use the cluster, so that the rule's past says little about it.
-    is_shared: bool,
     is_grpc: bool,
     usual: Option<u64>,
     past: &'p Past,
 }
 
-impl OpenRequests<'_> {
+impl<'p> OpenRequests<'p> {
+    /// The requests without the settings of a rule.
+    const fn new(lasting: LastingLoad, has_responded: bool, past: &'p Past, usual: Option<u64>) -> Self {
+        Self {
+            lasting,
+            has_responded,
+            timeout: None,
+            is_grpc: false,
+            usual,
+            past,
+        }
+    }
     /// How many hang, if any do.
     fn hanging(&self) -> Option<u64> {
         let LastingLoad {
@@ -124,8 +212,7 @@ impl OpenRequests<'_> {
         } = self.lasting;
         let waiting = self.waiting();
         let is_uploading = has_sent_bytes && sent == 0;
-        let has_no_baseline = self.usual.is_none() || self.is_shared;
-        if waiting < MIN_WAITING || is_uploading || (has_no_baseline && answered > 0) {
+        if waiting < MIN_WAITING || is_uploading || (self.usual.is_none() && answered > 0) {
             return None;
         }
 
@@ -163,7 +250,7 @@ impl OpenRequests<'_> {
     /// Whether it is enough that no request has ended lately. A short timeout soon ends requests that hang.
     fn is_silence_suspect(&self) -> bool {
         let default = milliseconds(HttpRoute::DEFAULT_TIMEOUT);
-        if self.is_shared || self.timeout.is_some_and(|timeout| timeout <= default) {
+        if self.timeout.is_some_and(|timeout| timeout <= default) {
             return false;
         }
         // A gRPC stream may have no headers until its first message.

@@ -3,6 +3,7 @@
 mod hanging;
 mod queue;
 mod standby;
+mod suspects;
 #[cfg(test)]
 mod tests;
 mod users;
@@ -27,9 +28,12 @@ pub(super) fn findings(context: &ExplainContext<'_>) -> Vec<(RouteId, RuleFindin
             if load.lasting.is_none() && !load.has_overflowed {
                 continue;
             }
-            for user in users::of_cluster(context, ir_key, cluster) {
-                findings.extend(hanging::finding(&user, &load).map(|finding| user.rule_finding(finding)));
-                findings.extend(queue::finding(&user, &load).map(|finding| user.rule_finding(finding)));
+            let users = users::of_cluster(context, ir_key, cluster);
+            for (user, finding) in hanging::findings(&users, &load) {
+                findings.push(user.rule_finding(finding));
+            }
+            for user in &users {
+                findings.extend(queue::finding(user, &load).map(|finding| user.rule_finding(finding)));
             }
         }
         findings.extend(standby::findings(context, ir_key));

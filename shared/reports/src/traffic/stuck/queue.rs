@@ -6,7 +6,7 @@ use gateway_evidence::requests::WINDOW_SECONDS;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
 
-use super::users::{BackendFinding, ClusterUser, Past, describe_backends};
+use super::users::{BackendFinding, ClusterUser, Past, describe_backends, only_backend};
 use crate::traffic::rule::{ServedRule, Setting};
 
 const MAX_CONNECTIONS: &str = "spec.circuitBreaker.maxConnections";
@@ -59,13 +59,22 @@ pub(super) fn finding(user: &ClusterUser<'_>, load: &ClusterLoad) -> Option<Back
     } else {
         let cause = format!("{waiting}: circuitBreaker.maxConnections is {limit} (the default)");
         let raise = rule.set_in_policy(MAX_CONNECTIONS, limit.saturating_mul(4).into());
-        definition.found(user.subject(), cause).fix(raise)
+        // The requests of another Route may have taken the connections.
+        let backend = if user.shares_cluster() {
+            only_backend(&user.backends())
+        } else {
+            None
+        };
+        definition
+            .found(backend.unwrap_or_else(|| user.subject()), cause)
+            .fix(raise)
     };
 
     if let Some((queue, backend)) = wait {
         let times = format!("{queue} ms in the queue and {backend} ms in the backend, on average");
         finding = finding.fact("time", times);
     }
+    let finding = user.with_sharing_note(finding);
     // The backend isn't to blame.
     Some((finding.fix(format!("make {names} respond sooner")), None))
 }

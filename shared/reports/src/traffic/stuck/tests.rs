@@ -53,6 +53,20 @@ spec:
   circuitBreaker: {maxConnections: 2}
 ";
 
+const LEAN_NEIGHBOR: &str = "---
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyProxy
+metadata: {name: lean, namespace: shop, annotations: {kubectl-gateway.io/proxy-profile: Lean}}
+spec: {}
+---
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: other, namespace: shop}
+spec:
+  parentRefs: [{name: edge}]
+  rules: [{matches: [{path: {value: /other}}], backendRefs: [{name: cart, port: 80}], timeouts: {request: 0s}}]
+";
+
 /// Five requests a second that took `time`, from two minutes ago until `seconds_ago`.
 fn steady(time: TimeSpent, seconds_ago: u64) -> RuleHistory {
     let mut history = RuleHistory::default();
@@ -100,6 +114,12 @@ fn findings(manifests: &str, load: ClusterLoad, past: RuleHistory) -> Vec<Findin
 }
 
 fn findings_of(manifests: &str, admin: AdminFacts, past: RuleHistory) -> Vec<Finding> {
+    let found = findings_by_route(manifests, admin, vec![("cart", past)]);
+    found.into_iter().map(|(_, finding)| finding).collect()
+}
+
+/// The findings with the names of their Routes, given the past of each Route's first rule.
+fn findings_by_route(manifests: &str, admin: AdminFacts, pasts: Vec<(&str, RuleHistory)>) -> Vec<(String, Finding)> {
     let ir_key: Arc<str> = Arc::from("shop/edge");
     let proxy = ProxyFacts {
         connected: true,
@@ -111,16 +131,20 @@ fn findings_of(manifests: &str, admin: AdminFacts, past: RuleHistory) -> Vec<Fin
         proxies: MaybeKnown::Is(vec![proxy]),
         infra: MaybeKnown::unknown("not queried"),
     };
-    let rule = RuleId {
-        ir_key: Arc::clone(&ir_key),
-        rule: Arc::from(CLUSTER),
-    };
+    let mut rules = BTreeMap::new();
+    for (route, past) in pasts {
+        let rule = RuleId {
+            ir_key: Arc::clone(&ir_key),
+            rule: format!("httproute/shop/{route}/rule/0").into(),
+        };
+        rules.insert(rule, past);
+    }
     let live = LiveEvidence {
         fleets: BTreeMap::from([(ir_key, fleet)]),
         history: Some(TrafficHistory {
             now: NOW,
             since: NOW - 120_000,
-            rules: BTreeMap::from([(rule, past)]),
+            rules,
             events: Vec::new(),
         }),
         ..LiveEvidence::default()
@@ -128,7 +152,40 @@ fn findings_of(manifests: &str, admin: AdminFacts, past: RuleHistory) -> Vec<Fin
     let outcome = translate(decode::applied("f", &with_class(manifests)));
     let sources = Sources::default();
     let found = super::findings(&ExplainContext::new(&outcome, &sources, Some(&live)));
-    found.into_iter().map(|(_, found)| found.finding).collect()
+    found
+        .into_iter()
+        .map(|(route, found)| (route.key.name.to_string(), found.finding))
+        .collect()
+}
+
+/// The Routes that are reported for `load` at the cluster that `cart` and `other` share, given their pasts.
+fn reported_with_shared_cluster(load: ClusterLoad, cart: RuleHistory, other: RuleHistory) -> Vec<String> {
+    let parameters = "infrastructure: {parametersRef: {group: gateway.envoyproxy.io, kind: EnvoyProxy, name: lean}}";
+    let manifests = MANIFESTS.replace("gatewayClassName: eg", &format!("gatewayClassName: eg, {parameters}"));
+    let admin = AdminFacts {
+        loads: [("service/shop/cart/80/http".to_owned(), load)].into(),
+        ..AdminFacts::default()
+    };
+    let pasts = vec![("cart", cart), ("other", other)];
+    let found = findings_by_route(&format!("{manifests}{LEAN_NEIGHBOR}"), admin, pasts);
+    found.into_iter().map(|(route, _)| route).collect()
+}
+
+#[test]
+fn requests_that_hang_in_a_shared_cluster_are_not_reported_for_a_route_that_gets_responses() {
+    for past in [RuleHistory::default(), steady(in_backend(5), 35)] {
+        let reported = reported_with_shared_cluster(waiting(12, 3, 3), past, steady(in_backend(5), 0));
+        assert_eq!(reported, ["cart"]);
+    }
+}
+
+#[test]
+fn long_polls_in_a_shared_cluster_are_not_reported_for_a_route_with_quick_responses() {
+    for seconds_ago in [0, 25] {
+        let polls = steady(in_backend(30_000), seconds_ago);
+        let reported = reported_with_shared_cluster(waiting(150, 3, 0), steady(in_backend(5), 35), polls);
+        assert!(reported.is_empty(), "{reported:?}");
+    }
 }
 
 fn causes(findings: &[Finding]) -> Vec<&str> {

@@ -100,6 +100,20 @@ impl<'f> ClusterUser<'f> {
         self.context.subject(self.route.kind.kind(), &self.route.key)
     }
 
+    /// Whether other Routes send requests to the cluster too.
+    pub(super) fn shares_cluster(&self) -> bool {
+        self.context.has_several_routes(self.ir_key, self.cluster)
+    }
+
+    /// `finding`, which counts the cluster's requests, with a note if those aren't only this Route's.
+    pub(super) fn with_sharing_note(&self, finding: Finding) -> Finding {
+        if !self.shares_cluster() {
+            return finding;
+        }
+        let note = "several Routes share the backend's cluster, and Envoy counts their open requests together";
+        finding.fact("shared", note)
+    }
+
     /// The objects that `settings` are made from.
     pub(super) fn objects(&self, settings: &[&DestinationSetting]) -> Vec<ReportedObject> {
         let mut objects = Vec::new();
@@ -186,6 +200,17 @@ pub(super) struct Past {
 }
 
 impl Past {
+    /// The requests of several rules together.
+    pub(super) fn sum<'p>(pasts: impl Iterator<Item = &'p Self>) -> Self {
+        let mut sum = Self::default();
+        for past in pasts {
+            sum.now = past.now;
+            sum.length = past.length;
+            sum.last_request = sum.last_request.max(past.last_request);
+            sum.intervals.extend_from_slice(&past.intervals);
+        }
+        sum
+    }
     /// The requests of the intervals that reach into the last `milliseconds`, and the time that those cover.
     pub(super) fn within(&self, milliseconds: u64) -> (TrafficCounts, u64) {
         let from = self.now.saturating_sub(milliseconds);
