@@ -38,6 +38,7 @@ class Settings:
     seed: int
     trace: bool
     keep: Path | None
+    merge_gateways: bool
 
 
 @dataclass
@@ -102,6 +103,9 @@ class _Batch:
     def _write_manifests(self, folder: Path) -> None:
         variables = {**self.settings.variables, **self.servers.variables}
         shared = manifests.shared(variables)
+        for item in shared:
+            if item["kind"] == "EnvoyProxy":
+                item["spec"] = item["spec"] | {"mergeGateways": self.settings.merge_gateways}
         objects = list(shared)
         for gateway, (case, port) in self.cases.items():
             objects += (own := manifests.of_case(case, gateway, port, variables))

@@ -48,6 +48,7 @@ def _arguments() -> argparse.Namespace:
         default=Profile.COMPATIBLE.value,
         help=f"the profile of all cases; with {MIXED}, one pair in {LEAN_EVERY} is lean",
     )
+    add("--unmerged", action="store_true", help="give each case its own agent and Envoy, without mergeGateways; slow")
     add("--keep", type=Path, metavar="DIR", help="write the manifests of each case into DIR")
     add("--jobs", type=int, default=4, help="the number of agents that run at once")
     add("--verbose", action="store_true", help="also list the pairs that are explained or refused")
@@ -79,11 +80,17 @@ def _select(arguments: argparse.Namespace) -> tuple[list[Case], int]:
     pairs = sorted(pairs, key=lambda case: set(case.names) not in ALWAYS_SAMPLED)[: arguments.sample]
     pairs = _with_profile(pairs, arguments.proxy_profile)
     reordered = [case.reordered() for case in pairs if arguments.sample or case.has_two_listeners]
-    names = sorted({name for case in pairs for name in case.names}) if arguments.only else list(features.load())
+    names = (
+        sorted({name for case in pairs for name in case.names})
+        if arguments.only or arguments.unmerged
+        else list(features.load())
+    )
     return [*_with_profile(cases.singles(names), arguments.proxy_profile), *pairs, *reordered], conflicts
 
 
 def _run(pool: Executor, settings: Settings, selected: list[Case], size: int) -> dict[Case, Result]:
+    if not settings.merge_gateways:
+        size = 1
     groups = [[case for case in selected if case.profile is profile] for profile in Profile]
     batches = [group[start : start + size] for group in groups for start in range(0, len(group), size)]
     results: dict[Case, Result] = {}
@@ -156,8 +163,16 @@ def main() -> int:
         print(f"{conflicts} pairs are skipped, because both features set one field", flush=True)
         passed = not fields.errors
         for index, envoy in enumerate(arguments.envoy):
-            binaries = arguments.agent.resolve(), envoy.resolve()
-            settings = Settings(*binaries, Path(folder), variables, arguments.seed, index == 0, arguments.keep)
+            settings = Settings(
+                agent=arguments.agent.resolve(),
+                envoy=envoy.resolve(),
+                certificates=Path(folder),
+                variables=variables,
+                seed=arguments.seed,
+                trace=index == 0,
+                keep=arguments.keep,
+                merge_gateways=not arguments.unmerged,
+            )
             passed &= _report(envoy, _test(pool, settings, selected), arguments.verbose)
     print(f"{'passed' if passed else 'failed'} in {time.monotonic() - started:.0f} s")
     if not passed:
