@@ -82,7 +82,7 @@ fn status_and_explain_of_files_keep_no_parsed_document() {
 
     // The parsed documents of one route take 14,000 bytes.
     write_routes(folder.path(), ROUTES, |index| route(index, "v"));
-    for (command, limit) in [("status -A", 14_000), ("explain httproute/r0 -n bench", 17_000)] {
+    for (command, limit) in [("status -A", 12_500), ("explain httproute/r0 -n bench", 14_500)] {
         let bytes = peak_bytes(command, folder.path()) / ROUTES;
         println!("{command}: {bytes} bytes for each route");
         assert!(bytes <= limit, "{command}: {bytes} bytes for each route");
