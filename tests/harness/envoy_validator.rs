@@ -70,7 +70,12 @@ impl EnvoyValidator {
         let cache = SnapshotCache::new();
         let ledger = Ledger::new();
         let metrics = XdsMetrics::new(&mut Registry::default());
-        let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, XdsOptions::default());
+        // During a pause Envoy still has the previous table, so its silence would count as acceptance.
+        let options = XdsOptions {
+            paces_bursts: false,
+            ..XdsOptions::default()
+        };
+        let server = XdsServer::new(cache.clone(), ledger.clone(), metrics, options);
         tokio::spawn(async move { server.serve_connections(connections, std::future::pending()).await });
         let envoy = Envoy::start_in_network_namespace(program, FLEET, &socket.path().join(SOCKET));
         Self {

@@ -61,6 +61,8 @@ pub struct XdsOptions {
     pub hold_limit: Duration,
     /// How long proxies drain a replaced listener, unless their EnvoyProxy says otherwise.
     pub drain_time: Duration,
+    /// Whether a burst of changes is paced by what they cost each proxy. If not, each snapshot is sent at once.
+    pub paces_bursts: bool,
     /// Checks the token of every stream; `None` if proxies don't authenticate by token.
     pub authentication: Option<ProxyAuthenticator>,
     /// Where the proxies' request log goes, if they send one.
@@ -78,6 +80,7 @@ impl Default for XdsOptions {
             max_connection_age_grace: Duration::from_secs(2 * 60),
             hold_limit: Duration::from_secs(15),
             drain_time: DEFAULT_DRAIN_TIME,
+            paces_bursts: true,
             authentication: None,
             request_log: None,
         }
@@ -102,6 +105,7 @@ impl XdsServer {
             metrics,
             hold_limit: options.hold_limit,
             drain_time: options.drain_time,
+            paces_bursts: options.paces_bursts,
             age: options.max_connection_age,
             grace: options.max_connection_age_grace,
             authentication: options.authentication.clone(),

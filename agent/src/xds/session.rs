@@ -90,6 +90,7 @@ pub(super) struct SessionContext {
     pub(super) hold_limit: Duration,
     /// How long proxies drain a replaced listener, unless a snapshot says otherwise.
     pub(super) drain_time: Duration,
+    pub(super) paces_bursts: bool,
     /// The approximate age after which a stream is closed as soon as it is idle.
     pub(super) age: Duration,
     /// How long after that age a busy stream may stay open.
@@ -218,6 +219,8 @@ fn log_invalid_request(status: &Status) {
 struct Session<R> {
     stream: XdsStream,
     pacer: Pacer,
+    /// Whether snapshots go through the `pacer`.
+    paces_bursts: bool,
     node: NodeIdentity,
     only: Option<ResourceType>,
     ledger_entry: StreamEntry,
@@ -248,6 +251,7 @@ impl<R: Request> Session<R> {
         Self {
             stream,
             pacer: Pacer::default(),
+            paces_bursts: shared.paces_bursts,
             node,
             only,
             ledger_entry,
@@ -377,7 +381,11 @@ impl<R: Request> Session<R> {
 
         self.ledger_entry.snapshot(&snapshot.version);
         self.metrics.snapshot_delivered(&self.node.id);
-        self.pacer.on_snapshot(&mut self.stream, snapshot, Instant::now());
+        if self.paces_bursts {
+            self.pacer.on_snapshot(&mut self.stream, snapshot, Instant::now());
+        } else {
+            self.stream.on_snapshot(snapshot);
+        }
         for kind in ResourceType::ALL {
             // A wildcard subscription's resource count changes with the snapshot.
             if let Some(subscribed) = self.stream.subscribed(kind) {
