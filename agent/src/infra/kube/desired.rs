@@ -5,7 +5,6 @@ use std::sync::Arc;
 use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
 use gateway_shared::config::Config;
 use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
-use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap};
 use gateway_shared::infra::object::{InfraKind, InfraObject};
 use gateway_shared::infra::render::render;
 use gateway_shared::infra::settings::InfraSettings;
@@ -13,11 +12,9 @@ use gateway_shared::infra::tune_workload;
 use gateway_shared::ir::infra::ProxyInfra;
 use gateway_shared::translate::fleets::classes::ClassDecision;
 use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::yaml;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::drift;
 use super::kinds::InfraObjectId;
 use super::live_objects::fleet_of_content;
 use super::replicas;
@@ -150,25 +147,6 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
     DesiredState::Objects(rendered.into())
 }
 
-/// The `rendered` workload with the bootstrap of the `live` one, if the live pod template lacks only the xDS reconnect
-/// backoff. That setting is not worth replacing the pods: they get it with the next change of their template.
-pub(super) fn with_running_bootstrap(rendered: &Arc<Value>, live: &Value) -> Option<Arc<Value>> {
-    let path = bootstrap_pointer(rendered)?;
-    let running = live.pointer(&path)?;
-    if !lacks_only_default_backoff(running.as_str()?, rendered.pointer(&path)?.as_str()?) {
-        return None;
-    }
-
-    let mut kept = Value::clone(rendered);
-    *kept.pointer_mut(&path)? = running.clone();
-    let mismatches = drift::mismatches(&kept, live);
-    if mismatches.keys().any(|field| field.starts_with("spec.template")) {
-        // The pods are replaced anyway.
-        return None;
-    }
-    Some(Arc::new(kept))
-}
-
 /// The JSON pointer of the Envoy argument that holds the bootstrap of a workload.
 fn bootstrap_pointer(workload: &Value) -> Option<String> {
     const CONTAINERS: &str = "/spec/template/spec/containers";
@@ -180,31 +158,6 @@ fn bootstrap_pointer(workload: &Value) -> Option<String> {
     let arguments = containers.get(envoy)?.get("args")?.as_array()?;
     let flag = arguments.iter().position(|argument| argument == "--config-yaml")?;
     Some(format!("{CONTAINERS}/{envoy}/args/{}", flag.saturating_add(1)))
-}
-
-/// Whether the `running` bootstrap is the `rendered` one without the default xDS reconnect backoff. A backoff from the
-/// EnvoyProxy is applied at once. A bootstrap that doesn't parse counts as different.
-fn lacks_only_default_backoff(running: &str, rendered: &str) -> bool {
-    let Ok(mut rendered) = yaml::embedded::<Value>(rendered) else {
-        return false;
-    };
-    let Some(backoff) = take_backoff(&mut rendered) else {
-        return false;
-    };
-    let mut default = bootstrap(&BootstrapOptions::in_container("", ""));
-    if take_backoff(&mut default) != Some(backoff) {
-        return false;
-    }
-    yaml::embedded::<Value>(running).is_ok_and(|running| running == rendered)
-}
-
-/// Removes the xDS reconnect backoff from a bootstrap, and returns it.
-fn take_backoff(bootstrap: &mut Value) -> Option<Value> {
-    const XDS_SERVER: &str = "/dynamic_resources/ads_config/grpc_services/0/envoy_grpc";
-    bootstrap
-        .pointer_mut(XDS_SERVER)?
-        .as_object_mut()?
-        .remove("retry_policy")
 }
 
 /// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use gateway_shared::infra::object::InfraKind;
 use serde_json::Value;
 
-use super::desired::{self, DesiredState, RenderedObject};
+use super::desired::{DesiredState, RenderedObject};
 use super::drift::{self, Mismatches};
 use super::kinds::InfraObjectId;
 use super::live_objects::{LiveObject, LiveObjects, StatusFields};
@@ -226,21 +226,16 @@ fn creation(object: &RenderedObject) -> Apply {
 
 /// The apply that updates `existing` to `object`.
 fn update(object: &RenderedObject, existing: &LiveObject, why: ApplyReason) -> Apply {
-    let live = existing.document();
-    let content = match desired::with_running_bootstrap(&object.content, &live) {
-        Some(content) => content,
-        None => Arc::clone(&object.content),
-    };
     let mut apply = Apply {
         id: object.id.clone(),
-        content,
+        content: Arc::clone(&object.content),
         hash: object.hash,
         why,
         delete_first: None,
         leaves_replicas_open: leaves_replicas_open(object),
     };
     if is_workload(object.id.kind) {
-        handle_selector_change(&mut apply, existing, &live);
+        handle_selector_change(&mut apply, existing, &existing.document());
     }
     apply
 }

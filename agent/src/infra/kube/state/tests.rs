@@ -213,64 +213,6 @@ fn running() -> World {
 }
 
 #[test]
-fn missing_reconnect_backoff_alone_replaces_no_proxy_pod() {
-    let deployment = |world: &mut World| {
-        world.translated(vec![class(), gateway(json!([]))], true);
-        world
-            .state
-            .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
-        let (fleet, actions) = world.next().remove(0);
-        let content = actions.iter().find_map(|action| match action {
-            Action::Apply(apply) if apply.id.kind == InfraKind::Deployment => Some(Arc::clone(&apply.content)),
-            _ => None,
-        });
-        let done = actions
-            .into_iter()
-            .filter_map(|action| simulate(action, &mut Vec::new()))
-            .collect();
-        world.state.done(
-            ReconcileResult {
-                fleet,
-                done,
-                failure: None,
-            },
-            world.now,
-        );
-        content.unwrap()
-    };
-    let current = deployment(&mut World::new());
-    let mut earlier = serde_json::Value::clone(&current);
-    earlier["metadata"]["uid"] = json!("uid");
-    let argument = &mut earlier["spec"]["template"]["spec"]["containers"][0]["args"][5];
-    let mut bootstrap: serde_json::Value = gateway_shared::yaml::embedded(argument.as_str().unwrap()).unwrap();
-    bootstrap["dynamic_resources"]["ads_config"]["grpc_services"][0]["envoy_grpc"] =
-        json!({"cluster_name": "xds_cluster"});
-    *argument = json!(gateway_shared::infra::bootstrap::to_yaml(&bootstrap));
-    let mut other_sidecar = earlier.clone();
-    other_sidecar["spec"]["template"]["spec"]["containers"][1]["image"] = json!("example.com/older");
-
-    for (live, expected) in [(&earlier, &earlier), (&other_sidecar, &*current)] {
-        let mut world = World::new();
-        let object = LiveObject::read(InfraKind::Deployment, serde_json::from_value(live.clone()).unwrap()).unwrap();
-        let deployments = WatchId {
-            kind: Some(InfraKind::Deployment),
-            ..services()
-        };
-        world
-            .state
-            .on_watch_event(WatchEvent::Objects(deployments, WatchChange::Listed(vec![object])));
-        assert_eq!(deployment(&mut world)["spec"]["template"], expected["spec"]["template"]);
-        world
-            .state
-            .on_watch_event(WatchEvent::Objects(services(), WatchChange::Listed(Vec::new())));
-        assert!(
-            !world.settle().contains(&"apply Deployment".to_owned()),
-            "the kept bootstrap is no drift"
-        );
-    }
-}
-
-#[test]
 fn fleet_objects_have_the_gateway_class_as_owner() {
     let mut world = World::new();
     world.translated(vec![class(), gateway(json!([]))], true);
