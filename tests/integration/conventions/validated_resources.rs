@@ -32,6 +32,10 @@ const VALIDATING_FILES: &[(&str, &str)] = &[
         "a validated listener only gets another route configuration name",
     ),
     (
+        "shared/xds/src/wire/mod.rs",
+        "a validated resource only loses its metadata, which no rule requires",
+    ),
+    (
         "shared/preview/src/resource_changes.rs",
         "parts of two route configurations are compared, and never served",
     ),
