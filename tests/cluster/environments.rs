@@ -110,13 +110,14 @@ pub(crate) async fn plugin_works_with_http_proxy_exec_credentials_and_port_forwa
         let path = folder.path().join("kubeconfig");
         std::fs::write(&path, kubeconfig.to_string())?;
         let mut command = Command::new("kubectl-gateway");
+        // The GatewayClass is left out: its state includes the Gateways of earlier tests, while those are being deleted.
         command
-            .args(["status", "-n", "quickstart", "--kubeconfig"])
+            .args(["status", "httproute", "-n", "quickstart", "--kubeconfig"])
             .arg(path)
             .env("NO_PROXY", "")
             .env("no_proxy", "");
         let output = command.envs(variables.iter().copied()).output().await?;
-        let printed = String::from_utf8_lossy(&output.stderr).into_owned();
+        let printed = String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned();
         ensure!(
             !printed.contains("source: the cluster"),
             "the agent wasn't reached: {printed}"
