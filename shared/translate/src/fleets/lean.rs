@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::profile::ProxyProfile;
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawObject;
 use gateway_ir::patch::EnvoyPatchPolicy;
 use serde_json::Value;
@@ -16,6 +16,14 @@ use crate::engine::view::TrackedResources;
 
 /// How the names of the clusters of rules that can share one begin.
 const ROUTE_KINDS: [&str; 2] = ["httproute", "grpcroute"];
+
+/// The parts of an access log format that read the cluster's name or metadata.
+const CLUSTER_FIELDS: [&str; 4] = [
+    "%UPSTREAM_CLUSTER",
+    "%CLUSTER_METADATA",
+    "METADATA(CLUSTER",
+    "xds.cluster_",
+];
 
 /// How the Gateway `member` shares clusters by its profile, given the `patches` of its fleet; `None` if it doesn't.
 pub(super) fn sharing(
@@ -50,9 +58,18 @@ pub(super) fn sharing(
     }
 
     // Only complete names apply here, so that the owner of one route can't end sharing for all.
+    let gateway = member.gateway.key();
     for policy in view.extension_policies() {
-        names.add_value(&policy.spec);
-        names.add_scripts(view, policy);
+        let mut in_policy = ClusterNames::default();
+        in_policy.add_value(&policy.spec);
+        in_policy.add_scripts(view, policy);
+        // A route that stops sharing loses the policy on its backend, so other namespaces have no say.
+        let namespace = &policy.id.key.namespace;
+        for route in in_policy.routes {
+            if *namespace == route.namespace || *namespace == gateway.namespace {
+                names.routes.insert(route);
+            }
+        }
     }
     Some(LeanSharing { except: names.routes })
 }
@@ -64,12 +81,12 @@ fn names_statistics(spec: &EnvoyProxySpec) -> bool {
     pattern.is_some_and(|pattern| !pattern.is_empty())
 }
 
-/// Whether an access log format has only the cluster's name to identify the route.
+/// Whether an access log format has only the cluster's name or metadata to identify the route.
 fn logs_cluster_as_route(spec: &Value) -> bool {
     let settings = spec.pointer("/telemetry/accessLog/settings").and_then(Value::as_array);
     settings.into_iter().flatten().any(|setting| {
         let format = setting.get("format").map(Value::to_string).unwrap_or_default();
-        format.contains("%UPSTREAM_CLUSTER") && !format.contains("%ROUTE_NAME")
+        CLUSTER_FIELDS.into_iter().any(|field| format.contains(field)) && !format.contains("%ROUTE_NAME")
     })
 }
 

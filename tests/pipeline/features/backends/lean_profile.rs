@@ -234,3 +234,49 @@ fn cluster_that_a_script_of_another_route_names_exists_as_long_as_the_script() {
     pipeline.remove("lua.yaml");
     assert_eq!(clusters(&pipeline, EDGE), [SHARED]);
 }
+
+#[test]
+fn rule_whose_authorization_reads_xds_attributes_keeps_its_cluster() {
+    let by_name = "xds.cluster_name == 'httproute/shop/one/rule/0'";
+    for (target, cel, expected) in [
+        ("edge", by_name, &[ONE, TWO][..]),
+        ("one", by_name, &[ONE, SHARED]),
+        ("one", "xds.cluster_name.startsWith('http')", &[ONE, SHARED]),
+        ("one", "request.method == 'POST'", &[SHARED]),
+    ] {
+        let settings = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, cel: \"{cel}\"}}]}}");
+        let security = policy("SecurityPolicy", target, &settings);
+        assert_eq!(clusters(&two_routes(LEAN, &[&security]), EDGE), expected, "{security}");
+    }
+}
+
+#[test]
+fn script_ends_sharing_only_from_the_namespace_of_the_route_or_the_gateway() {
+    let settings = format!("lua: [{{type: Inline, inline: '-- {ONE}'}}]");
+    for (namespace, expected) in [
+        ("shop", &[ONE, SHARED][..]),
+        ("infra", &[ONE, SHARED]),
+        ("other", &[SHARED]),
+    ] {
+        let lua = policy("EnvoyExtensionPolicy", "none", &settings)
+            .replace("namespace: shop", &format!("namespace: {namespace}"));
+        assert_eq!(clusters(&two_routes(LEAN, &[&lua]), EDGE), expected, "{namespace}");
+    }
+}
+
+#[test]
+fn access_log_that_reads_the_cluster_without_the_route_name_ends_sharing() {
+    for (text, expected) in [
+        ("%CLUSTER_METADATA(envoy-gateway:resources)%", &[ONE, TWO][..]),
+        ("%METADATA(CLUSTER:envoy-gateway:resources)%", &[ONE, TWO]),
+        ("%CEL(xds.cluster_name)%", &[ONE, TWO]),
+        ("%CEL(xds.cluster_name)% %ROUTE_NAME%", &[SHARED]),
+    ] {
+        let spec = format!(
+            "telemetry: {{accessLog: {{settings: [{{format: {{type: Text, text: '{text}'}}, \
+             sinks: [{{type: File, file: {{path: /dev/stdout}}}}]}}]}}}}"
+        );
+        let pipeline = two_routes(LEAN, &[&class_with_proxy("", &spec)]);
+        assert_eq!(clusters(&pipeline, EDGE), expected, "{text}");
+    }
+}

@@ -122,6 +122,19 @@ impl AppliedPolicy {
         matches!(&self.effect, Some(PolicySettings::Traffic(traffic)) if traffic.has_http3())
     }
 
+    /// Whether an authorization rule has CEL that may read the cluster's name or metadata. Any `xds` counts, because
+    /// an expression can compute the attribute's name.
+    pub(crate) fn may_authorize_by_cluster(&self) -> bool {
+        let Some(PolicySettings::Security(features)) = &self.effect else {
+            return false;
+        };
+        let Some(authorization) = features.authorization.as_deref() else {
+            return false;
+        };
+        let mut expressions = authorization.rules.iter().filter_map(|rule| rule.cel.as_deref());
+        expressions.any(|cel| cel.contains("xds"))
+    }
+
     /// The cluster settings of a valid BackendTrafficPolicy, if they have the same effect in a shared cluster.
     pub(crate) fn shareable_settings(&self) -> Option<ClusterTrafficFeatures> {
         match &self.effect {

@@ -218,6 +218,9 @@ pub(crate) fn differs_from_lean_cluster(
     listener: &ListenerContext,
     policies: &[Arc<AppliedPolicy>],
 ) -> bool {
+    if policies.iter().any(|applied| applied.may_authorize_by_cluster()) {
+        return true;
+    }
     if let Some(http1) = &listener.http1
         && (http1.enable_trailers || http1.preserve_header_case || http1.http10.is_some())
     {
