@@ -2,17 +2,19 @@
 //!
 //! Envoy applies configuration on its main thread, and rebuilds a whole route configuration for each change. In a
 //! burst, the stream therefore stays on one snapshot until the proxy has applied it, pauses for twice as long as that
-//! took, and continues with the latest one. Endpoints and secrets are cheap and urgent, so they don't wait.
+//! took, and continues with the latest one. Endpoints and certificates are cheap and urgent, so they don't wait.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
-use gateway_shared::xds::table::{ResourceType, XdsResourceChange, XdsResources};
+use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{Secret, secret};
+use gateway_shared::xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
 use prost::Message as _;
 
 use super::cache::Snapshot;
 use crate::xds::protocol::push::Push;
+use crate::xds::protocol::references::may_mention;
 use crate::xds::protocol::stream::XdsStream;
 
 /// The types whose changes are paced. They go together, since a route needs its clusters.
@@ -151,7 +153,7 @@ fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Option<Snapsho
             // Additions and removals belong to the change of what uses the resource.
             if let XdsResourceChange::Updated(resource) = change
                 && released.table.of(kind).get(&resource.name).is_some()
-                && (kind == ResourceType::Secret || keeps_its_backends(released, latest, &resource.name))
+                && can_go_ahead(released, latest, kind, resource)
                 && let Some(with_metadata) = latest.metadata.translated.of(kind).get(&resource.name)
             {
                 table.of_mut(kind).insert(Arc::clone(resource));
@@ -163,6 +165,35 @@ fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Option<Snapsho
         return None;
     }
     Some(released.with_tables(Arc::new(table), Arc::new(translated)))
+}
+
+/// Whether the new content of `resource` is right for the routes, clusters and listeners of `old`.
+fn can_go_ahead(old: &Snapshot, new: &Snapshot, kind: ResourceType, resource: &Resource) -> bool {
+    if kind == ResourceType::Secret {
+        !is_credential(resource) && !has_changed_user(old, new, &resource.name)
+    } else {
+        keeps_its_backends(old, new, &resource.name)
+    }
+}
+
+/// Whether a secret is a password or token. Its name stays when a route changes, so the old backend could get the new one's.
+fn is_credential(resource: &Resource) -> bool {
+    let decoded = Secret::decode(&*resource.body).unwrap_or_default();
+    matches!(decoded.r#type, Some(secret::Type::GenericSecret(_)))
+}
+
+/// Whether a cluster or listener of `old` uses the secret `name`, and differs in `new`.
+fn has_changed_user(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
+    for kind in [ResourceType::Cluster, ResourceType::Listener] {
+        for change in new.table.of(kind).changes(old.table.of(kind)) {
+            if let XdsResourceChange::Updated(before) = change
+                && may_mention(&before.body, name)
+            {
+                return true;
+            }
+        }
+    }
+    false
 }
 
 /// Whether the cluster `name` has the same settings and backends in both snapshots. Otherwise its new endpoints don't
@@ -178,12 +209,22 @@ fn keeps_its_backends(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
         Some(ClusterLoadAssignment::decode(&*resource.body).ok()?.endpoints)
     };
     let old_localities = localities(old).unwrap_or_default();
-    // The metadata of a locality names its backend. A backend without endpoints may have no locality.
     for locality in localities(new).unwrap_or_default() {
         let before = old_localities.iter().find(|old| old.locality == locality.locality);
-        if before.is_some_and(|before| before.metadata != locality.metadata) {
+        let has_moved = before.is_some_and(|before| before.metadata != locality.metadata);
+        if has_moved || !old_localities.iter().any(|old| is_same_backend(old, &locality)) {
             return false;
         }
     }
     true
+}
+
+/// Whether two localities belong to one backend. Their metadata names it; without any, they must share an endpoint.
+fn is_same_backend(old: &LocalityLbEndpoints, new: &LocalityLbEndpoints) -> bool {
+    if new.metadata.is_some() {
+        return old.metadata == new.metadata;
+    }
+    new.lb_endpoints
+        .iter()
+        .any(|endpoint| old.lb_endpoints.contains(endpoint))
 }

@@ -3,8 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use envoy_types::pb::envoy::config::core::v3::Metadata;
+use envoy_types::pb::envoy::config::core::v3::{Locality, Metadata};
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
+use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3 as tls;
 use gateway_shared::xds::table::Resource;
 use prost::Message as _;
 
@@ -130,9 +131,34 @@ fn endpoints_of_a_changed_cluster_wait_with_it() {
 }
 
 #[test]
+fn certificate_of_a_changed_cluster_waits_with_it() {
+    let mut proxy = running();
+    assert_eq!(change(&mut proxy, &["cluster c 2 s"]), ["cluster +c"]);
+    assert_eq!(change(&mut proxy, &["cluster c 3 s", "secret s 2"]), NOTHING);
+}
+
+#[test]
+fn credential_waits_with_the_routes() {
+    let credential = tls::Secret {
+        r#type: Some(tls::secret::Type::GenericSecret(tls::GenericSecret::default())),
+        ..tls::Secret::default()
+    };
+    let mut changed = table(&["cluster c 1", "endpoints c 1", "route r 3 c"]);
+    changed
+        .of_mut(Secret)
+        .insert(Arc::new(Resource::new("s", credential.encode_to_vec())));
+    let snapshot = Snapshot::new(Arc::from("key"), Arc::new(changed), SystemTime::UNIX_EPOCH);
+    assert_eq!(busy().publish_snapshot(snapshot), NOTHING);
+}
+
+#[test]
 fn endpoints_of_another_backend_wait_with_the_routes() {
-    let publish = |proxy: &mut FakeEnvoy, version: u8, backend: &str| {
+    let publish = |proxy: &mut FakeEnvoy, version: u8, backend: &str, zone: &str| {
         let locality = LocalityLbEndpoints {
+            locality: Some(Locality {
+                zone: zone.to_owned(),
+                ..Locality::default()
+            }),
             metadata: Some(Metadata {
                 filter_metadata: [(backend.to_owned(), Default::default())].into(),
                 ..Metadata::default()
@@ -153,9 +179,10 @@ fn endpoints_of_another_backend_wait_with_the_routes() {
         proxy.publish_snapshot(snapshot)
     };
     let mut proxy = running();
-    assert_eq!(publish(&mut proxy, 1, "cart"), ["route +r"]);
-    assert_eq!(publish(&mut proxy, 2, "cart"), ["endpoints +c"]);
-    assert_eq!(publish(&mut proxy, 3, "admin"), NOTHING);
+    assert_eq!(publish(&mut proxy, 1, "cart", "a"), ["route +r"]);
+    assert_eq!(publish(&mut proxy, 2, "cart", "a"), ["endpoints +c"]);
+    assert_eq!(publish(&mut proxy, 3, "admin", "a"), NOTHING);
+    assert_eq!(publish(&mut proxy, 4, "admin", "b"), NOTHING);
 }
 
 #[test]
