@@ -24,7 +24,7 @@ use super::quarantine::{NackVerdict, Suspect, can_be_marked, spec_of};
 use super::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::{Ledger, RejectedResource};
 
-/// How many translations are kept in the history: a NACKed resource is rarely older than the last few.
+/// How many recent translations are kept in the history: a NACKed resource is rarely older than the last few.
 const HISTORY_LENGTH: usize = 16;
 /// How often the ledger is polled for ACKs during a bisection.
 const ACK_POLL_INTERVAL: Duration = Duration::from_millis(20);
@@ -102,7 +102,10 @@ pub async fn run(
         tokio::select! {
             () = stop.cancelled() => return,
             changed = latest.changed() => match changed {
-                Ok(()) => attribution.on_translation(latest.borrow_and_update().as_deref()),
+                Ok(()) => {
+                    attribution.on_translation(latest.borrow_and_update().as_deref());
+                    prune(&mut attribution.history, &ledger);
+                }
                 Err(_) => return,
             },
             () = ledger.nacked() => has_pending_nacks = true,
@@ -183,9 +186,6 @@ impl Attribution {
             tables.insert(Arc::clone(ir_key), table);
         }
 
-        if self.history.len() == HISTORY_LENGTH {
-            self.history.pop_front();
-        }
         self.history.push_back(PastTranslation {
             resources: outcome.resources.clone(),
             tables,
@@ -227,6 +227,33 @@ impl Attribution {
         self.bisection.waiting -= 1;
         self.bisection.since = None;
         Some(NackVerdict::Acked)
+    }
+}
+
+/// Shortens a long `history` to the recent translations, and those that proxies have or are applying. In a burst, a
+/// proxy is many translations behind, and the search for a rejected object begins at the one that it has.
+fn prune(history: &mut VecDeque<PastTranslation>, ledger: &Ledger) {
+    if history.len() < 2 * HISTORY_LENGTH {
+        return;
+    }
+    let mut kept: BTreeSet<usize> = (history.len() - HISTORY_LENGTH..history.len()).collect();
+    for node in ledger.read() {
+        for (kind, delivery) in &node.types {
+            let sent = delivery.sent.as_ref().map(|sent| &sent.version);
+            let acked = delivery.acknowledged.as_ref().map(|acked| &acked.version);
+            for version in sent.into_iter().chain(acked) {
+                kept.extend(history.iter().rposition(|translation| {
+                    let table = translation.tables.get(&node.node.ir_key);
+                    table.is_some_and(|table| table.of(*kind).version_info() == *version)
+                }));
+            }
+        }
+    }
+
+    for (index, translation) in std::mem::take(history).into_iter().enumerate() {
+        if kept.contains(&index) {
+            history.push_back(translation);
+        }
     }
 }
 
@@ -433,4 +460,47 @@ fn last_acked<'b>(
         .filter(|other| other.is_same_resource(refused))
         .collect();
     earlier.find(|translation| !rejected_versions.iter().any(|rejected| rejected.is_in(translation)))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use super::*;
+    use crate::xds::node::NodeIdentity;
+
+    #[test]
+    fn history_keeps_the_translation_that_a_proxy_has_through_a_long_burst() {
+        let ir_key: Arc<str> = Arc::from("infra/edge");
+        let table = |number: usize| {
+            let mut table = XdsResources::default();
+            let routes = Resource::new("http", number.to_string());
+            table.of_mut(ResourceType::Route).insert(Arc::new(routes));
+            Arc::new(table)
+        };
+        let ledger = Ledger::new();
+        let node = NodeIdentity {
+            id: Arc::from("edge-1"),
+            ir_key: Arc::clone(&ir_key),
+            envoy: None,
+        };
+        let stream = ledger.connect(node, true, SystemTime::UNIX_EPOCH);
+        let acked = table(3).of(ResourceType::Route).version_info();
+        stream.update(ResourceType::Route, |delivery| {
+            delivery.acknowledge(acked.clone(), SystemTime::UNIX_EPOCH);
+        });
+
+        let mut history = VecDeque::new();
+        for number in 0..200 {
+            history.push_back(PastTranslation {
+                resources: Resources::default(),
+                tables: BTreeMap::from([(Arc::clone(&ir_key), table(number))]),
+                refused: BTreeSet::new(),
+            });
+            prune(&mut history, &ledger);
+        }
+        assert!(history.len() < 2 * HISTORY_LENGTH);
+        assert_eq!(history[0].tables[&ir_key], table(3));
+        assert_eq!(history.back().unwrap().tables[&ir_key], table(199));
+    }
 }
