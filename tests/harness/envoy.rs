@@ -7,7 +7,7 @@ use std::process::{Child, Command, Stdio};
 use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_shared::config::Config;
-use gateway_shared::infra::bootstrap::tuning::Tuning;
+use gateway_shared::infra::bootstrap::tuning::ProxyTuning;
 use gateway_shared::infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
 use tempfile::TempDir;
 
@@ -54,7 +54,7 @@ pub fn binary() -> PathBuf {
 /// # Panics
 /// When they can't be added.
 pub fn tuned_bootstrap(options: &BootstrapOptions) -> String {
-    let tuning = Tuning::new(&Config::default(), Some(EnvoyVersion::OLDEST));
+    let tuning = ProxyTuning::new(&Config::default(), Some(EnvoyVersion::OLDEST));
     let tuned = tuning.bootstrap(&to_yaml(&bootstrap(options)), &EnvoyProxySpec::default());
     tuned.expect("the default bootstrap can be tuned")
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::infra::bootstrap::tuning::Tuning;
+use gateway_shared::infra::bootstrap::tuning::ProxyTuning;
 use gateway_shared::names::ENVOY_VERSION;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -74,7 +74,7 @@ pub(super) fn desired(
     // Only the binary counts here: the proxies that it replaces must not change a bootstrap.
     let envoy = outcome.config.host_envoy.unwrap_or(EnvoyVersion::DEFAULT);
     let conventions = Conventions::new(outcome.config.behavior, envoy);
-    let tuning = Tuning::new(&outcome.config, outcome.config.host_envoy);
+    let tuning = ProxyTuning::new(&outcome.config, outcome.config.host_envoy);
     let mut proxies = Vec::new();
     let mut unknown: BTreeSet<String> = outcome.translation.kept_unplanned().collect();
     for (key, infra) in outcome.translation.infra() {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use gateway_shared::api::envoy_gateway::behavior::Conventions;
 use gateway_shared::api::envoy_proxy::{EnvoyProxySpec, IpFamily};
-use gateway_shared::infra::bootstrap::tuning::{SKIP_FIELD_SEARCH, Tuning};
+use gateway_shared::infra::bootstrap::tuning::{ProxyTuning, SKIP_FIELD_SEARCH};
 use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, customize, lean, telemetry};
 use gateway_shared::infra::{LogLevels, log_levels};
 use gateway_shared::ir::infra::ProxyInfra;
@@ -61,7 +61,7 @@ pub fn plan(
 }
 
 /// Applies `tuning` to the `proxy` that was planned for `fleet`.
-pub fn tune(proxy: &mut HostProxy, fleet: &ProxyInfra, tuning: Tuning) {
+pub fn tune(proxy: &mut HostProxy, fleet: &ProxyInfra, tuning: ProxyTuning) {
     let default_spec = EnvoyProxySpec::default();
     let spec = fleet.config.as_ref().map_or(&default_spec, |config| &config.spec);
     if let Some(text) = tuning.bootstrap(&proxy.bootstrap_text(), spec) {

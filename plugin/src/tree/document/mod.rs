@@ -30,7 +30,7 @@ pub(crate) struct Document {
     pub(crate) api_version: String,
     /// Its `kind`; empty if it has none.
     pub(crate) kind: String,
-    pub(super) parsed: Arc<Parsed>,
+    pub(super) parsed: Arc<ParsedDocument>,
     /// What kustomize, Helm or variables made of it; `None` if it is applied as it is written.
     pub(crate) rendered: Option<Arc<Value>>,
     /// Whether a template or a generator made it, so that its text isn't the object.
@@ -45,7 +45,7 @@ pub(crate) struct Document {
 
 /// What is kept of parsing a document's text. Each part is filled on first use, with `None` if the text isn't YAML.
 #[derive(Debug, Default)]
-pub(super) struct Parsed {
+pub(super) struct ParsedDocument {
     identity: OnceLock<Option<Identity>>,
     /// It takes about 15 times the memory of the text, so most documents never keep it.
     value: OnceLock<Option<Box<Value>>>,
@@ -128,7 +128,7 @@ impl Document {
     /// All of `file` as one document, which isn't parsed.
     pub(crate) fn unparsed(file: &Arc<SourceFile>) -> Self {
         Self {
-            parsed: Arc::new(Parsed {
+            parsed: Arc::new(ParsedDocument {
                 identity: OnceLock::from(None),
                 value: OnceLock::from(None),
             }),

@@ -26,14 +26,14 @@ const INITIAL_BINS: u32 = 4;
 
 /// What decides about a fleet's settings, besides its EnvoyProxy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Tuning {
+pub struct ProxyTuning {
     /// The version of the fleet's Envoy, if it is known.
     envoy: Option<EnvoyVersion>,
     /// Whether the installation asks for Envoy's search, or lets others write parts of xDS resources.
     needs_field_search: bool,
 }
 
-impl Tuning {
+impl ProxyTuning {
     /// For a fleet of the installation `config` that runs this version of Envoy.
     pub fn new(config: &Config, envoy: Option<EnvoyVersion>) -> Self {
         Self {
@@ -118,7 +118,7 @@ mod tests {
     fn tuned(options: &BootstrapOptions, envoy: Option<EnvoyVersion>, spec: Value) -> Option<Value> {
         let spec: EnvoyProxySpec = serde_json::from_value(spec).unwrap();
         let text = customized(bootstrap(options), spec.bootstrap.as_ref()).unwrap();
-        let text = Tuning::new(&Config::default(), envoy).bootstrap(&text, &spec)?;
+        let text = ProxyTuning::new(&Config::default(), envoy).bootstrap(&text, &spec)?;
         Some(serde_yaml::from_str(&text).unwrap())
     }
 
@@ -139,7 +139,7 @@ mod tests {
 
     fn skips(file: &Value, envoy: Option<EnvoyVersion>, spec: Value) -> bool {
         let config = Config::new(&EnvoyGateway::from_value(file).unwrap());
-        Tuning::new(&config, envoy).skips_field_search(&serde_json::from_value(spec).unwrap())
+        ProxyTuning::new(&config, envoy).skips_field_search(&serde_json::from_value(spec).unwrap())
     }
 
     #[test]

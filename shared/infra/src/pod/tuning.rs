@@ -1,11 +1,11 @@
-//! Applies a [`Tuning`] to the Envoy container of a rendered workload.
+//! Applies a [`ProxyTuning`] to the Envoy container of a rendered workload.
 
 use gateway_api::config::Config;
 use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use serde_json::{Value, json};
 
-use crate::bootstrap::tuning::{SKIP_FIELD_SEARCH, Tuning};
+use crate::bootstrap::tuning::{ProxyTuning, SKIP_FIELD_SEARCH};
 use crate::object::envoy_container;
 
 /// Tunes the Envoy in `object`, if that is a workload of the fleet with this `spec`. A command line that a patch has
@@ -15,7 +15,7 @@ pub fn tune_workload(object: &mut Value, spec: &EnvoyProxySpec, config: &Config)
         return;
     }
     let image = envoy_container(object).and_then(|container| container.get("image")?.as_str());
-    let tuning = Tuning::new(config, image.and_then(EnvoyVersion::of_image));
+    let tuning = ProxyTuning::new(config, image.and_then(EnvoyVersion::of_image));
     let Some(arguments) = envoy_arguments(object) else {
         return;
     };

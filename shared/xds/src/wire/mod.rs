@@ -14,7 +14,7 @@ use bytes::Bytes;
 use gateway_ir::xds::Xds;
 use reader::MetadataReader;
 use search::metadata_access;
-use strip::{Earlier, FoundReader, Shape, Stripped, strip};
+use strip::{EarlierMessage, FoundReader, MessageShape, StrippedMessage, strip};
 
 use crate::cluster::destination::single_cluster_name;
 use crate::filter_hash::plain_name;
@@ -82,8 +82,8 @@ impl WireCache {
 
     fn insert(&mut self, kind: ResourceType, resource: &Arc<Resource>) {
         let (stripped, reader) = match kind {
-            ResourceType::Cluster => strip_resource(resource, Shape::Cluster),
-            ResourceType::Endpoints => strip_resource(resource, Shape::LoadAssignment),
+            ResourceType::Cluster => strip_resource(resource, MessageShape::Cluster),
+            ResourceType::Endpoints => strip_resource(resource, MessageShape::LoadAssignment),
             ResourceType::Route => self.strip_route_config(resource),
             ResourceType::Listener => {
                 let reader = metadata_access(&resource.body).map(|access| FoundReader { access, route: None });
@@ -145,11 +145,15 @@ impl WireCache {
 
 impl StrippedRouteConfig {
     fn new(source: &Arc<Resource>, previous: Option<&Self>) -> Self {
-        let earlier = previous.map(|previous| Earlier {
+        let earlier = previous.map(|previous| EarlierMessage {
             source: &previous.source.body,
             stripped: &previous.stripped.body,
         });
-        let Stripped { body, reader } = strip(&source.body, Shape::RouteConfiguration, earlier.unwrap_or_default());
+        let StrippedMessage { body, reader } = strip(
+            &source.body,
+            MessageShape::RouteConfiguration,
+            earlier.unwrap_or_default(),
+        );
         Self {
             source: Arc::clone(source),
             stripped: Resource::new(Arc::clone(&source.name), body.into_boxed_slice()),
@@ -159,8 +163,8 @@ impl StrippedRouteConfig {
 }
 
 /// `resource` without the metadata, and its first reader.
-fn strip_resource(resource: &Arc<Resource>, shape: Shape) -> (Arc<Resource>, Option<FoundReader>) {
-    let Stripped { body, reader } = strip(&resource.body, shape, Earlier::default());
+fn strip_resource(resource: &Arc<Resource>, shape: MessageShape) -> (Arc<Resource>, Option<FoundReader>) {
+    let StrippedMessage { body, reader } = strip(&resource.body, shape, EarlierMessage::default());
     if reader.is_some() || body.len() == resource.body.len() {
         return (Arc::clone(resource), reader);
     }

@@ -21,7 +21,7 @@ const SPARE_CAPACITY: usize = 1024;
 
 /// The messages that have the metadata, or contain messages that do.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Shape {
+pub(super) enum MessageShape {
     RouteConfiguration,
     VirtualHost,
     Route,
@@ -30,7 +30,7 @@ pub(super) enum Shape {
     Locality,
 }
 
-impl Shape {
+impl MessageShape {
     /// The number of its metadata field.
     fn metadata_field(self) -> Option<u32> {
         match self {
@@ -64,7 +64,7 @@ pub(super) struct FoundReader {
 
 /// The result of [`strip`].
 #[derive(Debug)]
-pub(super) struct Stripped {
+pub(super) struct StrippedMessage {
     /// The message without metadata. If there is a reader, only the whole fields before it.
     pub(super) body: Vec<u8>,
     pub(super) reader: Option<FoundReader>,
@@ -72,22 +72,27 @@ pub(super) struct Stripped {
 
 /// An earlier message, and the body that [`strip`] made of it. Both are empty if there is none.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Earlier<'b> {
+pub(super) struct EarlierMessage<'b> {
     pub(super) source: &'b [u8],
     pub(super) stripped: &'b [u8],
 }
 
 /// Strips `message`. The result doesn't depend on `earlier`.
-pub(super) fn strip(message: &[u8], shape: Shape, earlier: Earlier<'_>) -> Stripped {
+pub(super) fn strip(message: &[u8], shape: MessageShape, earlier: EarlierMessage<'_>) -> StrippedMessage {
     let growth = message.len().saturating_sub(earlier.source.len());
     let expected_len = earlier.stripped.len() + growth + SPARE_CAPACITY;
     let mut body = Vec::with_capacity(expected_len.min(message.len()));
     let reader = put_stripped(&mut body, message, shape, earlier).err();
-    Stripped { body, reader }
+    StrippedMessage { body, reader }
 }
 
 /// Appends the fields of `message` without the metadata.
-fn put_stripped(out: &mut Vec<u8>, message: &[u8], shape: Shape, earlier: Earlier<'_>) -> Result<(), FoundReader> {
+fn put_stripped(
+    out: &mut Vec<u8>,
+    message: &[u8],
+    shape: MessageShape,
+    earlier: EarlierMessage<'_>,
+) -> Result<(), FoundReader> {
     let mut earlier_items = EarlierItems(earlier);
     for field in fields(message) {
         let content = field.content_in(message).unwrap_or_default();
@@ -109,7 +114,7 @@ fn put_stripped(out: &mut Vec<u8>, message: &[u8], shape: Shape, earlier: Earlie
         } else {
             let whole = message.get(field.whole).unwrap_or_default();
             if let Some(access) = metadata_access(whole) {
-                let route = (shape == Shape::Route).then(|| route_name(message).to_owned());
+                let route = (shape == MessageShape::Route).then(|| route_name(message).to_owned());
                 return Err(FoundReader { access, route });
             }
             out.extend_from_slice(whole);
@@ -123,8 +128,8 @@ fn put_stripped_item(
     out: &mut Vec<u8>,
     number: u32,
     item: &[u8],
-    shape: Shape,
-    earlier: Earlier<'_>,
+    shape: MessageShape,
+    earlier: EarlierMessage<'_>,
 ) -> Result<(), FoundReader> {
     // The new length is only known afterwards. It needs at most as many bytes as the old one.
     let field_start = out.len();
@@ -146,7 +151,7 @@ fn put_stripped_item(
 
 /// The rest of an earlier message, whose items are compared in order with those of the current one.
 #[derive(Clone, Copy)]
-struct EarlierItems<'b>(Earlier<'b>);
+struct EarlierItems<'b>(EarlierMessage<'b>);
 
 impl<'b> EarlierItems<'b> {
     /// The earlier result for `item`, if it is among the next few. The items up to it are then passed.
@@ -163,12 +168,12 @@ impl<'b> EarlierItems<'b> {
     }
 
     /// The next item, which a changed item most likely replaces.
-    fn peek(mut self, number: u32) -> Earlier<'b> {
+    fn peek(mut self, number: u32) -> EarlierMessage<'b> {
         self.advance(number).unwrap_or_default()
     }
 
-    fn advance(&mut self, number: u32) -> Option<Earlier<'b>> {
-        Some(Earlier {
+    fn advance(&mut self, number: u32) -> Option<EarlierMessage<'b>> {
+        Some(EarlierMessage {
             source: next_item(&mut self.0.source, number)?,
             stripped: next_item(&mut self.0.stripped, number)?,
         })
@@ -222,8 +227,12 @@ mod tests {
         })
     }
 
-    fn strip_after(message: &[u8], source: &[u8], stripped: &[u8]) -> Stripped {
-        strip(message, Shape::RouteConfiguration, Earlier { source, stripped })
+    fn strip_after(message: &[u8], source: &[u8], stripped: &[u8]) -> StrippedMessage {
+        strip(
+            message,
+            MessageShape::RouteConfiguration,
+            EarlierMessage { source, stripped },
+        )
     }
 
     #[test]

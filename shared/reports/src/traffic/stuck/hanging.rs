@@ -12,7 +12,7 @@ use gateway_findings::words::{age, list};
 use gateway_ir::route::http::HttpRoute;
 use gateway_translate::decision::RouteKind;
 
-use super::suspects::{RuleWithPast, Suspects};
+use super::suspects::{RuleWithPast, SuspectedRules};
 use super::users::{BackendFinding, ClusterUser, Past, describe_backends, only_backend};
 use crate::traffic::rule::{ServedRule, addresses};
 
@@ -66,7 +66,7 @@ fn of_shared_cluster<'u, 'f>(
     load: &ClusterLoad,
     lasting: LastingLoad,
 ) -> Vec<(&'u ClusterUser<'f>, BackendFinding)> {
-    let Suspects { suspected, cleared } = Suspects::among(users);
+    let SuspectedRules { suspected, cleared } = SuspectedRules::among(users);
 
     let past_of_all = Past::sum(suspected.iter().chain(&cleared).map(|(_, past)| past));
     let usual = longest_usual_wait(&suspected);

@@ -14,12 +14,12 @@ const UNANSWERED: [u16; 3] = [0, 408, 504];
 pub(super) type RuleWithPast<'u, 'f> = (&'u ClusterUser<'f>, Past);
 
 /// The rules of a cluster, split by whether the waiting requests may be theirs.
-pub(super) struct Suspects<'u, 'f> {
+pub(super) struct SuspectedRules<'u, 'f> {
     pub(super) suspected: Vec<RuleWithPast<'u, 'f>>,
     pub(super) cleared: Vec<RuleWithPast<'u, 'f>>,
 }
 
-impl<'u, 'f> Suspects<'u, 'f> {
+impl<'u, 'f> SuspectedRules<'u, 'f> {
     /// Suspects the rules whose requests have lately ended without a response, or else those of which none has ended,
     /// or else all.
     pub(super) fn among(users: &'u [ClusterUser<'f>]) -> Self {
