@@ -6,6 +6,7 @@ use gateway_documents::yaml;
 use gateway_xds::request_log::RUNTIME_LAYER;
 use serde_json::{Value, json};
 
+use super::edit::{field, set_default};
 use super::to_yaml;
 
 /// How long Envoy's start waits for the layer, if the xDS server doesn't send it.
@@ -31,21 +32,11 @@ fn layer() -> Value {
 
 /// Adds the layer before all others, so that those take precedence.
 fn add_layer(document: &mut Value) -> Option<()> {
-    let dynamic = document
-        .get("dynamic_resources")
-        .or_else(|| document.get("dynamicResources"))?;
-    dynamic
-        .get("ads_config")
-        .or_else(|| dynamic.get("adsConfig"))?
-        .as_object()?;
-
     let fields = document.as_object_mut()?;
-    let name = if fields.contains_key("layeredRuntime") {
-        "layeredRuntime"
-    } else {
-        "layered_runtime"
-    };
-    let runtime = fields.entry(name).or_insert(Value::Null);
+    let dynamic = field(fields, "dynamic_resources")?.as_object()?;
+    field(dynamic, "ads_config")?.as_object()?;
+
+    let runtime = set_default(fields, "layered_runtime", Value::Null);
     if runtime.is_null() {
         *runtime = json!({ "layers": [layer()] });
         return Some(());
