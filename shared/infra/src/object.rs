@@ -34,10 +34,24 @@ pub struct InfraObject {
     pub content: Value,
 }
 
+const CONTAINERS: &str = "/spec/template/spec/containers";
+
 /// The Envoy container in the manifest of a fleet's Deployment or DaemonSet.
 pub fn envoy_container(workload: &Value) -> Option<&Value> {
-    let containers = workload.pointer("/spec/template/spec/containers")?.as_array()?;
-    containers
-        .iter()
-        .find(|container| container.get("name").is_some_and(|name| name == "envoy"))
+    let containers = workload.pointer(CONTAINERS)?.as_array()?;
+    containers.iter().find(|container| is_envoy(container))
+}
+
+/// The arguments of a workload's Envoy container, and the position after `--config-yaml`, which holds the bootstrap.
+pub fn bootstrap_argument(workload: &mut Value) -> Option<(&mut Vec<Value>, usize)> {
+    let containers = workload.pointer_mut(CONTAINERS)?.as_array_mut()?;
+    // A patch may put another container first.
+    let envoy = containers.iter_mut().find(|container| is_envoy(container))?;
+    let arguments = envoy.get_mut("args")?.as_array_mut()?;
+    let flag = arguments.iter().position(|argument| argument == "--config-yaml")?;
+    Some((arguments, flag.saturating_add(1)))
+}
+
+fn is_envoy(container: &Value) -> bool {
+    container.get("name").is_some_and(|name| name == "envoy")
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
 use gateway_shared::config::Config;
 use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
-use gateway_shared::infra::object::{InfraKind, InfraObject};
+use gateway_shared::infra::object::{InfraKind, InfraObject, bootstrap_argument};
 use gateway_shared::infra::render::render;
 use gateway_shared::infra::settings::InfraSettings;
 use gateway_shared::infra::tune_workload;
@@ -102,8 +102,8 @@ pub(super) fn desired_state(
 
 /// Adds the request log's runtime layer to the bootstrap in `object`, if that is a workload.
 fn add_log_layer(object: &mut Value) {
-    if let Some(path) = bootstrap_pointer(object)
-        && let Some(Value::String(bootstrap)) = object.pointer_mut(&path)
+    if let Some((arguments, position)) = bootstrap_argument(object)
+        && let Some(Value::String(bootstrap)) = arguments.get_mut(position)
         && let Some(with_layer) = with_log_layer(bootstrap)
     {
         *bootstrap = with_layer;
@@ -145,19 +145,6 @@ fn finish(objects: Vec<InfraObject>, owner: &Value, fleet: &Fleet, account_may_e
     }
     rendered.sort_by_key(|object| object.id.kind);
     DesiredState::Objects(rendered.into())
-}
-
-/// The JSON pointer of the Envoy argument that holds the bootstrap of a workload.
-fn bootstrap_pointer(workload: &Value) -> Option<String> {
-    const CONTAINERS: &str = "/spec/template/spec/containers";
-    // A patch may put another container first.
-    let containers = workload.pointer(CONTAINERS)?.as_array()?;
-    let envoy = containers
-        .iter()
-        .position(|container| container.get("name").is_some_and(|name| name == "envoy"))?;
-    let arguments = containers.get(envoy)?.get("args")?.as_array()?;
-    let flag = arguments.iter().position(|argument| argument == "--config-yaml")?;
-    Some(format!("{CONTAINERS}/{envoy}/args/{}", flag.saturating_add(1)))
 }
 
 /// The owner reference of the fleet's objects: its Gateway if they are in the Gateway's namespace, else its

@@ -6,7 +6,7 @@ use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use serde_json::{Value, json};
 
 use crate::bootstrap::tuning::{ProxyTuning, SKIP_FIELD_SEARCH};
-use crate::object::envoy_container;
+use crate::object::{bootstrap_argument, envoy_container};
 
 /// Tunes the Envoy in `object`, if that is a workload of the fleet with this `spec`. A command line that a patch has
 /// set stays as it is.
@@ -16,14 +16,11 @@ pub fn tune_workload(object: &mut Value, spec: &EnvoyProxySpec, config: &Config)
     }
     let image = envoy_container(object).and_then(|container| container.get("image")?.as_str());
     let tuning = ProxyTuning::new(config, image.and_then(EnvoyVersion::of_image));
-    let Some(arguments) = envoy_arguments(object) else {
-        return;
-    };
-    let Some(flag) = arguments.iter().position(|argument| argument == "--config-yaml") else {
+    let Some((arguments, position)) = bootstrap_argument(object) else {
         return;
     };
 
-    let Some(Value::String(bootstrap)) = arguments.get_mut(flag.saturating_add(1)) else {
+    let Some(Value::String(bootstrap)) = arguments.get_mut(position) else {
         return;
     };
     if let Some(tuned) = tuning.bootstrap(bootstrap, spec) {
@@ -31,16 +28,8 @@ pub fn tune_workload(object: &mut Value, spec: &EnvoyProxySpec, config: &Config)
     }
     if tuning.skips_field_search(spec) {
         // Not at the end, where `extraArgs` are.
-        arguments.insert(flag.saturating_add(2), json!(SKIP_FIELD_SEARCH));
+        arguments.insert(position.saturating_add(1), json!(SKIP_FIELD_SEARCH));
     }
-}
-
-fn envoy_arguments(workload: &mut Value) -> Option<&mut Vec<Value>> {
-    let containers = workload.pointer_mut("/spec/template/spec/containers")?.as_array_mut()?;
-    let envoy = containers
-        .iter_mut()
-        .find(|container| container.get("name").is_some_and(|name| name == "envoy"))?;
-    envoy.get_mut("args")?.as_array_mut()
 }
 
 fn patches_command_line(spec: &EnvoyProxySpec) -> bool {
