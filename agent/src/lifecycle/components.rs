@@ -40,6 +40,7 @@ use crate::provider::file::{LastValidFiles, ScanRequests};
 use crate::provider::{self, LoadedObjects};
 use crate::query_service::explain_service::ExplainService;
 use crate::query_service::freshness::FreshnessCheck;
+use crate::query_service::kept_expressions::KeptExpressions;
 use crate::query_service::preview::Previewer;
 use crate::rate_limit::start::start as start_rate_limit;
 use crate::request_log::rates;
@@ -456,6 +457,7 @@ impl<'s> Components<'s> {
             freshness,
             configuration: Arc::clone(&settings.file),
             extensions: config.extension_kinds().into(),
+            expressions: KeptExpressions::default(),
             access,
         };
 

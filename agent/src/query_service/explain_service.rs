@@ -45,6 +45,7 @@ use crate::evidence::live::ProbeClient;
 use crate::evidence::write_time::WriteTimeSource;
 use crate::provider::LoadedObjects;
 use crate::query_service::freshness::FreshnessCheck;
+use crate::query_service::kept_expressions::KeptExpressions;
 use crate::query_service::preview::Previewer;
 use crate::query_service::trace_request::{TraceQuery, probe_timeout};
 use crate::translation::journal::Journal;
@@ -77,6 +78,8 @@ pub struct ExplainService {
     pub configuration: Arc<EnvoyGateway>,
     /// The extension server kinds.
     pub extensions: Arc<[GroupVersionKind]>,
+    /// The compiled regular expressions of recent traces.
+    pub expressions: KeptExpressions,
     /// Access control.
     pub access: Access,
 }
@@ -178,7 +181,12 @@ impl ExplainService {
         results: Vec<ProbeResult>,
     ) -> Result<Trace, Status> {
         let translated = self.translated().await?;
-        let prediction = match with_explain_context(&translated, |context| predict_without_addresses(context, query)) {
+        let prediction = with_explain_context(&translated, |context| {
+            self.expressions.lend(&context.traces.expressions, || {
+                predict_without_addresses(context, query)
+            })
+        });
+        let prediction = match prediction {
             Ok(prediction) => prediction,
             Err(ambiguous) => {
                 self.resolve_by_address(requester, &translated, &query.request, ambiguous)
@@ -205,8 +213,12 @@ impl ExplainService {
         }
 
         let TraceQuery { request, gateway } = query.clone();
+        let expressions = self.expressions.clone();
         self.respond_for(&routes, translated, concern, nameable, move |context| {
-            let trace = trace(context, &request, gateway.as_ref())
+            let trace = expressions
+                .lend(&context.traces.expressions, || {
+                    trace(context, &request, gateway.as_ref())
+                })
                 .map_err(|_| Status::unavailable("the Gateways changed during the trace; try again"))?;
             if results.is_empty() {
                 return Ok(trace);
@@ -229,11 +241,12 @@ impl ExplainService {
         skip_proxy_queries(&mut concern);
 
         let request = request.clone();
+        let expressions = self.expressions.clone();
         let prediction = self.respond(
             Arc::clone(translated),
             concern,
             VisibleObjects::Everything,
-            move |context| Ok(predict(context, &request, None)),
+            move |context| Ok(expressions.lend(&context.traces.expressions, || predict(context, &request, None))),
         );
         match prediction.await? {
             Ok(prediction) => Ok(prediction),

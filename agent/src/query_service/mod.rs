@@ -5,6 +5,7 @@ pub mod explain_service;
 pub mod freshness;
 mod history;
 mod inspect_service;
+pub mod kept_expressions;
 pub mod preview;
 mod trace_request;
 

@@ -52,13 +52,22 @@ impl ExpressionCache {
         Self::with_limit(MAX_BYTES)
     }
 
-    const fn with_limit(bytes: usize) -> Self {
+    /// An empty cache whose expressions take at most about `bytes` of memory.
+    pub const fn with_limit(bytes: usize) -> Self {
         Self {
             entries: RefCell::new(BTreeMap::new()),
             request: Cell::new(0),
             free_bytes: Cell::new(bytes),
             is_full: Cell::new(false),
         }
+    }
+
+    /// Exchanges the expressions, the limit and the count of requests with `other`, which must be another cache.
+    pub fn swap(&self, other: &Self) {
+        self.entries.swap(&other.entries);
+        self.request.swap(&other.request);
+        self.free_bytes.swap(&other.free_bytes);
+        self.is_full.swap(&other.is_full);
     }
 
     /// Begins the next request. If the last one lacked room, the expressions that it didn't use are dropped. Those that
