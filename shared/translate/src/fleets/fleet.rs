@@ -115,6 +115,8 @@ pub struct GatewayContext {
 pub struct LeanSharing {
     /// The routes that keep their own clusters, because something refers to those by name.
     pub except: BTreeSet<ObjectKey>,
+    /// The IR names of the listeners whose rules keep their own clusters, because a header value reads the cluster.
+    pub except_listeners: BTreeSet<String>,
 }
 
 impl GatewayContext {

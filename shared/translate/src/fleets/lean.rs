@@ -7,30 +7,20 @@ use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_api::envoy_proxy::profile::ProxyProfile;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::raw_object::RawObject;
-use gateway_ir::patch::EnvoyPatchPolicy;
+use gateway_ir::xds::Xds;
 use serde_json::Value;
 
+use super::cluster_readers::{self, ROUTE_KINDS};
 use super::fleet::LeanSharing;
 use super::fleet_gateway::FleetGateway;
 use crate::engine::view::TrackedResources;
 
-/// How the names of the clusters of rules that can share one begin.
-const ROUTE_KINDS: [&str; 2] = ["httproute", "grpcroute"];
-
-/// The parts of an access log format that read the cluster's name or metadata.
-const CLUSTER_FIELDS: [&str; 4] = [
-    "%UPSTREAM_CLUSTER",
-    "%CLUSTER_METADATA",
-    "METADATA(CLUSTER",
-    "xds.cluster_",
-];
-
-/// How the Gateway `member` shares clusters by its profile, given the `patches` of its fleet; `None` if it doesn't.
+/// How the Gateway `member` shares clusters by its profile, given the `frame` of its fleet; `None` if it doesn't.
 pub(super) fn sharing(
     view: &TrackedResources<'_>,
     member: &FleetGateway,
     merged: bool,
-    patches: &[EnvoyPatchPolicy],
+    frame: &Xds,
 ) -> Option<LeanSharing> {
     let config = view.config();
     let envoy_proxy = member.envoy_proxy.as_deref();
@@ -50,7 +40,7 @@ pub(super) fn sharing(
         }
         names.add_value(&spec);
     }
-    for policy in patches {
+    for policy in &frame.envoy_patch_policies {
         names.add_value(&serde_json::to_value(&policy.json_patches).ok()?);
     }
     if names.has_pattern {
@@ -71,7 +61,17 @@ pub(super) fn sharing(
             }
         }
     }
-    Some(LeanSharing { except: names.routes })
+
+    let mut except_listeners = BTreeSet::new();
+    for listener in &frame.http {
+        if listener.headers.as_ref().is_some_and(cluster_readers::in_listener) {
+            except_listeners.insert(listener.core.name.clone());
+        }
+    }
+    Some(LeanSharing {
+        except: names.routes,
+        except_listeners,
+    })
 }
 
 /// Whether `clusterStatName` is set, whose pattern describes a rule.
@@ -86,7 +86,7 @@ fn logs_cluster_as_route(spec: &Value) -> bool {
     let settings = spec.pointer("/telemetry/accessLog/settings").and_then(Value::as_array);
     settings.into_iter().flatten().any(|setting| {
         let format = setting.get("format").map(Value::to_string).unwrap_or_default();
-        CLUSTER_FIELDS.into_iter().any(|field| format.contains(field)) && !format.contains("%ROUTE_NAME")
+        cluster_readers::in_format(&format) && !format.contains("%ROUTE_NAME")
     })
 }
 

@@ -1,6 +1,7 @@
 //! Groups Gateways into fleets, and translates each fleet without its routes.
 
 pub mod classes;
+pub(crate) mod cluster_readers;
 pub mod envoy_proxy;
 pub mod fleet;
 pub(super) mod fleet_gateway;
@@ -155,7 +156,7 @@ pub fn fleet(view: &TrackedResources<'_>, plan: &FleetPlan) -> Fleet {
     let frame = xds_without_routes(view, plan, &accepted, xds, observability.last());
     let mut gateways = gateway_contexts(plan, &members, tls, observability, gateway_listeners);
     for (context, member) in gateways.iter_mut().zip(&members) {
-        context.lean_sharing = lean::sharing(view, member, merged, &frame.envoy_patch_policies);
+        context.lean_sharing = lean::sharing(view, member, merged, &frame);
     }
     Fleet {
         ir_key: Arc::clone(&plan.ir_key),

@@ -105,9 +105,12 @@ fn cluster_sharing(
         let policies = decision.policies_of_rule(index);
         let is_apart = match (gateway, listener) {
             (Some(gateway), Some(listener)) if gateway.lean_sharing.is_some() => {
-                shared_clusters::differs_from_lean_cluster(gateway, listener, policies)
+                shared_clusters::differs_from_lean_cluster(gateway, listener, &rule.routes, policies)
             }
-            (_, Some(listener)) => shared_clusters::needs_own_clusters(listener, policies),
+            (_, Some(listener)) => {
+                shared_clusters::needs_own_clusters(listener, policies)
+                    || shared_clusters::is_authorized_by_own_cluster(shared, policies)
+            }
             (_, None) => false,
         };
         if is_apart {

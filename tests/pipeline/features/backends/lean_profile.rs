@@ -280,3 +280,60 @@ fn access_log_that_reads_the_cluster_without_the_route_name_ends_sharing() {
         assert_eq!(clusters(&pipeline, EDGE), expected, "{text}");
     }
 }
+
+#[test]
+fn rule_with_merge_backends_keeps_its_cluster_only_if_authorization_names_the_cluster_of_a_rule() {
+    let class = class_with_proxy("", "mergeBackends: {}");
+    let by_own = format!("xds.cluster_name == '{ONE}'");
+    let by_shared = format!("xds.cluster_name == '{SHARED}'");
+    let by_both = format!("{by_own} || {by_shared}");
+    for (cel, expected) in [
+        (by_own.as_str(), &[ONE, SHARED][..]),
+        ("xds.cluster_name.startsWith('httproute')", &[ONE, SHARED]),
+        (by_shared.as_str(), &[SHARED]),
+        (by_both.as_str(), &[SHARED]),
+        ("xds.cluster_name == 'service/shop/httproute/80/http'", &[SHARED]),
+        ("xds.route_name.startsWith('httproute/shop/one/')", &[SHARED]),
+    ] {
+        let settings = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, cel: \"{cel}\"}}]}}");
+        let security = policy("SecurityPolicy", "one", &settings);
+        assert_eq!(clusters(&two_routes("", &[&class, &security]), EDGE), expected, "{cel}");
+    }
+}
+
+#[test]
+fn rule_keeps_its_cluster_only_if_a_header_value_reads_the_cluster() {
+    for (value, of_route, of_listener) in [
+        ("%UPSTREAM_CLUSTER%", &[ONE, SHARED][..], &[ONE, TWO][..]),
+        (
+            "%CLUSTER_METADATA(envoy-gateway:resources)%",
+            &[ONE, SHARED],
+            &[ONE, TWO],
+        ),
+        ("%ROUTE_NAME%", &[SHARED], &[SHARED]),
+    ] {
+        let header = format!("{{name: x-via, value: '{value}'}}");
+        let set = format!("{{set: [{header}]}}");
+        let route = |filter: &str| {
+            let rule = format!("{{filters: [{{{filter}: {set}}}], backendRefs: [{{name: cart, port: 80}}]}}");
+            http_route("one", &format!("  hostnames: [one.test]\n  rules: [{rule}]"))
+        };
+        let late = |changes: &str| {
+            let settings = format!("headers: {{lateResponseHeaders: {changes}}}");
+            policy("ClientTrafficPolicy", "edge", &settings)
+        };
+        let mutations = format!("{{mutations: [{{write: {{header: {header}}}}}]}}");
+        let custom = format!(
+            "responseOverride: [{{match: {{statusCodes: [{{type: Value, value: 503}}]}}, response: {{header: {set}}}}}]"
+        );
+        for (object, expected) in [
+            (route("type: RequestHeaderModifier, requestHeaderModifier"), of_route),
+            (route("type: ResponseHeaderModifier, responseHeaderModifier"), of_route),
+            (policy("BackendTrafficPolicy", "one", &custom), of_route),
+            (late(&set), of_listener),
+            (late(&mutations), of_listener),
+        ] {
+            assert_eq!(clusters(&two_routes(LEAN, &[&object]), EDGE), expected, "{object}");
+        }
+    }
+}

@@ -122,17 +122,28 @@ impl AppliedPolicy {
         matches!(&self.effect, Some(PolicySettings::Traffic(traffic)) if traffic.has_http3())
     }
 
-    /// Whether an authorization rule has CEL that may read the cluster's name or metadata. Any `xds` counts, because
-    /// an expression can compute the attribute's name.
-    pub(crate) fn may_authorize_by_cluster(&self) -> bool {
+    /// The CEL expressions of its authorization rules.
+    pub(crate) fn authorization_expressions(&self) -> Vec<&str> {
         let Some(PolicySettings::Security(features)) = &self.effect else {
-            return false;
+            return Vec::new();
         };
         let Some(authorization) = features.authorization.as_deref() else {
-            return false;
+            return Vec::new();
         };
-        let mut expressions = authorization.rules.iter().filter_map(|rule| rule.cel.as_deref());
-        expressions.any(|cel| cel.contains("xds"))
+        authorization
+            .rules
+            .iter()
+            .filter_map(|rule| rule.cel.as_deref())
+            .collect()
+    }
+
+    /// Whether an authorization rule or a header value may read the cluster's name or metadata. Any `xds` in an
+    /// authorization rule counts, because an expression can compute the attribute's name.
+    pub(crate) fn may_read_cluster(&self) -> bool {
+        if let Some(PolicySettings::Traffic(traffic)) = &self.effect {
+            return traffic.has_header_from_cluster();
+        }
+        self.authorization_expressions().iter().any(|cel| cel.contains("xds"))
     }
 
     /// The cluster settings of a valid BackendTrafficPolicy, if they have the same effect in a shared cluster.

@@ -11,6 +11,7 @@ use gateway_ir::traffic::timeout::{HttpTimeout, Timeout};
 use gateway_ir::traffic::{ClusterTrafficFeatures, TrafficFeatures};
 
 use super::telemetry;
+use crate::fleets::cluster_readers;
 
 /// Headers in which backends report their load, meant only for the proxy.
 const LOAD_HEADERS: [&str; 2] = ["endpoint-load-metrics", "endpoint-load-metrics-bin"];
@@ -63,6 +64,15 @@ impl BackendTraffic {
     /// Whether backends get the client's HTTP version.
     pub(in crate::policies) fn uses_client_protocol(&self) -> bool {
         self.use_client_protocol == Some(true)
+    }
+
+    /// Whether a header of a custom response reads the cluster's name or metadata.
+    pub(in crate::policies) fn has_header_from_cluster(&self) -> bool {
+        let Some(response_override) = &self.features.response_override else {
+            return false;
+        };
+        let mut responses = response_override.rules.iter().filter_map(|rule| rule.response.as_ref());
+        responses.any(cluster_readers::in_response)
     }
 
     /// The settings of a rule's cluster, if they have the same effect in a cluster that other rules use too.

@@ -10,11 +10,13 @@ use gateway_api::kubernetes::service::Service;
 use gateway_api::kubernetes::service_import::ServiceImport;
 use gateway_api::raw_object::RawKind;
 use gateway_ir::destination::{BackendCluster, BackendClusterRef, DestinationSetting, RouteDestination};
+use gateway_ir::route::http::HttpRoute;
 use gateway_ir::traffic::ClusterTrafficFeatures;
 use serde_json::Value;
 
 use crate::backends::BackendTarget;
 use crate::backends::references::kind;
+use crate::fleets::cluster_readers;
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::{grpc_health_check, of_backend};
@@ -212,13 +214,26 @@ pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPol
     false
 }
 
-/// Whether a rule with these effective policies would get another cluster by itself than the lean profile shares.
+/// Whether the authorization rules of these policies would stop matching in the `shared` clusters of `mergeBackends`.
+pub(crate) fn is_authorized_by_own_cluster(shared: &SharedDestination, policies: &[Arc<AppliedPolicy>]) -> bool {
+    policies
+        .iter()
+        .any(|applied| cluster_readers::expect_own_cluster(&applied.authorization_expressions(), &shared.clusters))
+}
+
+/// Whether a rule with these IR routes and effective policies would act differently in the lean profile's shared cluster.
 pub(crate) fn differs_from_lean_cluster(
     gateway: &GatewayContext,
     listener: &ListenerContext,
+    routes: &[HttpRoute],
     policies: &[Arc<AppliedPolicy>],
 ) -> bool {
-    if policies.iter().any(|applied| applied.may_authorize_by_cluster()) {
+    if routes.iter().any(cluster_readers::in_route) || policies.iter().any(|applied| applied.may_read_cluster()) {
+        return true;
+    }
+    if let Some(sharing) = &gateway.lean_sharing
+        && sharing.except_listeners.contains(&*listener.ir_name)
+    {
         return true;
     }
     if let Some(http1) = &listener.http1
