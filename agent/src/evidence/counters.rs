@@ -9,6 +9,7 @@ use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::counters::{CounterPeriod, Counters, LastIncrease};
 use gateway_shared::reports::facts::requests::{MIN_STREAK, WINDOW_SECONDS};
+use gateway_shared::xds::MetadataReader;
 use rustc_hash::FxBuildHasher;
 
 /// The names of the counters, as a URL-encoded regex.
@@ -56,6 +57,9 @@ fn has_counted_features(outcome: &PipelineOutput, ir_key: &str) -> bool {
     let Some(xds) = outcome.translation.xds.get(ir_key) else {
         return true;
     };
+    if may_differ_from_ir(outcome, ir_key) {
+        return true;
+    }
     if !xds.udp.is_empty() || xds.tcp.iter().any(|listener| listener.proxy_protocol.is_some()) {
         return true;
     }
@@ -66,6 +70,25 @@ fn has_counted_features(outcome: &PipelineOutput, ir_key: &str) -> bool {
         }
     }
     false
+}
+
+/// Whether the proxies of the fleet `ir_key` may have configuration that its IR doesn't show: from an earlier
+/// translation, a patch, an extension server or a changed bootstrap.
+fn may_differ_from_ir(outcome: &PipelineOutput, ir_key: &str) -> bool {
+    let Some(snapshot) = outcome.snapshots.get(ir_key) else {
+        return true;
+    };
+    if snapshot.stale_reason().is_some() {
+        return true;
+    }
+    snapshot.metadata_readers.iter().any(|reader| match reader {
+        MetadataReader::NotSearched
+        | MetadataReader::ExtensionServer
+        | MetadataReader::RemoteInfrastructure
+        | MetadataReader::PatchPolicy(_)
+        | MetadataReader::EnvoyProxyField(_) => true,
+        MetadataReader::RuntimeFlag | MetadataReader::Resource { .. } => false,
+    })
 }
 
 /// The values of one group of counters, or their increase.
@@ -456,14 +479,15 @@ spec: {{parentRefs: [{{name: edge}}], rules: [{{backendRefs: [{{name: cart, port
         let resources = file.objects.into_iter().map(|found| found.object).collect();
         let config = Config {
             lua_enabled: true,
+            envoy_patch_policy_enabled: true,
             ..Config::default()
         };
-        let outcome = pipeline::run(&resources, &config, &mut pipeline::Cache::default());
+        let outcome = pipeline::run_for_proxies(&resources, &config, &mut pipeline::Cache::default());
         CounterNeed::of_fleet(&outcome, "shop/edge", 3_000, has_request_log)
     }
 
     #[test]
-    fn fleet_needs_current_counters_only_for_udp_the_proxy_protocol_and_lua() {
+    fn unpatched_fleet_needs_current_counters_only_for_udp_the_proxy_protocol_and_lua() {
         let policy = |kind: &str, field: &str| {
             format!(
                 "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: {kind}\nmetadata: {{name: p, namespace: shop}}\n\
@@ -487,6 +511,23 @@ spec: {{parentRefs: [{{name: edge}}], rules: [{{backendRefs: [{{name: cart, port
         assert_eq!(need_with("HTTP", &proxy_protocol, true), CounterNeed::Current);
         assert_eq!(need_with("TCP", &proxy_protocol, true), CounterNeed::Current);
         assert_eq!(need_with("HTTP", &lua, true), CounterNeed::Current);
+    }
+
+    #[test]
+    fn patched_fleet_without_the_request_log_needs_current_counters() {
+        let patch = "
+apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {name: p, namespace: shop}
+spec:
+  targetRef: {group: gateway.networking.k8s.io, kind: Gateway, name: edge}
+  type: JSONPatch
+  jsonPatches:
+  - type: type.googleapis.com/envoy.config.listener.v3.Listener
+    name: shop/edge/main
+    operation: {op: add, path: /stat_prefix, value: patched}
+";
+        assert_eq!(need_with("HTTP", patch, false), CounterNeed::Current);
     }
 
     #[test]
