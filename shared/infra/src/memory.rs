@@ -1,7 +1,8 @@
 //! The memory that a fleet's Envoy container asks for.
 
+use std::fmt;
+
 use gateway_api::config::Config;
-use gateway_api::diagnostic::Diagnostic;
 use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::infra::Infra;
 use serde_json::Value;
@@ -19,32 +20,65 @@ pub struct ContainerMemory {
     pub limit: Option<u64>,
 }
 
+/// Why the memory of a container is unknown.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum UnknownMemory {
+    /// The fleet can't be rendered.
+    NotRendered,
+    /// A quantity is invalid, negative or too large.
+    Unreadable {
+        /// `requests` or `limits`.
+        field: &'static str,
+        /// The quantity as written.
+        quantity: Quantity,
+    },
+}
+
+impl fmt::Display for UnknownMemory {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::NotRendered => out.write_str("its EnvoyProxy can't be rendered"),
+            Self::Unreadable { field, quantity } => write!(
+                out,
+                "resources.{field}.memory of its Envoy container is {quantity}, which can't be read as bytes"
+            ),
+        }
+    }
+}
+
 /// The memory of the fleet's Envoy container, with its default and after patches. Proxies that the agent doesn't run in
 /// pods have neither a request nor a limit.
 ///
 /// # Errors
-/// When the fleet can't be rendered.
-pub fn envoy_memory(infra: &Infra, config: &Config) -> Result<ContainerMemory, Vec<Diagnostic>> {
+/// When the fleet can't be rendered, or a quantity can't be read.
+pub fn envoy_memory(infra: &Infra, config: &Config) -> Result<ContainerMemory, UnknownMemory> {
     if !config.protects_loopback || config.infra_remotely_managed {
         return Ok(ContainerMemory::default());
     }
-    let objects = render(infra, &settings_for_check(config))?;
+    let Ok(objects) = render(infra, &settings_for_check(config)) else {
+        return Err(UnknownMemory::NotRendered);
+    };
     let Some(container) = objects.iter().find_map(|object| envoy_container(&object.content)) else {
         return Ok(ContainerMemory::default());
     };
 
-    let limit = bytes_at(container, "/resources/limits/memory");
+    let limit = memory_bytes(container, "limits")?;
     Ok(ContainerMemory {
         // Kubernetes defaults the request to the limit.
-        request: bytes_at(container, "/resources/requests/memory").or(limit),
+        request: memory_bytes(container, "requests")?.or(limit),
         limit,
     })
 }
 
-fn bytes_at(container: &Value, pointer: &str) -> Option<u64> {
-    let quantity = match container.pointer(pointer)? {
-        Value::String(text) => Quantity(text.clone()),
-        number => Quantity(number.to_string()),
+/// The memory in the container's `resources.FIELD`, if it is set.
+fn memory_bytes(container: &Value, field: &'static str) -> Result<Option<u64>, UnknownMemory> {
+    let quantity = match container.pointer(&format!("/resources/{field}/memory")) {
+        None => return Ok(None),
+        Some(Value::String(text)) => Quantity(text.clone()),
+        Some(number) => Quantity(number.to_string()),
     };
-    u64::try_from(quantity.value()?).ok()
+    let Some(bytes) = quantity.value().and_then(|value| u64::try_from(value).ok()) else {
+        return Err(UnknownMemory::Unreadable { field, quantity });
+    };
+    Ok(Some(bytes))
 }

@@ -48,7 +48,7 @@ pub(crate) fn fleet_size(output: &PipelineOutput, ir_key: &str, gateways: &[Obje
     let class = output.translation.classes.get(&fleet.class);
     let merges_gateways = class.is_some_and(|class| class.merge_gateways);
     let memory = envoy_memory(&fleet.infra, &output.config);
-    let why_memory_unknown = memory.is_err().then(|| "its EnvoyProxy can't be rendered".to_owned());
+    let why_memory_unknown = memory.as_ref().err().map(ToString::to_string);
     let ContainerMemory { request, limit } = memory.unwrap_or_default();
 
     Some(FleetSize {
@@ -161,6 +161,19 @@ endpoints: [{{addresses: [10.1.0.1]}}]
         assert!(lean.lean && lean.profile_annotated, "{lean:?}");
         assert_eq!((compatible.routes, compatible.duplicate_clusters), (3, 2));
         assert_eq!((lean.clusters, lean.duplicate_clusters), (compatible.clusters - 2, 0));
+    }
+
+    #[test]
+    fn memory_with_an_unreadable_quantity_is_unknown() {
+        let deployment = "{container: {resources: {requests: {memory: 8Ei}, limits: {memory: 1Gi}}}}";
+        let spec = format!("{{provider: {{type: Kubernetes, kubernetes: {{envoyDeployment: {deployment}}}}}}}");
+        let size = size("{}", &spec);
+        assert_eq!((size.memory_request_bytes, size.memory_limit_bytes), (None, None));
+        let why = size.why_memory_unknown.unwrap();
+        assert!(
+            why.starts_with("resources.requests.memory") && why.contains("8Ei"),
+            "{why}"
+        );
     }
 
     #[test]
