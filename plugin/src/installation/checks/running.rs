@@ -371,6 +371,13 @@ fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
         Err(why) => return vec![InstallCheck::unknown("proxy status", why)],
     };
     let mut checks = check_proxy_states(list);
+    if list.fleets.is_empty() && !list.items.is_empty() {
+        // Not `unknown`, since advice on sizing never affects the exit code.
+        checks.push(InstallCheck::warning(
+            "the profile and memory of the proxies were not checked, because the agent reports no sizes",
+            "if the agent is older than this plugin, upgrade it",
+        ));
+    }
     checks.extend(sizing::advice(&list.fleets));
     checks
 }
@@ -433,5 +440,26 @@ fn check_proxy(proxy: &ProxyRow) -> InstallCheck {
             fix: Some(fix),
         },
         ProxyState::Warming | ProxyState::Behind | ProxyState::Current => InstallCheck::warning(text, fix),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn proxies_without_fleet_sizes_get_a_warning_that_sizing_was_not_checked() {
+        let checks_of = |items: serde_json::Value| {
+            let list = json!({"apiVersion": "v", "kind": "ProxyList", "items": items});
+            check_proxies(&Ok(serde_json::from_value(list).unwrap()))
+        };
+        let checks = checks_of(json!([{"gateways": ["infra/edge"], "name": "envoy-1", "state": "current"}]));
+        let marks: Vec<Mark> = checks.iter().map(|check| check.mark).collect();
+        assert_eq!(marks, [Mark::Yes, Mark::Warning]);
+        assert!(checks.last().unwrap().text.contains("were not checked"), "{checks:?}");
+
+        assert_eq!(checks_of(json!([])).len(), 1);
     }
 }

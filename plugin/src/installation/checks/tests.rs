@@ -157,7 +157,12 @@ fn health_check_failures_are_listed_in_causal_order() {
     };
     let proxy = |state: &str| json!({"gateways": ["infra/edge"], "name": "envoy-1", "state": state, "why": "rejected"});
     let list = |items: Vec<serde_json::Value>| {
-        serde_json::from_value(json!({"apiVersion": "v", "kind": "ProxyList", "items": items})).unwrap()
+        let fleet = json!({
+            "gateways": ["infra/edge"], "lean": false, "profileAnnotated": false,
+            "routes": 1, "clusters": 1, "duplicateClusters": 0,
+        });
+        let list = json!({"apiVersion": "v", "kind": "ProxyList", "items": items, "fleets": [fleet]});
+        serde_json::from_value(list).unwrap()
     };
     let running = InstallationHealth {
         rollout: Ok(Some(RolloutProgress::Ready("1 of 1 replicas ready".to_owned()))),
