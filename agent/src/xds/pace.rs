@@ -170,16 +170,19 @@ fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Option<Snapsho
 /// Whether the new content of `resource` is right for the routes, clusters and listeners of `old`.
 fn can_go_ahead(old: &Snapshot, new: &Snapshot, kind: ResourceType, resource: &Resource) -> bool {
     if kind == ResourceType::Secret {
-        !is_credential(resource) && !has_changed_user(old, new, &resource.name)
+        !may_be_credential(resource) && !has_changed_user(old, new, &resource.name)
     } else {
         keeps_its_backends(old, new, &resource.name)
     }
 }
 
-/// Whether a secret is a password or token. Its name stays when a route changes, so the old backend could get the new one's.
-fn is_credential(resource: &Resource) -> bool {
-    let decoded = Secret::decode(&*resource.body).unwrap_or_default();
-    matches!(decoded.r#type, Some(secret::Type::GenericSecret(_)))
+/// Whether a secret is a password or token, or of an unknown type. The name of a credential stays when a route changes,
+/// so the old backend could get the new one's.
+fn may_be_credential(resource: &Resource) -> bool {
+    let Ok(decoded) = Secret::decode(&*resource.body) else {
+        return true;
+    };
+    matches!(decoded.r#type, None | Some(secret::Type::GenericSecret(_)))
 }
 
 /// Whether a cluster or listener of `old` uses the secret `name`, and differs in `new`.
@@ -208,8 +211,13 @@ fn keeps_its_backends(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
         let resource = snapshot.metadata.translated.of(ResourceType::Endpoints).get(name)?;
         Some(ClusterLoadAssignment::decode(&*resource.body).ok()?.endpoints)
     };
-    let old_localities = localities(old).unwrap_or_default();
-    for locality in localities(new).unwrap_or_default() {
+    let Some(old_localities) = localities(old) else {
+        return false;
+    };
+    let Some(new_localities) = localities(new) else {
+        return false;
+    };
+    for locality in new_localities {
         let before = old_localities.iter().find(|old| old.locality == locality.locality);
         let has_moved = before.is_some_and(|before| before.metadata != locality.metadata);
         if has_moved || !old_localities.iter().any(|old| is_same_backend(old, &locality)) {

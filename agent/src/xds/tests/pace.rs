@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use envoy_types::pb::envoy::config::core::v3::{Locality, Metadata};
+use envoy_types::pb::envoy::config::core::v3::{DataSource, Locality, Metadata, data_source};
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3 as tls;
-use gateway_shared::xds::table::Resource;
+use gateway_shared::xds::table::{Resource, XdsResources};
 use prost::Message as _;
 
 use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Route, Secret, table};
@@ -18,11 +18,59 @@ const NOTHING: [&str; 0] = [];
 const TICK: Duration = Duration::from_millis(10);
 const BASE: [&str; 4] = ["cluster c 1", "endpoints c 1", "secret s 1", "route r 0 c"];
 
+/// Like [`table`], with real bodies for endpoints and secrets, which the pacer decodes.
+fn real_table(lines: &[&str]) -> XdsResources {
+    let mut resources = table(lines);
+    for line in lines {
+        let words: Vec<&str> = line.split(' ').collect();
+        let (kind, resource) = match words.as_slice() {
+            ["endpoints", name, version] => (Endpoints, load_assignment(name, version)),
+            ["secret", name, version] => (Secret, certificate(name, version)),
+            _ => continue,
+        };
+        resources.of_mut(kind).insert(Arc::new(resource));
+    }
+    resources
+}
+
+/// One locality of the backend `cart`, whose priority is `version`.
+fn load_assignment(name: &str, version: &str) -> Resource {
+    let locality = LocalityLbEndpoints {
+        priority: version.parse().unwrap(),
+        metadata: Some(Metadata {
+            filter_metadata: [("cart".to_owned(), Default::default())].into(),
+            ..Metadata::default()
+        }),
+        ..LocalityLbEndpoints::default()
+    };
+    let assignment = ClusterLoadAssignment {
+        cluster_name: name.to_owned(),
+        endpoints: vec![locality],
+        ..ClusterLoadAssignment::default()
+    };
+    Resource::new(name, assignment.encode_to_vec())
+}
+
+fn certificate(name: &str, version: &str) -> Resource {
+    let certificate = tls::TlsCertificate {
+        certificate_chain: Some(DataSource {
+            specifier: Some(data_source::Specifier::InlineString(version.to_owned())),
+            ..DataSource::default()
+        }),
+        ..tls::TlsCertificate::default()
+    };
+    let secret = tls::Secret {
+        name: name.to_owned(),
+        r#type: Some(tls::secret::Type::TlsCertificate(certificate)),
+    };
+    Resource::new(name, secret.encode_to_vec())
+}
+
 /// A proxy that has acknowledged [`BASE`].
 fn running() -> FakeEnvoy {
     let mut proxy = FakeEnvoy::new(XdsVariant::Delta);
     proxy.pacer = Some(Pacer::default());
-    proxy.publish(&BASE);
+    proxy.publish_table(real_table(&BASE));
     for (kind, names) in [
         (Cluster, &[][..]),
         (Endpoints, &["c"]),
@@ -37,7 +85,7 @@ fn running() -> FakeEnvoy {
 
 /// Publishes [`BASE`] with these resources added or replaced.
 fn change(proxy: &mut FakeEnvoy, lines: &[&str]) -> Vec<String> {
-    proxy.publish(&[&BASE, lines].concat())
+    proxy.publish_table(real_table(&[&BASE, lines].concat()))
 }
 
 /// A proxy that is applying the routes `1`, while the routes `2` wait.
@@ -143,12 +191,26 @@ fn credential_waits_with_the_routes() {
         r#type: Some(tls::secret::Type::GenericSecret(tls::GenericSecret::default())),
         ..tls::Secret::default()
     };
-    let mut changed = table(&["cluster c 1", "endpoints c 1", "route r 3 c"]);
+    let mut changed = real_table(&["cluster c 1", "endpoints c 1", "route r 3 c"]);
     changed
         .of_mut(Secret)
         .insert(Arc::new(Resource::new("s", credential.encode_to_vec())));
     let snapshot = Snapshot::new(Arc::from("key"), Arc::new(changed), SystemTime::UNIX_EPOCH);
     assert_eq!(busy().publish_snapshot(snapshot), NOTHING);
+}
+
+#[test]
+fn endpoints_and_secrets_that_do_not_decode_wait_with_the_routes() {
+    for (kind, name, push) in [(Endpoints, "c", "endpoints +c"), (Secret, "s", "secret +s")] {
+        let mut changed = real_table(&["cluster c 1", "endpoints c 1", "secret s 1", "route r 3 c"]);
+        changed
+            .of_mut(kind)
+            .insert(Arc::new(Resource::new(name, vec![0xff_u8])));
+        let mut proxy = busy();
+        assert_eq!(proxy.publish_table(changed), NOTHING);
+        let sent = proxy.ack_all();
+        assert!(sent.iter().any(|line| line == push), "{sent:?}");
+    }
 }
 
 #[test]
@@ -170,7 +232,7 @@ fn endpoints_of_another_backend_wait_with_the_routes() {
             ..ClusterLoadAssignment::default()
         };
         let route = format!("route r {version} c");
-        let wire = table(&["cluster c 1", &format!("endpoints c {version}"), "secret s 1", &route]);
+        let wire = real_table(&["cluster c 1", &format!("endpoints c {version}"), "secret s 1", &route]);
         let mut translated = wire.clone();
         let endpoints = Resource::new("c", assignment.encode_to_vec());
         translated.of_mut(Endpoints).insert(Arc::new(endpoints));
