@@ -28,7 +28,7 @@ use super::pods::is_ready;
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::generate::SERVICE;
 use crate::request_log::replica_history::ReplicaHistory;
-use crate::request_log::roster::{Departures, Roster};
+use crate::request_log::roster::{Departures, ReplicaRoster};
 use crate::tls::client::{Trust, authorities, client};
 use crate::tls::server_config::TlsFiles;
 use crate::translation::journal::milliseconds;
@@ -198,7 +198,7 @@ pub struct Peers {
     certificates: PathBuf,
     cache: Arc<Mutex<Option<CachedResponses>>>,
     /// Every query updates it, including the periodic one for older proxies.
-    roster: Arc<Mutex<Roster>>,
+    roster: Arc<Mutex<ReplicaRoster>>,
 }
 
 impl std::fmt::Debug for Peers {

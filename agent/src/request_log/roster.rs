@@ -9,12 +9,12 @@ pub type Departures = BTreeMap<String, u64>;
 
 /// The other replicas that are ready, and those that left within the last hour.
 #[derive(Debug, Default)]
-pub struct Roster {
+pub struct ReplicaRoster {
     ready: BTreeSet<String>,
     departures: Departures,
 }
 
-impl Roster {
+impl ReplicaRoster {
     /// Takes in the replicas that are `ready` at `now`. One that returns has its history, or reports a later start.
     pub fn update(&mut self, ready: BTreeSet<String>, now: u64) {
         for name in self.ready.difference(&ready) {
@@ -38,7 +38,7 @@ mod tests {
 
     #[test]
     fn replica_has_left_from_its_first_absence_until_it_returns_or_an_hour_has_passed() {
-        let mut roster = Roster::default();
+        let mut roster = ReplicaRoster::default();
         let mut departures_at = |second: u64, ready: &[&str]| {
             roster.update(ready.iter().map(|name| (*name).to_owned()).collect(), second * 1000);
             roster.departures().clone()
