@@ -10,6 +10,7 @@
 
 mod api_server;
 mod counting;
+mod lean_profile;
 mod plugin;
 mod proxy;
 

@@ -5,7 +5,6 @@ use std::sync::Arc;
 
 use gateway_api::diagnostic::{Diagnostic, FieldPath};
 use gateway_api::extension_server::HookResponses;
-use gateway_ir::destination::BackendCluster;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::patch::PatchResult;
 use gateway_ir::route::http::HttpRoute;
@@ -14,7 +13,7 @@ use rustc_hash::FxHashMap;
 
 use super::extension_hooks::{self, HookResults, ValidationCache};
 use super::filter_hash::{ListenerAdditions, add_filter_hashes};
-use super::global::{add_global, add_shared_cluster};
+use super::global::add_global;
 use super::listener::sockets::{PortKey, PortListeners, build_port_listeners, listeners_by_port};
 use super::listener::source::ChainListener;
 use super::message::encode::{encode, put_field};
@@ -22,13 +21,12 @@ use super::options::XdsBuildOptions;
 use super::patches;
 use super::problem::XdsProblem;
 use super::route::misdirected;
-use super::table::cache::{
-    BuiltResources, FleetWideSettings, ListenerState, PortState, RouteConfig, SharedCluster, XdsBuildCache,
-};
+use super::table::cache::{BuiltResources, FleetWideSettings, ListenerState, PortState, RouteConfig, XdsBuildCache};
 use super::table::changes::ContributionChanges;
 use super::table::listeners::{ListenerUpdate, update_listeners};
 use super::table::resources::ResourceCollector;
 use super::table::route_configuration::{config_head, config_tail};
+use super::table::shared_clusters::{has_cached_route_to, update_shared_clusters};
 use super::table::virtual_hosts::VIRTUAL_HOSTS;
 use super::table::{Resource, ResourceType, XdsResources};
 use super::telemetry::log_cluster;
@@ -77,13 +75,9 @@ pub fn translate(
     let same_fleet = cache.fleet_settings == fleet_settings;
     let mut changes = ContributionChanges::default();
 
-    update_shared_clusters(ir, cache, &mut changes);
-    let same_shared_names = cache.shared_names.iter().eq(cache.shared_clusters.keys());
-    if !same_shared_names {
-        cache.shared_names = cache.shared_clusters.keys().map(Arc::clone).collect();
-    }
-
-    let same_route_inputs = same_shared_names && cache.fleet_settings.has_same_route_inputs(ir);
+    let added_or_removed = update_shared_clusters(ir, cache, &mut changes);
+    let same_route_inputs =
+        cache.fleet_settings.has_same_route_inputs(ir) && !has_cached_route_to(&added_or_removed, ir, cache);
     let updates = update_listeners(ir, &ports, options, same_route_inputs, cache, &mut changes);
     update_route_configs(&updates, cache, &mut changes);
     update_ports(ir, &ports, options, same_fleet, &updates, cache, &mut changes);
@@ -182,48 +176,6 @@ fn listener_name_errors(ir: &Xds) -> Vec<Diagnostic> {
         ));
     }
     faults
-}
-
-/// Rebuilds the shared clusters that changed.
-fn update_shared_clusters(ir: &Xds, cache: &mut XdsBuildCache, changes: &mut ContributionChanges) {
-    let same_fleet_inputs = cache.fleet_settings.has_same_route_inputs(ir);
-    let mut old_clusters = std::mem::take(&mut cache.shared_clusters);
-    for source in &ir.backend_clusters {
-        if cache.shared_clusters.contains_key(&source.name) {
-            continue;
-        }
-        let cluster = match old_clusters.remove(&source.name) {
-            Some(previous) if same_fleet_inputs && previous.source == *source => previous,
-            previous => {
-                let cluster = build_shared_cluster(source, ir);
-                let old_resources = previous.map(|previous| previous.built).unwrap_or_default();
-                changes.replace(old_resources, &cluster.built);
-                cluster
-            }
-        };
-        cache.shared_clusters.insert(Arc::clone(&source.name), cluster);
-    }
-
-    for deleted in old_clusters.into_values() {
-        changes.removed.extend(deleted.built.contributions);
-    }
-}
-
-fn build_shared_cluster(source: &BackendCluster, ir: &Xds) -> SharedCluster {
-    let mut resources = ResourceCollector::default();
-    let mut problems = Vec::new();
-    if let Err(invalid) = add_shared_cluster(
-        source,
-        ir.metrics.as_ref(),
-        ir.health_check_log.as_ref(),
-        &mut resources,
-    ) {
-        problems.push(invalid.into_problem(&source.name));
-    }
-    SharedCluster {
-        source: source.clone(),
-        built: BuiltResources::new(resources, problems),
-    }
 }
 
 /// An HTTP listener, with how it changed in this run.

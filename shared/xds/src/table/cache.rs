@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::envoy_proxy::filter_order::FilterPosition;
-use gateway_ir::destination::BackendCluster;
 use gateway_ir::listener::ReadyListener;
 use gateway_ir::listener::http::HttpListener;
 use gateway_ir::listener::tcp::TcpListener;
@@ -30,6 +29,8 @@ use crate::route::host_guards::HostGuards;
 #[derive(Clone, Debug, Default)]
 pub struct XdsBuildCache {
     pub(crate) registry: ResourceRegistry,
+    /// The previous IR, which has the sources of `shared_clusters`.
+    pub(crate) ir: Arc<Xds>,
     pub(crate) fleet_settings: FleetWideSettings,
     /// Names of clusters that routes share.
     pub(crate) shared_names: SharedClusters,
@@ -111,10 +112,11 @@ impl FleetWideSettings {
     }
 }
 
-/// A cluster that routes share, with what it was made from.
+/// A cluster that routes share.
 #[derive(Clone, Debug)]
 pub(crate) struct SharedCluster {
-    pub(crate) source: BackendCluster,
+    /// The index of its source in the previous IR.
+    pub(crate) index: usize,
     pub(crate) built: BuiltResources,
 }
 

@@ -10,6 +10,7 @@ pub(super) mod listeners;
 pub(super) mod registry;
 pub(super) mod resources;
 pub mod route_configuration;
+pub(super) mod shared_clusters;
 pub(super) mod slots;
 pub(super) mod virtual_hosts;
 
