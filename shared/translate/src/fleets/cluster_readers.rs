@@ -1,8 +1,5 @@
 //! Finds the formats, headers and CEL expressions whose result changes when a rule's cluster is shared.
 
-use std::sync::Arc;
-
-use gateway_ir::destination::BackendCluster;
 use gateway_ir::listener::client_settings::HeaderSettings;
 use gateway_ir::listener::header_mutation::HeaderMutation;
 use gateway_ir::route::custom_response::CustomResponse;
@@ -52,24 +49,25 @@ pub(super) fn in_listener(headers: &HeaderSettings) -> bool {
     in_headers(&headers.late_add_response_headers)
 }
 
-/// Whether CEL `expressions` compare the cluster with the name of a rule's own, and with none of the `shared` ones.
-pub(crate) fn expect_own_cluster(expressions: &[&str], shared: &[Arc<BackendCluster>]) -> bool {
-    let mut names_own = false;
+/// Whether CEL `expressions` read the cluster's name, and only to compare it with the names of rules' own clusters.
+pub(crate) fn expect_own_cluster(expressions: &[&str]) -> bool {
+    let mut reads_name = false;
     for cel in expressions {
-        if !cel.contains("xds") || !cel.contains("cluster") {
-            continue;
-        }
-        for word in cel.split(ends_name) {
-            if word.contains('/') && shared.iter().any(|cluster| cluster.name.starts_with(word)) {
+        for after_name in cel.split("cluster_name").skip(1) {
+            if !begins_comparison_with_own_name(after_name) {
                 return false;
             }
-            let kind = word.split('/').next().unwrap_or_default();
-            names_own |= ROUTE_KINDS.contains(&kind);
+            reads_name = true;
         }
     }
-    names_own
+    reads_name
 }
 
-fn ends_name(character: char) -> bool {
-    !character.is_ascii_alphanumeric() && !matches!(character, '-' | '.' | '/')
+/// Whether `cel` begins as `== 'httproute/` or `.startsWith('grpcroute` does.
+fn begins_comparison_with_own_name(cel: &str) -> bool {
+    let Some((operator, literal)) = cel.split_once(['\'', '"']) else {
+        return false;
+    };
+    let literal = literal.trim_start_matches('^');
+    !operator.contains(['&', '|', '?']) && ROUTE_KINDS.into_iter().any(|kind| literal.starts_with(kind))
 }

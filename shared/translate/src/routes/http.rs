@@ -109,7 +109,7 @@ fn cluster_sharing(
             }
             (_, Some(listener)) => {
                 shared_clusters::needs_own_clusters(listener, policies)
-                    || shared_clusters::is_authorized_by_own_cluster(shared, policies)
+                    || shared_clusters::is_authorized_by_own_cluster(policies)
             }
             (_, None) => false,
         };

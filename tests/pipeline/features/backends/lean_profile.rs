@@ -294,6 +294,18 @@ fn rule_with_merge_backends_keeps_its_cluster_only_if_authorization_names_the_cl
         (by_both.as_str(), &[SHARED]),
         ("xds.cluster_name == 'service/shop/httproute/80/http'", &[SHARED]),
         ("xds.route_name.startsWith('httproute/shop/one/')", &[SHARED]),
+        (
+            "xds.cluster_name.contains('/cart/') && xds.route_name.startsWith('httproute/')",
+            &[SHARED],
+        ),
+        (
+            "size(xds.cluster_name) > 0 && xds.route_name.startsWith('httproute/')",
+            &[SHARED],
+        ),
+        (
+            "request.path == 'service/' && xds.cluster_name.matches('^httproute/')",
+            &[ONE, SHARED],
+        ),
     ] {
         let settings = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, cel: \"{cel}\"}}]}}");
         let security = policy("SecurityPolicy", "one", &settings);

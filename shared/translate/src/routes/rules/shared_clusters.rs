@@ -214,11 +214,11 @@ pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPol
     false
 }
 
-/// Whether the authorization rules of these policies would stop matching in the `shared` clusters of `mergeBackends`.
-pub(crate) fn is_authorized_by_own_cluster(shared: &SharedDestination, policies: &[Arc<AppliedPolicy>]) -> bool {
+/// Whether the authorization rules of these policies would stop matching in the shared clusters of `mergeBackends`.
+pub(crate) fn is_authorized_by_own_cluster(policies: &[Arc<AppliedPolicy>]) -> bool {
     policies
         .iter()
-        .any(|applied| cluster_readers::expect_own_cluster(&applied.authorization_expressions(), &shared.clusters))
+        .any(|applied| cluster_readers::expect_own_cluster(&applied.authorization_expressions()))
 }
 
 /// Whether a rule with these IR routes and effective policies would act differently in the lean profile's shared cluster.
