@@ -17,15 +17,15 @@ struct ClusterCost {
 }
 
 const COMPATIBLE_CLUSTER: ClusterCost = ClusterCost {
-    kibibytes: 87,
-    start_microseconds: 2_680,
-    scrape_microseconds: 1_340,
+    kibibytes: 92,
+    start_microseconds: 3_580,
+    scrape_microseconds: 980,
 };
 
 const LEAN_CLUSTER: ClusterCost = ClusterCost {
-    kibibytes: 65,
-    start_microseconds: 340,
-    scrape_microseconds: 174,
+    kibibytes: 71,
+    start_microseconds: 430,
+    scrape_microseconds: 180,
 };
 
 /// The memory of an Envoy without routes.
@@ -213,6 +213,38 @@ mod tests {
     }
 
     #[test]
+    fn estimates_are_within_a_tenth_of_the_range_measured_with_envoy() {
+        let results = include_str!("../../../../docs/pictures/comparison.json");
+        let results: Vec<serde_json::Value> = serde_json::from_str(results).unwrap();
+        for (label, cost) in [
+            ("gateway-agent", COMPATIBLE_CLUSTER),
+            ("gateway-agent, lean", LEAN_CLUSTER),
+        ] {
+            let runs: Vec<_> = results.iter().filter(|run| run["label"] == label).collect();
+            let routes = runs[0]["routes"].as_u64().unwrap();
+            let memory = memory_mebibytes(routes, routes, cost.kibibytes);
+            for (field, estimate, scale) in [
+                ("/first_requests/envoy_rss_mib", memory, 1.0),
+                ("/startup/envoy_cpu_s", routes * cost.start_microseconds, 1e6),
+                (
+                    "/first_requests/scrape_envoy_cpu_s",
+                    routes * cost.scrape_microseconds,
+                    1e6,
+                ),
+            ] {
+                let estimate = f64::from(u32::try_from(estimate).unwrap()) / scale;
+                let measured: Vec<f64> = runs.iter().filter_map(|run| run.pointer(field)?.as_f64()).collect();
+                let is_high_enough = measured.iter().any(|value| estimate >= value * 0.9);
+                let is_low_enough = measured.iter().any(|value| estimate <= value * 1.1);
+                assert!(
+                    is_high_enough && is_low_enough,
+                    "{label}, {field}: {estimate}, {measured:?}"
+                );
+            }
+        }
+    }
+
+    #[test]
     fn small_or_lean_fleet_with_enough_memory_gets_no_advice() {
         assert_eq!(advice(&[fleet(LARGE_FLEET_CLUSTERS - 1), lean(5_000)]), []);
     }
@@ -221,7 +253,7 @@ mod tests {
     fn large_compatible_fleet_is_told_the_saving_for_its_size() {
         let own_backends = only_advice(fleet(5_000));
         assert!(
-            own_backends.contains("about 107 of 480 MiB, 11.7 s of CPU"),
+            own_backends.contains("about 102 of 504 MiB, 15.7 s of CPU"),
             "{own_backends}"
         );
         assert!(own_backends.contains("proxyProfile: Lean"), "{own_backends}");
@@ -232,7 +264,7 @@ mod tests {
             ..fleet(1_000)
         });
         assert!(
-            one_backend.contains("about 21 of 128 MiB (up to 85 MiB"),
+            one_backend.contains("about 20 of 133 MiB (up to 90 MiB"),
             "{one_backend}"
         );
         assert!(one_backend.contains(PROFILE_ANNOTATION), "{one_backend}");
@@ -242,7 +274,7 @@ mod tests {
     fn request_or_limit_below_the_need_is_a_warning_with_the_needed_amount() {
         let request = only_advice(lean(10_000));
         assert!(
-            request.contains("request of about 705 MiB (it is 512 MiB)"),
+            request.contains("request of about 763 MiB (it is 512 MiB)"),
             "{request}"
         );
 
@@ -253,7 +285,7 @@ mod tests {
         };
         assert_eq!(advice(&[limited(None)]), []);
         let limit = only_advice(limited(Some(8)));
-        assert!(limit.contains("limit of about 1320 MiB (it is 1024 MiB)"), "{limit}");
+        assert!(limit.contains("limit of about 1356 MiB (it is 1024 MiB)"), "{limit}");
     }
 
     #[test]
