@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use anyhow::ensure;
 use gateway_tests::wait;
+use serde_json::Value;
 
 use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
 
@@ -77,7 +78,21 @@ pub(crate) async fn quickstart_route_serves_and_is_reported_healthy(cluster: Arc
         printed.out,
         printed.err
     );
-    Ok(())
+    proxy_restarts_are_known(&cluster, namespace).await
+}
+
+/// The agent can list the proxies' pods. If it can't, the summary of a healthy traffic layer says so.
+async fn proxy_restarts_are_known(cluster: &Cluster, namespace: &str) -> anyhow::Result<()> {
+    let words = ["gateway", "explain", "httproute/home", "-n", namespace, "-o", "json"];
+    wait::within(WAIT_TIMEOUT, "the proxy's restarts to be known", async || {
+        let printed = cluster.kubectl.output(&words).await?;
+        let report: Value = serde_json::from_str(&printed.out)?;
+        let traffic = &report["layers"][4];
+        ensure!(traffic["name"] == "warming" && traffic["verdict"] == "yes", "{report}");
+        ensure!(!printed.out.contains("restarts are unknown"), "{traffic}");
+        Ok(())
+    })
+    .await
 }
 
 /// Installing what is installed changes nothing: no pod is replaced.

@@ -3,6 +3,8 @@
 //! With `resourceVersion=0`, an API server may respond from a cache that lags by any amount. A restarted agent would
 //! then publish older objects than the agent before it. The client library starts each streaming list at that version
 //! and has no setting for it, so the parameter is removed from its requests.
+//!
+//! A plain list must not use `match_any`: the API server refuses the `resourceVersionMatch` that would remain.
 
 use hyper::{Request, Uri};
 
@@ -45,6 +47,10 @@ mod tests {
         assert_eq!(
             sent("https://a/pods?resourceVersion=0&limit=5"),
             "https://a/pods?limit=5"
+        );
+        assert_eq!(
+            sent("/pods?sendInitialEvents=true&resourceVersionMatch=NotOlderThan&resourceVersion=0"),
+            "/pods?sendInitialEvents=true&resourceVersionMatch=NotOlderThan"
         );
         for kept in [
             "/pods",

@@ -78,8 +78,7 @@ fn selector(keys: &[&Arc<str>]) -> String {
 
 async fn list_pods(client: &Client, namespace: &str, selector: String) -> Result<Vec<DynamicObject>, String> {
     let pods: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
-    // The API server's cache is recent enough, and spares etcd a scan of the namespace.
-    let params = ListParams::default().labels(&selector).match_any();
+    let params = ListParams::default().labels(&selector);
     match tokio::time::timeout(LIST_TIMEOUT, pods.list(&params)).await {
         Ok(Ok(list)) => Ok(list.items),
         Ok(Err(kube::Error::Api(status))) => Err(status.message),
