@@ -3,6 +3,7 @@
 use std::fmt;
 
 use gateway_api::config::Config;
+use gateway_api::diagnostic::Diagnostic;
 use gateway_api::kubernetes::quantity::Quantity;
 use gateway_ir::infra::Infra;
 use serde_json::Value;
@@ -23,8 +24,10 @@ pub struct ContainerMemory {
 /// Why the memory of a container is unknown.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UnknownMemory {
-    /// The fleet can't be rendered.
-    NotRendered,
+    /// The fleet can't be rendered, for these reasons.
+    NotRendered(Vec<Diagnostic>),
+    /// A patch has renamed or removed the Envoy container.
+    NoContainer,
     /// A quantity is invalid, negative or too large.
     Unreadable {
         /// `requests` or `limits`.
@@ -37,7 +40,11 @@ pub enum UnknownMemory {
 impl fmt::Display for UnknownMemory {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotRendered => out.write_str("its EnvoyProxy can't be rendered"),
+            Self::NotRendered(faults) => {
+                let reasons: Vec<String> = faults.iter().map(ToString::to_string).collect();
+                write!(out, "its EnvoyProxy can't be rendered: {}", reasons.join("; "))
+            }
+            Self::NoContainer => out.write_str("its pods have no container named envoy"),
             Self::Unreadable { field, quantity } => write!(
                 out,
                 "resources.{field}.memory of its Envoy container is {quantity}, which can't be read as bytes"
@@ -50,16 +57,14 @@ impl fmt::Display for UnknownMemory {
 /// pods have neither a request nor a limit.
 ///
 /// # Errors
-/// When the fleet can't be rendered, or a quantity can't be read.
+/// When the fleet can't be rendered, it has no Envoy container, or a quantity can't be read.
 pub fn envoy_memory(infra: &Infra, config: &Config) -> Result<ContainerMemory, UnknownMemory> {
     if !config.protects_loopback || config.infra_remotely_managed {
         return Ok(ContainerMemory::default());
     }
-    let Ok(objects) = render(infra, &settings_for_check(config)) else {
-        return Err(UnknownMemory::NotRendered);
-    };
+    let objects = render(infra, &settings_for_check(config)).map_err(UnknownMemory::NotRendered)?;
     let Some(container) = objects.iter().find_map(|object| envoy_container(&object.content)) else {
-        return Ok(ContainerMemory::default());
+        return Err(UnknownMemory::NoContainer);
     };
 
     let limit = memory_bytes(container, "limits")?;
@@ -81,4 +86,19 @@ fn memory_bytes(container: &Value, field: &'static str) -> Result<Option<u64>, U
         return Err(UnknownMemory::Unreadable { field, quantity });
     };
     Ok(Some(bytes))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn memory_of_a_fleet_that_is_not_rendered_is_unknown_with_the_diagnostics() {
+        let config = Config {
+            protects_loopback: true,
+            ..Config::default()
+        };
+        let why = envoy_memory(&Infra { proxy: None }, &config).unwrap_err();
+        assert_eq!(why.to_string(), "its EnvoyProxy can't be rendered: proxy: is required");
+    }
 }

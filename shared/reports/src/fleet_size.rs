@@ -177,6 +177,15 @@ endpoints: [{{addresses: [10.1.0.1]}}]
     }
 
     #[test]
+    fn memory_of_pods_without_an_envoy_container_is_unknown() {
+        let pods = "{spec: {containers: [{name: proxy, image: envoy}]}}";
+        let deployment = format!("{{patch: {{type: JSONMerge, value: {{spec: {{template: {pods}}}}}}}}}");
+        let spec = format!("{{provider: {{type: Kubernetes, kubernetes: {{envoyDeployment: {deployment}}}}}}}");
+        let why = size("{}", &spec).why_memory_unknown;
+        assert_eq!(why.as_deref(), Some("its pods have no container named envoy"));
+    }
+
+    #[test]
     fn memory_is_that_of_the_rendered_container() {
         let memory = |deployment: &str| {
             let spec = format!("{{provider: {{type: Kubernetes, kubernetes: {{envoyDeployment: {deployment}}}}}}}");

@@ -371,15 +371,37 @@ fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
         Err(why) => return vec![InstallCheck::unknown("proxy status", why)],
     };
     let mut checks = check_proxy_states(list);
-    if list.fleets.is_empty() && !list.items.is_empty() {
-        // Not `unknown`, since advice on sizing never affects the exit code.
-        checks.push(InstallCheck::warning(
+    checks.extend(check_missing_sizes(list));
+    checks.extend(sizing::advice(&list.fleets));
+    checks
+}
+
+/// Warns of proxies whose fleet has no size. It isn't `unknown`, since advice on sizing never affects the exit code.
+fn check_missing_sizes(list: &ProxyList) -> Option<InstallCheck> {
+    let mut missing: Vec<&String> = Vec::new();
+    for proxy in &list.items {
+        if list.fleets.iter().all(|fleet| fleet.gateways != proxy.gateways) {
+            missing.extend(&proxy.gateways);
+        }
+    }
+    missing.sort_unstable();
+    missing.dedup();
+    let (first, others) = missing.split_first()?;
+
+    if list.fleets.is_empty() {
+        return Some(InstallCheck::warning(
             "the profile and memory of the proxies were not checked, because the agent reports no sizes",
             "if the agent is older than this plugin, upgrade it",
         ));
     }
-    checks.extend(sizing::advice(&list.fleets));
-    checks
+    let gateways = match others.len() {
+        0 => format!("Gateway {first}"),
+        count => format!("Gateway {first} (and {count} more)"),
+    };
+    Some(InstallCheck::warning(
+        format!("the profile and memory of {gateways} were not checked, because the agent reports no size"),
+        "kubectl gateway status gateway -A",
+    ))
 }
 
 fn check_proxy_states(list: &ProxyList) -> Vec<InstallCheck> {
@@ -461,5 +483,25 @@ mod tests {
         assert!(checks.last().unwrap().text.contains("were not checked"), "{checks:?}");
 
         assert_eq!(checks_of(json!([])).len(), 1);
+    }
+
+    #[test]
+    fn fleet_without_a_size_among_others_is_named_in_a_warning() {
+        let warning_for = |gateways: &[&str]| {
+            let row = |gateway: &&str| json!({"gateways": [gateway], "name": "envoy", "state": "current"});
+            let items: Vec<serde_json::Value> = gateways.iter().map(row).collect();
+            let size = json!({
+                "gateways": ["infra/edge"], "lean": false, "profileAnnotated": false,
+                "routes": 1, "clusters": 1, "duplicateClusters": 0,
+            });
+            let list = json!({"apiVersion": "v", "kind": "ProxyList", "items": items, "fleets": [size]});
+            check_missing_sizes(&serde_json::from_value(list).unwrap())
+        };
+        assert_eq!(warning_for(&["infra/edge"]), None);
+        let warning = warning_for(&["infra/edge", "shop/web", "shop/web"]).unwrap();
+        assert!(
+            warning.text.contains("Gateway shop/web were not checked"),
+            "{warning:?}"
+        );
     }
 }

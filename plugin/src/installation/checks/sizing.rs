@@ -1,5 +1,7 @@
 //! Advice on the profile and the memory of fleets. It consists of warnings, which don't affect the exit code.
 
+use std::collections::BTreeMap;
+
 use gateway_shared::api::envoy_proxy::profile::PROFILE_ANNOTATION;
 use gateway_shared::reports::proxies::FleetSize;
 use gateway_shared::reports::words::list;
@@ -48,12 +50,12 @@ const MAX_LISTED: usize = 10;
 
 const PAGE: &str = "docs/operating/lean-profile.md";
 
-/// The advice for `fleets`, the largest first.
+/// The advice for `fleets`: what is unknown, and then the largest first.
 pub(super) fn advice(fleets: &[FleetSize]) -> Vec<InstallCheck> {
     let mut largest_first: Vec<&FleetSize> = fleets.iter().collect();
     largest_first.sort_by_key(|fleet| std::cmp::Reverse(fleet.clusters));
 
-    let mut checks = Vec::new();
+    let mut checks = unknown_memory(&largest_first);
     for fleet in largest_first {
         checks.extend(memory_advice(fleet));
         checks.extend(profile_advice(fleet));
@@ -107,16 +109,36 @@ fn profile_advice(fleet: &FleetSize) -> Option<InstallCheck> {
     Some(InstallCheck::warning(text, fix))
 }
 
-/// Warns of a memory request or limit below what the fleet's routes and clusters need.
-fn memory_advice(fleet: &FleetSize) -> Option<InstallCheck> {
-    if let Some(why) = &fleet.why_memory_unknown {
-        let text = format!(
-            "{}, and it is unknown whether its proxies have enough memory",
-            describe(fleet)
-        );
-        return (fleet.clusters >= LARGE_FLEET_CLUSTERS).then(|| InstallCheck::warning(text, why));
+/// One warning for each reason why the memory of fleets is unknown. It describes the first of those fleets.
+fn unknown_memory(fleets: &[&FleetSize]) -> Vec<InstallCheck> {
+    let mut by_reason: BTreeMap<&str, Vec<&FleetSize>> = BTreeMap::new();
+    for &fleet in fleets {
+        if let Some(why) = &fleet.why_memory_unknown {
+            by_reason.entry(why.as_str()).or_default().push(fleet);
+        }
     }
 
+    let mut checks = Vec::new();
+    for (why, affected) in by_reason {
+        let Some((first, others)) = affected.split_first() else {
+            continue;
+        };
+        let whose = match others.len() {
+            0 => "its proxies".to_owned(),
+            1 => "its proxies and those of 1 more fleet".to_owned(),
+            count => format!("its proxies and those of {count} more fleets"),
+        };
+        let text = format!(
+            "{}, and it is unknown whether {whose} have enough memory",
+            describe(first)
+        );
+        checks.push(InstallCheck::warning(text, why));
+    }
+    checks
+}
+
+/// Warns of a memory request or limit below what the fleet's routes and clusters need.
+fn memory_advice(fleet: &FleetSize) -> Option<InstallCheck> {
     let cluster = if fleet.lean { LEAN_CLUSTER } else { COMPATIBLE_CLUSTER };
     let request = memory_mebibytes(fleet.routes, fleet.clusters, cluster.kibibytes);
     let more_workers = fleet.workers.unwrap_or(ASSUMED_WORKERS).saturating_sub(1);
@@ -289,8 +311,22 @@ mod tests {
     }
 
     #[test]
+    fn small_fleets_with_unknown_memory_get_one_warning_for_each_reason() {
+        let unknown = |why: &str| FleetSize {
+            memory_request_bytes: None,
+            why_memory_unknown: Some(why.to_owned()),
+            ..fleet(3)
+        };
+        let checks = advice(&[unknown("hidden"), fleet(3), unknown("invalid"), unknown("hidden")]);
+        let reasons: Vec<Option<&str>> = checks.iter().map(|check| check.fix.as_deref()).collect();
+        assert_eq!(reasons, [Some("hidden"), Some("invalid")]);
+        assert!(checks.first().unwrap().text.contains("1 more fleet"), "{checks:?}");
+    }
+
+    #[test]
     fn unknown_memory_of_a_large_fleet_is_reported_with_the_reason() {
         let unknown = only_advice(FleetSize {
+            memory_request_bytes: None,
             why_memory_unknown: Some("you may not list EnvoyProxies".to_owned()),
             ..lean(5_000)
         });
