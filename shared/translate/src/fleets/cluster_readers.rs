@@ -6,9 +6,6 @@ use gateway_ir::route::custom_response::CustomResponse;
 use gateway_ir::route::header::AddHeader;
 use gateway_ir::route::http::HttpRoute;
 
-/// How the names of the clusters of HTTP and gRPC rules begin.
-pub(super) const ROUTE_KINDS: [&str; 2] = ["httproute", "grpcroute"];
-
 /// The parts of a format that read the cluster's name or metadata.
 const CLUSTER_FIELDS: [&str; 4] = [
     "%UPSTREAM_CLUSTER",
@@ -47,27 +44,4 @@ pub(super) fn in_listener(headers: &HeaderSettings) -> bool {
         }
     }
     in_headers(&headers.late_add_response_headers)
-}
-
-/// Whether CEL `expressions` read the cluster's name, and only to compare it with the names of rules' own clusters.
-pub(crate) fn expect_own_cluster(expressions: &[&str]) -> bool {
-    let mut reads_name = false;
-    for cel in expressions {
-        for after_name in cel.split("cluster_name").skip(1) {
-            if !begins_comparison_with_own_name(after_name) {
-                return false;
-            }
-            reads_name = true;
-        }
-    }
-    reads_name
-}
-
-/// Whether `cel` begins as `== 'httproute/` or `.startsWith('grpcroute` does.
-fn begins_comparison_with_own_name(cel: &str) -> bool {
-    let Some((operator, literal)) = cel.split_once(['\'', '"']) else {
-        return false;
-    };
-    let literal = literal.trim_start_matches('^');
-    !operator.contains(['&', '|', '?']) && ROUTE_KINDS.into_iter().any(|kind| literal.starts_with(kind))
 }

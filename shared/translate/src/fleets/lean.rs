@@ -10,7 +10,8 @@ use gateway_api::raw_object::RawObject;
 use gateway_ir::xds::Xds;
 use serde_json::Value;
 
-use super::cluster_readers::{self, ROUTE_KINDS};
+use super::cluster_readers;
+use super::expected_cluster::ROUTE_KINDS;
 use super::fleet::LeanSharing;
 use super::fleet_gateway::FleetGateway;
 use crate::engine::view::TrackedResources;

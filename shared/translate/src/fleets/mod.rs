@@ -3,6 +3,7 @@
 pub mod classes;
 pub(crate) mod cluster_readers;
 pub mod envoy_proxy;
+pub(crate) mod expected_cluster;
 pub mod fleet;
 pub(super) mod fleet_gateway;
 pub(super) mod infra;
@@ -181,6 +182,7 @@ fn inputs<'a>(
         .map(|(member, tls)| GatewayInput {
             gateway: &member.gateway,
             envoy_proxy: member.envoy_proxy.as_deref(),
+            merges_backends: member.merge_backends.is_some(),
             frontend: &tls.frontend,
             class_policies,
         })

@@ -22,6 +22,8 @@ pub(crate) struct GatewayInput<'a> {
     pub(crate) gateway: &'a Gateway,
     /// Its effective EnvoyProxy.
     pub(crate) envoy_proxy: Option<&'a EnvoyProxy>,
+    /// Whether `mergeBackends` is set for it.
+    pub(crate) merges_backends: bool,
     /// How its HTTPS listeners validate clients.
     pub(crate) frontend: &'a FrontendValidation,
     /// The extension server policies on its class.

@@ -281,35 +281,68 @@ fn access_log_that_reads_the_cluster_without_the_route_name_ends_sharing() {
     }
 }
 
+/// A SecurityPolicy on `target` with a Deny rule for each of the `expressions`.
+fn denying(target: &str, expressions: &[&str]) -> String {
+    let rules: Vec<String> = expressions
+        .iter()
+        .map(|cel| format!("{{action: Deny, cel: \"{cel}\"}}"))
+        .collect();
+    let settings = format!("authorization: {{defaultAction: Allow, rules: [{}]}}", rules.join(", "));
+    policy("SecurityPolicy", target, &settings)
+}
+
 #[test]
 fn rule_with_merge_backends_keeps_its_cluster_only_if_authorization_names_the_cluster_of_a_rule() {
     let class = class_with_proxy("", "mergeBackends: {}");
-    let by_own = format!("xds.cluster_name == '{ONE}'");
-    let by_shared = format!("xds.cluster_name == '{SHARED}'");
-    let by_both = format!("{by_own} || {by_shared}");
     for (cel, expected) in [
-        (by_own.as_str(), &[ONE, SHARED][..]),
+        ("xds.cluster_name == 'httproute/shop/one/rule/0'", &[ONE, SHARED][..]),
+        ("'httproute/shop/one/rule/0' == xds.cluster_name", &[ONE, SHARED]),
+        ("xds['cluster_name'] != 'httproute/shop/one/rule/0'", &[ONE, SHARED]),
+        ("xds.cluster_name in ['httproute/a', 'grpcroute/b']", &[ONE, SHARED]),
         ("xds.cluster_name.startsWith('httproute')", &[ONE, SHARED]),
-        (by_shared.as_str(), &[SHARED]),
-        (by_both.as_str(), &[SHARED]),
+        ("xds.cluster_name == 'service/shop/cart/80/http'", &[SHARED]),
         ("xds.cluster_name == 'service/shop/httproute/80/http'", &[SHARED]),
+        ("xds.cluster_name.contains('/cart/')", &[SHARED]),
         ("xds.route_name.startsWith('httproute/shop/one/')", &[SHARED]),
-        (
-            "xds.cluster_name.contains('/cart/') && xds.route_name.startsWith('httproute/')",
-            &[SHARED],
-        ),
-        (
-            "size(xds.cluster_name) > 0 && xds.route_name.startsWith('httproute/')",
-            &[SHARED],
-        ),
         (
             "request.path == 'service/' && xds.cluster_name.matches('^httproute/')",
             &[ONE, SHARED],
         ),
     ] {
-        let settings = format!("authorization: {{defaultAction: Allow, rules: [{{action: Deny, cel: \"{cel}\"}}]}}");
-        let security = policy("SecurityPolicy", "one", &settings);
-        assert_eq!(clusters(&two_routes("", &[&class, &security]), EDGE), expected, "{cel}");
+        let pipeline = two_routes("", &[&class, &denying("one", &[cel])]);
+        assert_eq!(clusters(&pipeline, EDGE), expected, "{cel}");
+        let status = pipeline.status("SecurityPolicy", "shop/one").to_string();
+        assert!(!status.contains("mergeBackends"), "{cel}: {status}");
+    }
+}
+
+#[test]
+fn authorization_that_expects_no_single_cluster_fails_closed_only_with_merge_backends() {
+    let class = class_with_proxy("", "mergeBackends: {}");
+    let by_own = "xds.cluster_name == 'httproute/shop/one/rule/0'";
+    let by_shared = "xds.cluster_name == 'service/shop/cart/80/http'";
+    let by_both = format!("{by_own} || {by_shared}");
+    for expressions in [
+        &[by_own, by_shared][..],
+        &[by_both.as_str()],
+        &[by_own, "'envoy-gateway' in xds.cluster_metadata.filter_metadata"],
+        &[by_own, "xds['cluster' + '_name'] == 'a'"],
+        &["xds.cluster_name.matches('^httproute/|^service/')"],
+        &["xds.cluster_name.contains('/cart/') && xds.route_name.startsWith('httproute/')"],
+        &["size(xds.cluster_name) > 0 && xds.route_name.startsWith('httproute/')"],
+    ] {
+        for (target, key) in [("one", "shop/one"), ("edge", "infra/edge")] {
+            let security = denying(target, expressions);
+            let merged = two_routes("", &[&class, &security]);
+            merged
+                .proxy(EDGE)
+                .expect_route("one.test", "{directResponse: {status: 500}, route: null}");
+            let status = merged.status("SecurityPolicy", key).to_string();
+            assert!(status.contains("use xds.route_name instead"), "{security}: {status}");
+
+            let lean = two_routes(LEAN, &[&security]);
+            assert!(clusters(&lean, EDGE).iter().any(|name| name == ONE), "{security}");
+        }
     }
 }
 

@@ -42,6 +42,7 @@ impl<'p, 'a> ListenerPolicies<'p, 'a> {
             let context = PolicyContext {
                 gateway: Some(input.gateway),
                 envoy_proxy: input.envoy_proxy,
+                merges_backends: input.merges_backends,
                 is_layer4: is_on_layer4_listener && security::protects_requests(policy),
             };
             let translated = InheritedPolicy {

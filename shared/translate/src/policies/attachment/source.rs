@@ -23,6 +23,8 @@ pub(crate) struct PolicyContext<'p> {
     pub(crate) gateway: Option<&'p Gateway>,
     /// Its effective EnvoyProxy.
     pub(crate) envoy_proxy: Option<&'p EnvoyProxy>,
+    /// Whether `mergeBackends` is set for the Gateway.
+    pub(crate) merges_backends: bool,
     /// Whether it is for a TLS, TCP or UDP route.
     pub(crate) is_layer4: bool,
 }
@@ -45,6 +47,7 @@ impl<'p> PolicyContext<'p> {
         Self {
             gateway: context.map(|context| &*context.gateway),
             envoy_proxy: context.and_then(|context| context.envoy_proxy.as_deref()),
+            merges_backends: context.is_some_and(|context| context.merge_backends.is_some()),
             is_layer4,
         }
     }

@@ -15,6 +15,7 @@ use gateway_ir::traffic::rate_limit::CidrMatch;
 use gateway_ir::values::cel;
 
 use super::{PolicyInput, check_header, invalid, name};
+use crate::fleets::expected_cluster::{ExpectedCluster, expected_cluster};
 use crate::policies::string_match::regular_expression;
 
 /// Translates the authorization rules for HTTP routes. `jwt` is the policy's JWT authentication, after merging.
@@ -24,7 +25,24 @@ pub(super) fn http_authorization(
     jwt: Option<&Jwt>,
 ) -> Result<Authorization, Diagnostic> {
     check_providers(input, spec, jwt)?;
-    authorization(input, spec)
+    let translated = authorization(input, spec)?;
+    if input.source.context.merges_backends {
+        check_expected_cluster(spec)?;
+    }
+    Ok(translated)
+}
+
+/// Checks that all rules can match in one cluster. Otherwise a `Deny` rule could let requests through.
+fn check_expected_cluster(spec: &Spec) -> Result<(), Diagnostic> {
+    let expressions: Vec<&str> = spec.rules.iter().filter_map(|rule| rule.cel.as_deref()).collect();
+    if expected_cluster(&expressions) != ExpectedCluster::Unknown {
+        return Ok(());
+    }
+    let message = "with mergeBackends, a route rule uses either its own cluster or a shared one, and the cel \
+                   expressions mention httproute or grpcroute but don't all expect the same cluster; use \
+                   xds.route_name instead of xds.cluster_name and xds.cluster_metadata, or compare xds.cluster_name \
+                   only with names of route rules (httproute/...) or only with names of backends (service/...)";
+    Err(invalid(message).within("rules"))
 }
 
 /// Whether a rule matches on the claims or scopes of a JWT.

@@ -17,6 +17,7 @@ use serde_json::Value;
 use crate::backends::BackendTarget;
 use crate::backends::references::kind;
 use crate::fleets::cluster_readers;
+use crate::fleets::expected_cluster::{ExpectedCluster, expected_cluster};
 use crate::fleets::fleet::{GatewayContext, ListenerContext};
 use crate::policies::attachment::applied::AppliedPolicy;
 use crate::policies::attachment::{grpc_health_check, of_backend};
@@ -218,7 +219,7 @@ pub fn needs_own_clusters(listener: &ListenerContext, policies: &[Arc<AppliedPol
 pub(crate) fn is_authorized_by_own_cluster(policies: &[Arc<AppliedPolicy>]) -> bool {
     policies
         .iter()
-        .any(|applied| cluster_readers::expect_own_cluster(&applied.authorization_expressions()))
+        .any(|applied| expected_cluster(&applied.authorization_expressions()) == ExpectedCluster::Own)
 }
 
 /// Whether a rule with these IR routes and effective policies would act differently in the lean profile's shared cluster.
