@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use envoy_types::pb::envoy::config::core::v3::Node;
@@ -134,10 +135,15 @@ impl XdsClient {
 
     /// The same, but it refuses some resources, and then keeps what it had.
     pub fn with_nack_rule(server: SocketAddr, ir_key: &str, refuses: NackRule) -> Self {
+        Self::slow(server, ir_key, refuses, Duration::ZERO)
+    }
+
+    /// The same, but each response with route configurations takes it `apply_time`.
+    pub fn slow(server: SocketAddr, ir_key: &str, refuses: NackRule, apply_time: Duration) -> Self {
         let (sender, received) = watch::channel(ReceivedResources::default());
         let cluster = ir_key.to_owned();
         let task = tokio::spawn(async move {
-            if let Err(error) = run_stream(server, cluster, refuses, &sender).await {
+            if let Err(error) = run_stream(server, cluster, refuses, apply_time, &sender).await {
                 sender.send_modify(|received| received.ended = Some(format!("{error:#}")));
             }
         });
@@ -177,6 +183,7 @@ async fn run_stream(
     server: SocketAddr,
     cluster: String,
     refuses: NackRule,
+    apply_time: Duration,
     received: &watch::Sender<ReceivedResources>,
 ) -> anyhow::Result<()> {
     let mut client = AggregatedDiscoveryServiceClient::connect(format!("http://{server}"))
@@ -203,6 +210,9 @@ async fn run_stream(
         .await?
         .into_inner();
     while let Some(response) = responses.message().await? {
+        if !apply_time.is_zero() && response.type_url == ResourceType::Route.type_url() {
+            tokio::time::sleep(apply_time).await;
+        }
         conversation.response(response).await?;
     }
     Err(anyhow!("the server ended the stream"))

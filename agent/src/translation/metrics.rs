@@ -156,6 +156,7 @@ mod tests {
             loaded,
             at: Instant::now(),
             trace: crate::telemetry::trace::Trace::default(),
+            verdicts: 0,
         })));
         assert_eq!(depth(), 0.0);
         provide.send_replace(Some(Arc::default()));

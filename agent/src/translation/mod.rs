@@ -65,6 +65,8 @@ pub struct PublishedTranslation {
     pub at: Instant,
     /// The trace of the change, for the spans of the writes that it causes.
     pub trace: Trace,
+    /// How many verdicts on NACKs the quarantine had followed.
+    pub verdicts: u64,
 }
 
 /// A watch of the latest translation; `None` before the first.
@@ -190,10 +192,7 @@ pub async fn run(
                 "quarantine"
             }
             Some(verdict) = translator.quarantine_inputs.verdicts.recv() => {
-                match verdict {
-                    NackVerdict::Nacked(suspects) => translator.quarantine.add(suspects),
-                    NackVerdict::Acked => translator.quarantine.release_group(),
-                }
+                translator.quarantine.follow(verdict);
                 "quarantine"
             }
         };
@@ -281,7 +280,15 @@ impl Translator {
         }
 
         let valid_for = valid_for(&outcome.translation, now);
-        let replaced = publish(outcome, loaded, seen, started, trace, &self.outputs);
+        let replaced = publish(
+            outcome,
+            loaded,
+            self.quarantine.verdicts(),
+            seen,
+            started,
+            trace,
+            &self.outputs,
+        );
         Schedule {
             valid_for,
             cooldown: cooldown_after(started.elapsed()),
@@ -385,6 +392,7 @@ fn valid_for(translation: &Translation, now: Option<Timestamp>) -> Duration {
 fn publish(
     mut outcome: PipelineOutput,
     loaded: Arc<LoadedObjects>,
+    verdicts: u64,
     seen: SystemTime,
     started: Instant,
     trace: Trace,
@@ -422,6 +430,7 @@ fn publish(
         loaded,
         at: Instant::now(),
         trace,
+        verdicts,
     };
     outputs.latest.send_replace(Some(Arc::new(translated)));
     replaced
@@ -617,6 +626,7 @@ mod tests {
                 publish(
                     outcome,
                     Arc::default(),
+                    0,
                     SystemTime::now(),
                     Instant::now(),
                     Trace::default(),
@@ -640,6 +650,7 @@ mod tests {
             publish(
                 outcome,
                 Arc::default(),
+                0,
                 SystemTime::now(),
                 Instant::now(),
                 Trace::default(),

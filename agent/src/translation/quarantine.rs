@@ -33,10 +33,12 @@ pub struct Suspect {
 /// What the proxies' NACKs and ACKs mean for the served objects.
 #[derive(Clone, Debug, PartialEq)]
 pub enum NackVerdict {
-    /// At least one of these objects caused a NACK.
-    Nacked(Vec<Suspect>),
-    /// The current bisection step was ACKed: the withheld objects are tried next.
-    Acked,
+    /// This object caused a NACK.
+    Quarantine(Box<Suspect>),
+    /// The changes of these objects are taken back, to see whether proxies ACK the rest.
+    Withhold(Vec<Suspect>),
+    /// The objects that were withheld last are tried next.
+    Release,
 }
 
 impl Suspect {
@@ -66,21 +68,25 @@ pub(super) struct Quarantine {
     held: BTreeMap<(ObjectKind, ObjectKey), Suspect>,
     /// A stack of groups withheld during bisection until the other candidates are ACKed. The last group is tried next.
     waiting: Vec<Vec<Suspect>>,
+    verdicts: u64,
 }
 
 impl Quarantine {
-    /// Quarantines a single object. Of several candidates it withholds half, to find the rejected one by bisection.
-    pub(super) fn add(&mut self, mut suspects: Vec<Suspect>) {
-        if suspects.len() > 1 {
-            self.waiting.push(second_half(suspects));
-        } else if let Some(only) = suspects.pop() {
-            self.hold(only);
+    /// Carries out `verdict` from the next [`Self::apply`] on.
+    pub(super) fn follow(&mut self, verdict: NackVerdict) {
+        self.verdicts += 1;
+        match verdict {
+            NackVerdict::Quarantine(suspect) => self.hold(*suspect),
+            NackVerdict::Withhold(group) => self.waiting.push(group),
+            NackVerdict::Release => {
+                self.waiting.pop();
+            }
         }
     }
 
-    /// Releases the most recently withheld group.
-    pub(super) fn release_group(&mut self) {
-        self.waiting.pop();
+    /// How many verdicts it has followed.
+    pub(super) const fn verdicts(&self) -> u64 {
+        self.verdicts
     }
 
     /// Quarantines an object. If it is rejected again while quarantined, it loses all its rules.
@@ -174,17 +180,6 @@ impl Quarantine {
     }
 }
 
-/// The half of the candidates to withhold until the others are ACKed. It excludes policies where possible, since their
-/// targets would fail closed meanwhile.
-fn second_half(mut suspects: Vec<Suspect>) -> Vec<Suspect> {
-    // Policies first.
-    suspects.sort_by_key(|suspect| !is_policy(suspect.kind));
-    let policies = suspects.iter().filter(|suspect| is_policy(suspect.kind)).count();
-    let is_mixed = policies > 0 && policies < suspects.len();
-    let first_half = if is_mixed { policies } else { suspects.len() / 2 };
-    suspects.split_off(first_half)
-}
-
 /// Whether translation can handle objects of a kind that are marked as rejected: it fails closed for what they cover,
 /// and reports that in their statuses. Everything else depends on the other kinds, so those fall back to their previous
 /// version.
@@ -192,7 +187,7 @@ pub(super) fn can_be_marked(kind: ObjectKind) -> bool {
     is_policy(kind) || RouteKind::of(kind).is_some()
 }
 
-fn is_policy(kind: ObjectKind) -> bool {
+pub(super) fn is_policy(kind: ObjectKind) -> bool {
     RawKind::named(kind.names().kind).is_some()
 }
 
@@ -219,6 +214,19 @@ fn marked(mut object: AnyObject, refusal: &AdmissionError) -> AnyObject {
         _ => {}
     }
     object
+}
+
+/// Whether the object is marked as rejected.
+pub(super) fn is_marked(object: &AnyObject) -> bool {
+    match object {
+        AnyObject::HttpRoute(route) => route.metadata.refused.is_some(),
+        AnyObject::GrpcRoute(route) => route.metadata.refused.is_some(),
+        AnyObject::TlsRoute(route) => route.metadata.refused.is_some(),
+        AnyObject::TcpRoute(route) => route.metadata.refused.is_some(),
+        AnyObject::UdpRoute(route) => route.metadata.refused.is_some(),
+        AnyObject::Raw(policy) => !policy.refusals.is_empty(),
+        _ => false,
+    }
 }
 
 #[cfg(test)]
@@ -315,7 +323,7 @@ spec:
     fn quarantined_rule_returns_500_until_its_route_changes() {
         let pair = |a, b| [("/a".to_owned(), a), ("/b".to_owned(), b)];
         let mut quarantine = Quarantine::default();
-        quarantine.add(vec![route_suspect(&resources(MANIFESTS), "spec.rules[1].filters[0]")]);
+        quarantine.hold(route_suspect(&resources(MANIFESTS), "spec.rules[1].filters[0]"));
         assert_eq!(served(&mut quarantine, MANIFESTS), pair(false, true));
         assert_eq!(
             served(&mut quarantine, MANIFESTS),
@@ -332,12 +340,12 @@ spec:
             "and is forgotten"
         );
 
-        quarantine.add(vec![route_suspect(
+        quarantine.hold(route_suspect(
             &resources(MANIFESTS),
             "spec.rules[0].matches[0].path.value",
-        )]);
+        ));
         assert_eq!(served(&mut quarantine, MANIFESTS), [("/b".to_owned(), false)]);
-        quarantine.add(vec![route_suspect(&resources(MANIFESTS), "")]);
+        quarantine.hold(route_suspect(&resources(MANIFESTS), ""));
         assert_eq!(served(&mut quarantine, MANIFESTS), [], "it was refused once more");
     }
 }

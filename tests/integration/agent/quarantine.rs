@@ -1,5 +1,7 @@
 //! Objects that Envoy NACKs: the agent finds and quarantines them, and serves all others.
 
+use std::time::Duration;
+
 use gateway_shared::xds::table::ResourceType::{Listener, Route};
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route};
@@ -90,6 +92,49 @@ async fn only_nacked_routes_are_quarantined_when_many_change_at_once() {
         .until("all but one", |received| count(received, "last") == 7)
         .await;
     agent.expect_status("HTTPRoute", "shop/r2", refused).await;
+}
+
+/// The proxy is always some translations behind, and each NACK has new suspects.
+#[tokio::test]
+async fn only_nacked_routes_are_quarantined_while_other_routes_keep_changing() {
+    let agent = Agent::start(&[GATEWAY]).await;
+    agent.write("routes.yaml", &[&routes(["old"; 8])]);
+    let refuses = |resource: &Value| contains_text(resource, "\"odd\"").then_some(NACK_MESSAGE);
+    let mut proxy = XdsClient::slow(agent.xds(), "infra/edge", refuses, Duration::from_millis(250));
+    proxy.until("all routes", |received| count(received, "old") == 8).await;
+    expect_acknowledged(&agent).await;
+
+    // One route changes all the time, and others are added.
+    let burst = async {
+        for number in 0.. {
+            let route = |name: &str| http_route(name, &format!("  hostnames: [{name}-{number}.example.com]"));
+            agent.write("busy.yaml", &[&route("busy")]);
+            agent.write(&format!("added{number}.yaml"), &[&route(&format!("added{number}"))]);
+            if number == 10 {
+                let values = ["new", "new", "odd", "new", "new", "new", "new", "new"];
+                agent.write("routes.yaml", &[&routes(values)]);
+            }
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    let served = async {
+        let refused = "parents: [{conditions: [{type: Accepted, status: 'False', reason: UnsupportedValue}, {}]}]";
+        agent.expect_status("HTTPRoute", "shop/r2", refused).await;
+        proxy
+            .until("the other routes", |received| count(received, "new") == 7)
+            .await;
+    };
+    tokio::select! {
+        () = burst => unreachable!("the burst has no end"),
+        () = served => {}
+    }
+
+    let resources = agent.translated().outcome.resources.clone();
+    let quarantined = resources
+        .http_routes()
+        .iter()
+        .filter(|route| route.metadata.refused.is_some());
+    assert_eq!(quarantined.count(), 1);
 }
 
 /// After a start, the agent doesn't know which configuration the proxies accepted before.
