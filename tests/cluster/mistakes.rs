@@ -37,8 +37,11 @@ pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: Arc<Cluster>, case: 
     let authority = TestCa::new();
     let own = cluster.own_address().await?;
     let behind = CatalogueBackends::start(&authority).await;
+    // The history of a Route outlasts its deletion, and would bring the failures of earlier cases into the verdict.
+    let route = name.replace('/', "-");
     // Other tests use the catalogue's namespaces.
     let names = [
+        ("checkout", route.as_str()),
         ("shop,", "mistakes,"),
         ("shop}", "mistakes}"),
         ("infra", "mistakes-edge"),
@@ -62,9 +65,9 @@ pub(crate) async fn mistake_is_diagnosed_and_fixed(cluster: Arc<Cluster>, case: 
     cluster.create_namespace("mistakes-edge").await?;
     let mut case = mistakes::named(&name, &authority).with_replacements(&places);
     let answer = &mut case.head.answer;
-    answer.object = answer.object.replace("shop/", "mistakes/");
-    answer.says = answer.says.replace("shop/", "mistakes/");
-    let tested = break_diagnose_and_fix(&cluster, &case).await;
+    answer.object = answer.object.replace("shop/", "mistakes/").replace("checkout", &route);
+    answer.says = answer.says.replace("shop/", "mistakes/").replace("checkout", &route);
+    let tested = break_diagnose_and_fix(&cluster, &case, &route).await;
     if is_last {
         cluster
             .kubectl
@@ -109,34 +112,36 @@ async fn send(case: &MistakeCase, address: SocketAddr) -> usize {
     succeeded
 }
 
-const EXPLAIN: [&str; 5] = ["gateway", "explain", "httproute/checkout", "-n", "mistakes"];
+const EXPLAIN: [&str; 5] = ["gateway", "explain", "-n", "mistakes", "httproute"];
 
-async fn explain(cluster: &Cluster) -> anyhow::Result<Report> {
+async fn explain(cluster: &Cluster, route: &str) -> anyhow::Result<Report> {
     let printed = cluster
         .kubectl
-        .output(&[&EXPLAIN[..], &["-o", "json"]].concat())
+        .output(&[&EXPLAIN[..], &[route, "-o", "json"]].concat())
         .await?;
     serde_json::from_str(&printed.out).with_context(|| printed.err)
 }
 
-async fn serves(cluster: &Cluster, case: &MistakeCase, address: SocketAddr) -> anyhow::Result<()> {
+async fn serves(cluster: &Cluster, case: &MistakeCase, route: &str, address: SocketAddr) -> anyhow::Result<()> {
     wait::within(WAIT_TIMEOUT, "a Route that serves", async || {
         ensure!(send(case, address).await == 6, "requests fail");
-        let report = explain(cluster).await?;
+        let report = explain(cluster, route).await?;
         ensure!(worst(&report).is_none(), "{:#?}", worst(&report));
         Ok(())
     })
     .await
 }
 
-async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase) -> anyhow::Result<()> {
+async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase, route: &str) -> anyhow::Result<()> {
     cluster
         .kubectl
         .run(&["delete", KINDS, "--all", "-n", "mistakes"])
         .await?;
     apply(cluster, &case.good).await?;
     let address = cluster.address("mistakes-edge", "edge").await?;
-    serves(cluster, case, address).await.context("before the mistake")?;
+    serves(cluster, case, route, address)
+        .await
+        .context("before the mistake")?;
     if case.good.contains("kind: BackendTLSPolicy") && !case.broken.contains("kind: BackendTLSPolicy") {
         cluster
             .kubectl
@@ -149,20 +154,21 @@ async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase) -> anyhow
         let succeeded = send(case, address).await;
         ensure!(is_warning || succeeded == 0, "requests succeed");
         if is_warning {
-            case.check_report(&explain(cluster).await?).map_err(|why| anyhow!(why))
+            case.check_report(&explain(cluster, route).await?)
+                .map_err(|why| anyhow!(why))
         } else {
             Ok(())
         }
     })
     .await?;
-    case.check_report(&explain(cluster).await?)
+    case.check_report(&explain(cluster, route).await?)
         .map_err(|why| anyhow!(why))?;
     match case.head.repair {
         Repair::ByHand => apply(cluster, &case.good).await?,
         Repair::AsPrinted => {
             let printed = cluster
                 .kubectl
-                .output(&[&EXPLAIN[..], &["--fix=apply", "--yes"]].concat())
+                .output(&[&EXPLAIN[..], &[route, "--fix=apply", "--yes"]].concat())
                 .await?;
             ensure!(
                 printed.code == 0 && (printed.err.contains("changed /") || printed.err.contains("created ")),
@@ -171,5 +177,5 @@ async fn break_diagnose_and_fix(cluster: &Cluster, case: &MistakeCase) -> anyhow
             );
         }
     }
-    serves(cluster, case, address).await.context("after the fix")
+    serves(cluster, case, route, address).await.context("after the fix")
 }
