@@ -43,15 +43,59 @@ const SERVER_MANAGED_FIELDS: &[&str] = &[
 /// The fields in which `after` differs from `before`, in document order. Server-managed metadata and status are
 /// ignored.
 pub fn changes(before: &Value, after: &Value) -> Vec<FieldChange> {
-    let mut found = Vec::new();
-    compare("", before, after, &mut found);
-    found
+    Comparison::of(before, after, Detail::Counts)
 }
 
-fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChange>) {
+/// Like [`changes`], with each added and removed entry of a list, and with the fields of an added or removed object.
+pub fn detailed_changes(before: &Value, after: &Value) -> Vec<FieldChange> {
+    Comparison::of(before, after, Detail::Entries)
+}
+
+/// How a list or an object that differs is described.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Detail {
+    Counts,
+    Entries,
+}
+
+/// The differences that were found so far.
+struct Comparison {
+    detail: Detail,
+    found: Vec<FieldChange>,
+}
+
+impl Comparison {
+    fn of(before: &Value, after: &Value, detail: Detail) -> Vec<FieldChange> {
+        let mut comparison = Self {
+            detail,
+            found: Vec::new(),
+        };
+        compare("", before, after, &mut comparison);
+        comparison.found
+    }
+
+    /// Adds the change of the whole field at `path`.
+    fn add(&mut self, path: &str, before: &Value, after: &Value) {
+        let [before, after] = match self.detail {
+            Detail::Counts => [summarize(before), summarize(after)],
+            Detail::Entries => excerpts(before, after),
+        };
+        self.found.push(FieldChange {
+            path: path.to_owned(),
+            before,
+            after,
+            in_crd_description: is_crd_description(path),
+        });
+    }
+}
+
+fn compare(path: &str, before: &Value, after: &Value, found: &mut Comparison) {
     match (before, after) {
         (before, after) if before == after => {}
         (Value::Object(old), Value::Object(new)) => compare_fields(path, old, new, found),
+        (Value::Array(old), Value::Array(new)) if found.detail == Detail::Entries && !have_unique_names(old, new) => {
+            compare_entries(path, old, new, found);
+        }
         (Value::Array(old), Value::Array(new)) if all_have_names(old) && all_have_names(new) => {
             compare_items_by_name(path, old, new, found);
         }
@@ -61,21 +105,103 @@ fn compare(path: &str, before: &Value, after: &Value, found: &mut Vec<FieldChang
             }
         }
         (Value::String(before), Value::String(after)) if before.contains('\n') && after.contains('\n') => {
-            found.push(text_change(path, before, after));
+            found.found.push(text_change(path, before, after));
         }
-        (before, after) => {
-            found.push(FieldChange {
-                path: path.to_owned(),
-                before: summarize(before),
-                after: summarize(after),
-                in_crd_description: is_crd_description(path),
-            });
+        (before, after) => found.add(path, before, after),
+    }
+}
+
+/// Whether a name identifies each item in both lists. Two parentRefs may name one Gateway.
+fn have_unique_names(old: &[Value], new: &[Value]) -> bool {
+    let is_keyed = |list: &[Value]| all_have_names(list) && by_name(list).len() == list.len();
+    is_keyed(old) && is_keyed(new)
+}
+
+/// Compares the entries that only one of the lists has: in pairs if both have equally many, and otherwise one by one.
+fn compare_entries(path: &str, old: &[Value], new: &[Value], found: &mut Comparison) {
+    let removed = entries_not_in(old, new);
+    let added = entries_not_in(new, old);
+    let path_of = |index: usize, entry: &Value| {
+        if entry.is_object() {
+            format!("{path}[{index}]")
+        } else {
+            path.to_owned()
+        }
+    };
+
+    if removed.is_empty() && added.is_empty() {
+        found.add(&format!("{path} (order)"), &old.into(), &new.into());
+    } else if removed.len() == added.len() {
+        for ((_, before), (index, after)) in removed.into_iter().zip(added) {
+            compare(&path_of(index, after), before, after, found);
+        }
+    } else {
+        for (index, entry) in removed {
+            found.add(&path_of(index, entry), entry, &Value::Null);
+        }
+        for (index, entry) in added {
+            found.add(&path_of(index, entry), &Value::Null, entry);
         }
     }
 }
 
+/// The entries of `list` that `other` lacks or has less often, each with its index.
+fn entries_not_in<'v>(list: &'v [Value], other: &[Value]) -> Vec<(usize, &'v Value)> {
+    let mut counts: BTreeMap<String, usize> = BTreeMap::new();
+    for entry in other {
+        *counts.entry(entry.to_string()).or_default() += 1;
+    }
+    let mut entries = Vec::new();
+    for (index, entry) in list.iter().enumerate() {
+        match counts.get_mut(&entry.to_string()) {
+            Some(count) if *count > 0 => *count -= 1,
+            _ => entries.push((index, entry)),
+        }
+    }
+    entries
+}
+
+/// Both values in one line each. Long ones begin shortly before their first difference.
+fn excerpts(before: &Value, after: &Value) -> [Option<String>; 2] {
+    const LONGEST: usize = 240;
+    const CONTEXT: usize = 30;
+    let texts = [before, after].map(|value| (!value.is_null()).then(|| one_line(value)));
+    let mut skipped = 0;
+    if let [Some(old), Some(new)] = &texts
+        && old.chars().count().max(new.chars().count()) > LONGEST
+    {
+        let same = old.chars().zip(new.chars()).take_while(|(old, new)| old == new).count();
+        skipped = same.saturating_sub(CONTEXT);
+    }
+
+    let excerpt = |text: String| {
+        let start = if skipped > 0 { "…" } else { "" };
+        let shown: String = text.chars().skip(skipped).take(LONGEST).collect();
+        let end = if text.chars().count() > skipped + LONGEST {
+            "…"
+        } else {
+            ""
+        };
+        format!("{start}{shown}{end}")
+    };
+    texts.map(|text| text.map(excerpt))
+}
+
+/// `{name: cart, ports: [80, 443]}`.
+fn one_line(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.replace('\n', "⏎"),
+        Value::Array(items) => format!("[{}]", Vec::from_iter(items.iter().map(one_line)).join(", ")),
+        Value::Object(fields) => {
+            let entries = fields.iter().map(|(key, field)| format!("{key}: {}", one_line(field)));
+            format!("{{{}}}", Vec::from_iter(entries).join(", "))
+        }
+        other => other.to_string(),
+    }
+}
+
 /// Compares the fields of `old`, and then those that only `new` has.
-fn compare_fields(path: &str, old: &Map<String, Value>, new: &Map<String, Value>, found: &mut Vec<FieldChange>) {
+fn compare_fields(path: &str, old: &Map<String, Value>, new: &Map<String, Value>, found: &mut Comparison) {
     let added_keys = new.keys().filter(|key| !old.contains_key(*key));
     for key in old.keys().chain(added_keys) {
         if !is_compared(path, key) {
@@ -92,7 +218,7 @@ fn compare_fields(path: &str, old: &Map<String, Value>, new: &Map<String, Value>
     }
 }
 
-fn compare_items_by_name(path: &str, old: &[Value], new: &[Value], found: &mut Vec<FieldChange>) {
+fn compare_items_by_name(path: &str, old: &[Value], new: &[Value], found: &mut Comparison) {
     let mut old_items = by_name(old);
     let mut new_items = by_name(new);
     // A repeated name was already removed from both maps, so it yields no change.

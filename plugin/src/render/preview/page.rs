@@ -87,7 +87,14 @@ impl<'s> Page<'s> {
     pub(super) fn fields(&mut self, fields: &[FieldChange]) {
         let limit = self.limit();
         for FieldChange { path, before, after } in fields.iter().take(limit) {
-            let change = self.style.field_change(path, before.as_deref(), after.as_deref());
+            let change = match (before, after) {
+                (None, Some(added)) => format!(
+                    "{path}: {} (added)",
+                    self.style.paint(Tone::Good, &format!("+ {added}"))
+                ),
+                (Some(removed), None) => self.style.field_change(path, Some(&format!("- {removed}")), None),
+                _ => self.style.field_change(path, before.as_deref(), after.as_deref()),
+            };
             self.line(6, &change);
         }
         if fields.len() > limit {
