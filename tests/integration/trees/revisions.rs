@@ -13,20 +13,90 @@ fn shop(route: &str) -> Repository {
 }
 
 #[expect(clippy::unwrap_used, reason = "a missing Git fails the test")]
+fn git(repository: &Repository, command: &str) {
+    let settings =
+        "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false -c protocol.file.allow=always";
+    let status = std::process::Command::new("git")
+        .current_dir(repository.path(""))
+        .args(settings.split(' '))
+        .args(command.split(' '))
+        .status();
+    assert!(status.unwrap().success(), "git {command}");
+}
+
+fn commit(repository: &Repository) {
+    for command in ["init -q", "add .", "commit -qm change"] {
+        git(repository, command);
+    }
+}
+
 fn committed(route: &str) -> Repository {
     let repository = shop(route);
-    for command in [
-        "init -q",
-        "add .",
-        "-c user.name=test -c user.email=test@example.com -c commit.gpgsign=false commit -qm first",
-    ] {
-        let status = std::process::Command::new("git")
-            .current_dir(repository.path(""))
-            .args(command.split(' '))
-            .status();
-        assert!(status.unwrap().success(), "git {command}");
-    }
+    commit(&repository);
     repository
+}
+
+/// A clone of `origin` that lacks what `filter` names of earlier revisions.
+fn partial_clone(origin: &Repository, filter: &str) -> Repository {
+    git(origin, "config uploadpack.allowFilter true");
+    let clone = Repository::with(&[]);
+    git(
+        &clone,
+        &format!("clone -q --filter={filter} file://{} .", origin.path("").display()),
+    );
+    clone
+}
+
+#[test]
+fn partial_clone_is_undetermined_only_if_it_lacks_a_file_that_may_have_objects() {
+    let origin = shop(ROUTE);
+    for text in ["a: 1\n", "a: 2\n"] {
+        origin.write("README.md", text);
+        origin.write(".github/workflows/check.yaml", text);
+        commit(&origin);
+    }
+    let diff = "diff TREE --against HEAD~";
+    partial_clone(&origin, "blob:none")
+        .run(diff)
+        .is(Exit::Success, &["nothing would change"]);
+
+    origin.write("shop/route.yaml", &ROUTE.replace("shop.example", "store.example"));
+    commit(&origin);
+    partial_clone(&origin, "blob:none")
+        .run(diff)
+        .is(Exit::Undetermined, &["not compared: shop/route.yaml: Git lacks"])
+        .lacks("nothing would change");
+    partial_clone(&origin, "tree:0")
+        .run(diff)
+        .is(Exit::Undetermined, &["Git lacks its directories"]);
+}
+
+#[test]
+fn submodule_is_compared_if_it_is_checked_out_and_is_listed_otherwise() {
+    let application = Repository::with(&[("route.yaml", ROUTE), ("service.yaml", SERVICE)]);
+    commit(&application);
+    let repository = Repository::with_gateway(&[]);
+    commit(&repository);
+    git(
+        &repository,
+        &format!("submodule -q add {} shop", application.path("").display()),
+    );
+    commit(&repository);
+
+    let diff = "diff TREE --against HEAD";
+    repository
+        .run(diff)
+        .is(Exit::Success, &["1 of 1 Routes checked", "nothing would change"]);
+    repository.write("shop/route.yaml", &wrong_port());
+    repository.run(diff).is(Exit::Problem, &["80 → 81"]);
+
+    git(&repository, "submodule -q deinit --force shop");
+    repository
+        .run(diff)
+        .is(Exit::Success, &["shop: a Git submodule that isn't checked out"]);
+    repository
+        .run("diff TREE --against HEAD~")
+        .is(Exit::Undetermined, &["not compared: shop"]);
 }
 
 #[test]
@@ -66,7 +136,7 @@ fn revision_whose_file_git_lacks_is_undetermined() {
     std::fs::remove_file(repository.path("shop/route.yaml")).unwrap();
     repository
         .run("diff TREE --against HEAD")
-        .is(Exit::Undetermined, &["Git lacks its version of shop/route.yaml"])
+        .is(Exit::Undetermined, &["not compared: shop/route.yaml: Git lacks"])
         .lacks("nothing would change");
 }
 
