@@ -60,7 +60,8 @@ pub fn run(args: &Explain, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         return explain_xds::run(name, files, &tree.into(), agent, *output, reader, printer);
     }
     let targets = targets_with_extension_kinds(object).map_err(Failure::usage)?;
-    let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?;
+    let client = QueryClient::or_cluster_unless_files(files, agent, scope.namespace.as_deref(), printer)?
+        .map(|client| client.with_other_controllers(agent, scope.namespace.as_deref(), &tree.gateway_class));
 
     let selection = if scope.all_namespaces || !scope.selector.is_empty() {
         Selection::Search
@@ -119,6 +120,7 @@ fn explain_live(
     };
     let mut reports = client.explain(&questions)?;
     client.add_pod_causes(&args.agent.connection, &mut reports);
+    client.note_other_controllers(printer);
     let exit_for_gaps = report_gaps(reports.first().and_then(|report| report.source.as_ref()), printer);
 
     if let Some(period) = args.since {
@@ -305,7 +307,14 @@ fn explain_files(
 
     let mut exit_after_fixes = None;
     let piped = tree.piped.clone();
+    let unchecked_files = tree.ledger.files_that_may_be_deployed();
     let exit = input.run_per_cluster(tree, is_text, is_relevant, printer, |translated, printer| {
+        if let Some(files) = &unchecked_files
+            && is_absent(args, selection, translated)
+        {
+            let message = format!("the checked files have no such object, but it may be in {files}");
+            return Err(Failure::new(Exit::Undetermined, message));
+        }
         let questions = questions_in_cluster(args, selection, translated)?;
         let reports = reports_with_locations(&questions, translated);
         let mut fixer = TreeFixer::new(&input, &translated.cluster, piped.as_deref());
@@ -338,6 +347,13 @@ fn questions_in_cluster(
             local::questions(&questions_for_matches(&rows, &filter, args.all)?, config)
         }
     }
+}
+
+/// Whether `cluster` has none of the selected objects, although the command line and its files are valid.
+fn is_absent(args: &Explain, selection: &Selection, cluster: &TranslatedCluster) -> bool {
+    let questions = questions_in_cluster(args, selection, cluster);
+    let is_usage_error = matches!(questions, Err(Failure::Message { exit: Exit::Usage, .. }));
+    !is_usage_error && cluster.cluster.sources.faults.is_empty() && !has_selected_object(args, selection, cluster)
 }
 
 fn has_selected_object(args: &Explain, selection: &Selection, cluster: &TranslatedCluster) -> bool {
@@ -444,8 +460,15 @@ fn exit_for_reports<'r>(reports: impl IntoIterator<Item = &'r Report>, live: boo
 /// The exit code for a report: that of its row in `status`. An object of another controller, or a policy without a
 /// target, doesn't fail a list, but here the user asked whether it serves.
 fn exit_for_report(report: &Report, live: bool, fail_on: FailOn) -> Exit {
-    let (state, _) = state_of(&report.layers, live);
+    let (state, layer) = state_of(&report.layers, live);
     match state {
+        ObjectState::Foreign if layer.is_some_and(|layer| layer.verdict == Verdict::Unknown) => {
+            Exit::for_state(ObjectState::Unknown, live)
+        }
+        // Another controller's error fails nothing, but the object isn't known to serve either.
+        ObjectState::Warning if live && report.verdict == Verdict::No && fail_on != FailOn::Warning => {
+            Exit::Undetermined
+        }
         ObjectState::Foreign => Exit::Problem,
         ObjectState::Warning if live && report.verdict == Verdict::Unknown && fail_on != FailOn::Warning => {
             Exit::Undetermined

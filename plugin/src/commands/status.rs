@@ -28,7 +28,10 @@ use crate::tree::translation::{TranslatedCluster, TreeInput};
 pub fn run(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
     let namespace = args.scope.namespace.as_deref();
     match QueryClient::or_cluster_unless_files(&args.files, &args.agent, namespace, printer)? {
-        Some(client) => list_live(args, &client, printer),
+        Some(client) => {
+            let client = client.with_other_controllers(&args.agent, namespace, &args.tree.gateway_class);
+            list_live(args, &client, printer)
+        }
         None => list_files(args, reader, printer),
     }
 }
@@ -46,12 +49,19 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         tree,
     } = args;
     let filter = filter(object, scope, None)?;
-    let input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+    let mut input = TreeInput::new(files, tree, scope.namespace.as_deref(), reader, printer)?;
+    input.joins_alternatives = true;
     let tree = input.read(reader)?.select(agent.connection.cluster.as_deref())?;
 
     let is_text = matches!(output, Format::Table | Format::Wide);
     let is_relevant = |cluster: &TranslatedCluster| has_rows(&filter, cluster);
-    input.run_per_cluster(
+    let at_least = if tree.coverage().is_undetermined {
+        Exit::Undetermined
+    } else {
+        Exit::Success
+    };
+    let mut document: Option<StatusList> = None;
+    let exit = input.run_per_cluster(
         tree.without_texts(),
         is_text,
         is_relevant,
@@ -59,10 +69,29 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         |cluster, printer| {
             let filter = filter_for_cluster(&filter, cluster)?;
             let list = status::status(&cluster.context(), &filter);
-            show(None, &list, &filter, *output, printer)?;
-            Ok(exit_for_list(&list, &filter, false, *fail_on, printer))
+            if is_text {
+                show(None, &list, &filter, *output, printer)?;
+            }
+            let exit = exit_for_list(&list, &filter, false, *fail_on, printer);
+            match &mut document {
+                _ if is_text => {}
+                Some(joined) => add_new_rows(joined, list.items),
+                None => document = Some(list),
+            }
+            Ok(exit.and(at_least))
         },
-    )
+    )?;
+    if let Some(list) = &document {
+        show(None, list, &filter, *output, printer)?;
+    }
+    Ok(exit)
+}
+
+/// Adds those `rows` to `list` that it lacks, and keeps the worst first.
+fn add_new_rows(list: &mut StatusList, mut rows: Vec<StatusRow>) {
+    rows.retain(|row| !list.items.contains(row));
+    list.items.extend(rows);
+    list.items.sort_by_key(|row| (row.state, row.layer));
 }
 
 fn has_rows(filter: &Filter, cluster: &TranslatedCluster) -> bool {
@@ -86,6 +115,7 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
     let request = request(&filter, &args.scope);
 
     let (list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
+    client.note_other_controllers(printer);
     let at_least = report_gaps(list.source.as_ref(), printer);
     show(shown.as_deref(), &list, &filter, output, printer)?;
 

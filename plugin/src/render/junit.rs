@@ -6,12 +6,31 @@ use gateway_shared::reports::escape::one_line;
 
 /// A report with one test case per result, and its failure messages.
 pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [String])>) -> String {
+    junit_with_properties(suite, &[], results)
+}
+
+/// Like [`junit`], with the `properties` of the suite by name.
+pub fn junit_with_properties<'r>(
+    suite: &str,
+    properties: &[(&str, String)],
+    results: impl IntoIterator<Item = (&'r str, &'r [String])>,
+) -> String {
     let results: Vec<(&str, &[String])> = results.into_iter().collect();
     let failures = results.iter().filter(|(_, messages)| !messages.is_empty()).count();
     let mut text = format!(
         "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuite name=\"{suite}\" tests=\"{}\" failures=\"{failures}\">\n",
         results.len()
     );
+    if !properties.is_empty() {
+        text.push_str("  <properties>\n");
+        for (name, value) in properties {
+            text.push_str(&format!(
+                "    <property name=\"{name}\" value=\"{}\"/>\n",
+                escaped(value)
+            ));
+        }
+        text.push_str("  </properties>\n");
+    }
     for (name, messages) in results {
         // Writing to a String never fails.
         let _ = write!(text, "  <testcase classname=\"{suite}\" name=\"{}\"", escaped(name));

@@ -1,6 +1,6 @@
 //! Findings as SARIF 2.1.0, which code scanning reads.
 
-use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding, Suppression};
+use gateway_shared::preview::report::{Coverage, FindingState, Preview, PreviewFinding, Suppression, UncomparedFiles};
 use gateway_shared::reports::findings::{CATALOGUE, FindingType};
 use gateway_shared::reports::report::{Finding, Severity};
 use serde::Serialize;
@@ -20,6 +20,17 @@ pub struct Log {
 struct Run {
     tool: Tool,
     results: Vec<SarifResult>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    properties: Option<RunProperties>,
+}
+
+/// What the results cover.
+#[derive(Debug, Serialize)]
+#[serde(rename_all = "camelCase")]
+struct RunProperties {
+    coverage: Coverage,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    not_compared: Vec<UncomparedFiles>,
 }
 
 #[derive(Debug, Serialize)]
@@ -109,6 +120,10 @@ pub fn sarif(preview: &Preview) -> Log {
     let run = Run {
         tool: Tool { driver },
         results: preview.findings.iter().map(result).collect(),
+        properties: preview.coverage.clone().map(|coverage| RunProperties {
+            coverage,
+            not_compared: preview.not_compared.clone(),
+        }),
     };
     Log {
         schema: "https://json.schemastore.org/sarif-2.1.0.json",

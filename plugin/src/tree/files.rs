@@ -12,7 +12,7 @@ use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::budget::{RenderBudget, VALUE_BYTES, parsed_bytes};
 use super::document::Document;
-use super::ignores::Ignores;
+use super::ignores::{Ignores, Listing, is_plain_file};
 use crate::exit::{Exit, Failure};
 use crate::input::{self, ReadError, SourceFile};
 
@@ -61,6 +61,8 @@ pub(super) struct Files {
     written: PathBuf,
     /// The directory that references may not leave.
     pub(super) root: PathBuf,
+    /// The work tree that `root` is a revision of, if it is a copy.
+    pub(super) copied_work_tree: Option<PathBuf>,
     excluded: Gitignore,
     /// The YAML and JSON files in `directory` that aren't hidden, ignored or excluded.
     pub(super) listed: BTreeSet<PathBuf>,
@@ -92,6 +94,30 @@ pub(super) fn normalized(path: &Path) -> PathBuf {
 /// The top of the Git work tree that `path` is in.
 pub(super) fn git_work_tree(path: &Path) -> Option<&Path> {
     path.ancestors().find(|directory| directory.join(".git").exists())
+}
+
+/// The URLs of the remotes of the work tree `top`; none if Git's configuration isn't a file in it.
+fn remote_urls(top: &Path) -> Vec<String> {
+    if !is_plain_file(top, ".git/config") {
+        return Vec::new();
+    }
+    let bytes = input::read_bytes(&top.join(".git/config")).unwrap_or_default();
+    let mut urls = Vec::new();
+    let mut is_in_remote = false;
+    for line in String::from_utf8_lossy(&bytes).lines().map(str::trim) {
+        if line.starts_with('[') {
+            is_in_remote = line.starts_with("[remote ");
+        } else if let Some((key, url)) = line.split_once('=')
+            && is_in_remote
+            && key.trim() == "url"
+            // A remote that is a local path says nothing about the repository's name.
+            && url.contains(':')
+            && !url.contains("file://")
+        {
+            urls.push(url.trim().to_owned());
+        }
+    }
+    urls
 }
 
 /// The tree that `directory` is in: its Git work tree, or else the current directory if `written` leads down from that.
@@ -136,6 +162,32 @@ pub(super) fn has_known_kind(text: &str) -> bool {
     kinds.any(|kind| ObjectKind::named(kind.trim()).is_some())
 }
 
+/// The text in `bytes`. If they aren't UTF-8 or UTF-16, it lacks the invalid ones, and has the line and the reason.
+fn text_and_error(bytes: &[u8]) -> (String, Option<(usize, String)>) {
+    match decode::text(bytes) {
+        Ok(text) => (text.into_owned(), None),
+        Err(error) => (
+            String::from_utf8_lossy(bytes).replace(['\0', '\u{fffd}'], ""),
+            Some(error),
+        ),
+    }
+}
+
+/// Gives the `documents` of a file its encoding `error`. The file is unreadable unless one of them has to be valid.
+fn mark_undecodable(documents: &mut [Document], error: (usize, String)) -> Result<(), Unreadable> {
+    let has_to_be_valid =
+        |document: &Document| document.is_of_gateway() || document.is("", "Service") || document.is_of_gitops();
+    if !documents.iter().any(has_to_be_valid) {
+        let (_, why) = error;
+        return Err(Unreadable::Invalid(why));
+    }
+    let error = Arc::new(error);
+    for document in documents {
+        document.encoding_error = Some(Arc::clone(&error));
+    }
+    Ok(())
+}
+
 /// A temporary directory that only this user can read, since the copies in it include Secrets.
 pub(super) fn private_directory() -> std::io::Result<tempfile::TempDir> {
     let directory = tempfile::tempdir()?;
@@ -167,6 +219,7 @@ impl Files {
         budget: &Arc<RenderBudget>,
     ) -> Result<Self, Failure> {
         let directory = input::canonical_path(written)?;
+
         let root = match root {
             Some(root) => root.to_path_buf(),
             None => root_of(&directory, written),
@@ -178,6 +231,7 @@ impl Files {
             directory,
             written: written.to_path_buf(),
             root,
+            copied_work_tree: None,
             excluded,
             listed: BTreeSet::new(),
             read: RefCell::default(),
@@ -195,6 +249,16 @@ impl Files {
         self.root.join(".git").exists()
     }
 
+    /// Whether the top of the tree is that of a repository: of a work tree, or of a revision's copy.
+    pub(super) fn is_repository(&self) -> bool {
+        self.copied_work_tree.is_some() || self.is_git_work_tree()
+    }
+
+    /// The URLs of the Git remotes. They may have credentials, so no output may have them.
+    pub(super) fn remotes(&self) -> Vec<String> {
+        remote_urls(self.copied_work_tree.as_ref().unwrap_or(&self.root))
+    }
+
     /// The directories of the listed charts.
     pub(super) fn chart_directories(&self) -> impl Iterator<Item = &Path> {
         let chart_files = self.listed.iter().filter(|path| path.ends_with("Chart.yaml"));
@@ -204,21 +268,26 @@ impl Files {
     /// The files in `directory` and below, without those that are hidden, ignored by Git or excluded. Links to
     /// directories aren't followed.
     pub(super) fn below(&self, directory: &Path) -> Vec<PathBuf> {
-        let mut found = self.ignores.files_below(directory, &self.root, &self.budget);
+        self.below_with(directory, input::visible_entries)
+    }
+
+    /// Like [`Self::manifests_below`], and with hidden files.
+    pub(super) fn manifests_with_hidden_below(&self, directory: &Path) -> Vec<PathBuf> {
+        self.only_manifests(self.below_with(directory, input::entries_without_git))
+    }
+
+    fn below_with(&self, directory: &Path, list: Listing) -> Vec<PathBuf> {
+        let mut found = self.ignores.files_below(directory, &self.root, list, &self.budget);
         found.retain(|path| !self.is_excluded(path));
         found
     }
 
-    /// The directories that couldn't be listed so far, each with the reason. Excluded ones don't count.
-    pub(super) fn unlisted_directories(&self) -> BTreeMap<PathBuf, String> {
-        let mut directories = self.ignores.unlisted_directories();
-        directories.retain(|directory, _| !self.is_excluded(directory));
-        directories
-    }
-
     /// The YAML and JSON files among those [below](Self::below) `directory`.
     pub(super) fn manifests_below(&self, directory: &Path) -> Vec<PathBuf> {
-        let mut found = self.below(directory);
+        self.only_manifests(self.below(directory))
+    }
+
+    fn only_manifests(&self, mut found: Vec<PathBuf>) -> Vec<PathBuf> {
         found.retain(|path| input::has_manifest_extension(path) || Self::is_kustomization(path));
         for path in &found {
             self.budget.spend_bytes(VALUE_BYTES + path.as_os_str().len());
@@ -234,7 +303,28 @@ impl Files {
         path.starts_with(chart) && patterns.matched_path_or_any_parents(path, path.is_dir()).is_ignore()
     }
 
-    fn is_excluded(&self, path: &Path) -> bool {
+    /// Whether `path`, or a directory between it and the named one, is hidden.
+    pub(super) fn is_hidden(&self, path: &Path) -> bool {
+        let below = path.strip_prefix(self.start_of_search(path)).unwrap_or(path);
+        below.iter().any(|step| step.as_encoded_bytes().starts_with(b"."))
+    }
+
+    /// Whether `path` is hidden, ignored by Git or excluded.
+    pub(super) fn is_left_out(&self, path: &Path) -> bool {
+        let start = self.start_of_search(path);
+        self.is_excluded(path) || self.is_hidden(path) || self.ignores.matches(path, start, &self.root, &self.budget)
+    }
+
+    fn start_of_search(&self, path: &Path) -> &Path {
+        if path.starts_with(&self.directory) {
+            &self.directory
+        } else {
+            &self.root
+        }
+    }
+
+    /// Whether `--exclude` matches `path`, or a directory above it.
+    pub(super) fn is_excluded(&self, path: &Path) -> bool {
         path.starts_with(&self.directory)
             && self
                 .excluded
@@ -313,17 +403,18 @@ impl Files {
     }
 
     fn parse(&self, path: &Path) -> Result<ParsedFile, Unreadable> {
+        let (text, encoding_error) = text_and_error(&self.bytes(path)?);
         let source = Arc::new(SourceFile {
             name: self.name(path),
             path: Some(path.to_path_buf()),
-            text: input::decode_text(&self.bytes(path)?)?,
+            text,
         });
         let found = decode::documents(&source.text);
         let texts: Vec<&str> = found.iter().map(|document| document.text).collect();
         self.spend_for_parsing(&texts)?;
 
         let admitted = self.aliases.borrow_mut().admit(&texts);
-        let documents = match admitted {
+        let mut documents = match admitted {
             Ok(()) => Document::split_file(&source),
             // The decoder reports the limit as an error.
             Err(_) if has_known_kind(&source.text) => vec![Document {
@@ -333,6 +424,9 @@ impl Files {
             Err((_, limit)) => return Err(Unreadable::Invalid(limit.to_string())),
         };
         self.spend_for_aliases(&documents)?;
+        if let Some(error) = encoding_error {
+            mark_undecodable(&mut documents, error)?;
+        }
         Ok(ParsedFile { source, documents })
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::budget::RenderBudget;
-use crate::input::{self, DirectoryEntry};
+use crate::input::{self, DirectoryEntry, ReadError};
 
 /// The memory of compiled patterns, for each byte of their text.
 const PATTERN_BYTES: usize = 200;
@@ -16,17 +16,18 @@ const PATTERN_BYTES: usize = 200;
 /// The ignore files that apply in a directory, the outermost first.
 type Rules = Vec<Arc<Gitignore>>;
 
+/// Lists one directory.
+pub(super) type Listing = fn(&Path) -> Result<Vec<DirectoryEntry>, ReadError>;
+
 /// The ignore files of one tree.
 #[derive(Default)]
 pub(super) struct Ignores {
     /// The patterns in each file that was read.
     read: RefCell<BTreeMap<PathBuf, Arc<Gitignore>>>,
-    /// The directories that couldn't be listed, each with the reason.
-    unlisted: RefCell<BTreeMap<PathBuf, String>>,
 }
 
 /// Whether `name` in `directory` is a regular file, and no step to it is a link.
-fn is_plain_file(directory: &Path, name: &str) -> bool {
+pub(super) fn is_plain_file(directory: &Path, name: &str) -> bool {
     let mut path = directory.to_path_buf();
     for step in name.split('/') {
         path.push(step);
@@ -48,8 +49,14 @@ fn is_ignored(rules: &Rules, path: &Path, is_directory: bool) -> bool {
 }
 
 impl Ignores {
-    /// The files in `directory` and below that aren't hidden or ignored, sorted. `root` is the top of the tree.
-    pub(super) fn files_below(&self, directory: &Path, root: &Path, budget: &RenderBudget) -> Vec<PathBuf> {
+    /// The files in `directory` and below that `list` finds and Git doesn't ignore, sorted. `root` is the top of the tree.
+    pub(super) fn files_below(
+        &self,
+        directory: &Path,
+        root: &Path,
+        list: Listing,
+        budget: &RenderBudget,
+    ) -> Vec<PathBuf> {
         if directory.is_file() {
             return vec![directory.to_path_buf()];
         }
@@ -58,7 +65,8 @@ impl Ignores {
         let mut unvisited = vec![(directory.to_path_buf(), self.rules_above(directory, root, budget))];
         while let Some((directory, mut rules)) = unvisited.pop() {
             self.enter(&directory, &mut rules, budget);
-            for DirectoryEntry { path, is_directory } in self.entries(directory) {
+            // The ledger reports a directory that can't be listed.
+            for DirectoryEntry { path, is_directory } in list(&directory).unwrap_or_default() {
                 if budget.is_spent() {
                     return Vec::new();
                 }
@@ -76,20 +84,21 @@ impl Ignores {
         found
     }
 
-    /// The entries of `directory`. If it can't be listed, that is recorded.
-    fn entries(&self, directory: PathBuf) -> Vec<DirectoryEntry> {
-        match input::visible_entries(&directory) {
-            Ok(entries) => entries,
-            Err(error) => {
-                self.unlisted.borrow_mut().insert(directory, error.to_string());
-                Vec::new()
+    /// Whether Git ignores `path`, or a directory between it and `start`.
+    pub(super) fn matches(&self, path: &Path, start: &Path, root: &Path, budget: &RenderBudget) -> bool {
+        let Ok(below) = path.strip_prefix(start) else {
+            return false;
+        };
+        let mut rules = self.rules_above(start, root, budget);
+        let mut current = start.to_path_buf();
+        for step in below {
+            self.enter(&current, &mut rules, budget);
+            current.push(step);
+            if is_ignored(&rules, &current, current.is_dir()) {
+                return true;
             }
         }
-    }
-
-    /// The directories that couldn't be listed so far, each with the reason.
-    pub(super) fn unlisted_directories(&self) -> BTreeMap<PathBuf, String> {
-        self.unlisted.borrow().clone()
+        false
     }
 
     /// The ignore files in the parents of `directory`, up to `root`.
@@ -140,22 +149,5 @@ impl Ignores {
         let patterns = Arc::new(builder.build().ok()?);
         self.read.borrow_mut().insert(path, Arc::clone(&patterns));
         Some(patterns)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::tree::budget::TIME;
-
-    #[test]
-    fn directory_that_cannot_be_listed_is_recorded_with_the_reason() {
-        let root = tempfile::tempdir().unwrap();
-        let gone = root.path().join("gone");
-        let ignores = Ignores::default();
-        let found = ignores.files_below(&gone, root.path(), &RenderBudget::new(TIME));
-        assert!(found.is_empty(), "{found:?}");
-        let expected = BTreeMap::from([(gone, "no such file or directory".to_owned())]);
-        assert_eq!(ignores.unlisted_directories(), expected);
     }
 }

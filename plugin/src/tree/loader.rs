@@ -9,12 +9,13 @@ use gateway_shared::yaml::Budget;
 
 use super::budget::{RenderBudget, parsed_bytes};
 use super::clusters::Part;
-use super::content::Content;
+use super::content::{Content, Release};
 use super::deploy::{Deployer, is_declaration};
 use super::document::Document;
 use super::files::{self, Files};
 use super::gitops::flux;
 use super::gitops::source::{Repository, Source, Target};
+use super::ledger::Inventory;
 use super::render::helm::Charts;
 use super::render::kustomize::{BuildCopy, Stage};
 use super::variables::Variables;
@@ -35,6 +36,8 @@ pub(crate) struct TreeRequest<'a> {
     pub(crate) configuration: Option<&'a Configuration>,
     /// The directory that references may not leave, if the files are a copy.
     pub(crate) root: Option<&'a Path>,
+    /// The work tree that `root` is a revision of.
+    pub(crate) work_tree: Option<&'a Path>,
     /// Texts to read instead of the files on disk, by canonical path.
     pub(crate) edited: &'a BTreeMap<PathBuf, String>,
 }
@@ -50,6 +53,8 @@ pub(super) struct Loader<'a> {
     pub(super) parts: Vec<Part>,
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub(super) skipped: Vec<String>,
+    /// All files that may have Routes or policies, also those that aren't loaded.
+    pub(super) inventory: Inventory,
     /// The input from stdin.
     pub(super) piped: Option<Arc<SourceFile>>,
 }
@@ -67,6 +72,7 @@ impl<'a> Loader<'a> {
             aliases: Budget::of_files(),
             parts: Vec::new(),
             skipped: Vec::new(),
+            inventory: Inventory::new(request.root),
             piped: None,
         }
     }
@@ -85,6 +91,7 @@ impl<'a> Loader<'a> {
         }
 
         let file = Arc::new(file);
+        self.inventory.add_file(&file);
         self.add_file(&file);
         if file.path.is_none() {
             self.piped = Some(file);
@@ -126,10 +133,27 @@ impl<'a> Loader<'a> {
 
     fn add_directory(&mut self, path: &Path) -> Result<(), Failure> {
         let files = self.open(path)?;
-        if files.listed.is_empty() && self.request.root.is_none() {
+        self.inventory.add_directory(&files, &files.directory);
+        if files.listed.is_empty() && self.request.root.is_none() && !self.inventory.may_have_objects() {
             return Err(input::no_manifests_in(path));
         }
         let mut parts = self.with_deployer(&files, |deployer| Ok(entry_points::render(deployer)))?;
+
+        if let Some(undeployed) = parts.last_mut() {
+            super::expected::surroundings::note(&files, &mut undeployed.content);
+        }
+
+        let mut releases = parts.iter().flat_map(|part| &part.content.releases);
+        if self.request.flags.has_chart_values()
+            && !releases.any(Release::is_undeployed)
+            && let Some(undeployed) = parts.last_mut()
+        {
+            let why = format!(
+                "they apply only to charts that nothing deploys, and {} has none",
+                path.display()
+            );
+            undeployed.content.leave_unchecked("--values and --set", why);
+        }
 
         // The Gateways of one application's directory are elsewhere in its repository.
         let has_gateway = parts.iter().any(|part| part.content.has_gateway());
@@ -141,9 +165,29 @@ impl<'a> Loader<'a> {
             undeployed.content.unchecked.extend(gateways_elsewhere(&files));
         }
 
+        for part in &parts {
+            self.search_charts(&files, &part.content);
+        }
         self.skipped.extend(skipped_files(&files, &parts));
         self.parts.extend(parts);
         self.check_budget(path)
+    }
+
+    /// Adds the charts of `content` to the inventory. They may be outside the directory that the user named.
+    fn search_charts(&mut self, files: &Files, content: &Content) {
+        for release in &content.releases {
+            if let Some(directory) = &release.chart.directory {
+                self.inventory.add_directory(files, directory);
+            }
+        }
+    }
+
+    /// Adds what is known of the objects in Jsonnet, Terraform and other languages.
+    pub(super) fn add_objects_of_other_tools(&mut self) {
+        let content = self.inventory.objects_of_other_tools();
+        if content.has_unread_routes || !content.unchecked.is_empty() {
+            self.parts.push(Part::for_every_cluster(content));
+        }
     }
 
     /// Adds the kustomization of `-k`.
@@ -157,6 +201,7 @@ impl<'a> Loader<'a> {
         self.check_budget(path)?;
 
         for (destination, content) in deployed? {
+            self.search_charts(&files, &content);
             self.parts.push(Part {
                 path: PathBuf::new(),
                 is_file: false,
@@ -211,7 +256,8 @@ impl<'a> Loader<'a> {
         let TreeRequest {
             flags, root, edited, ..
         } = self.request;
-        let files = Files::open(path, root, &flags.exclude, edited, &self.budget)?;
+        let mut files = Files::open(path, root, &flags.exclude, edited, &self.budget)?;
+        files.copied_work_tree = self.request.work_tree.map(Path::to_path_buf);
         self.check_budget(path)?;
         Ok(files)
     }
@@ -228,21 +274,15 @@ impl<'a> Loader<'a> {
         files: &Files,
         work: impl FnOnce(&mut Deployer<'_>) -> Result<T, Failure>,
     ) -> Result<T, Failure> {
-        let TreeFlags {
-            var: _,
-            exclude: _,
-            chart_dir,
-            download,
-            render_timeout: _,
-        } = self.request.flags;
+        let flags = self.request.flags;
         let (_temporary, root) = files::stage_directory()?;
         let repository = Repository::new(files, &entry_points::declared_paths(files));
-        let charts = Charts::new(files, &root, chart_dir, *download);
+        let charts = Charts::new(files, &root, flags);
         let purpose = BuildCopy { charts: &charts };
         let mut deployer = Deployer {
             repository: &repository,
             charts: &charts,
-            stage: Stage::new(files, &purpose, &root, *download),
+            stage: Stage::new(files, &purpose, &root, flags.download),
             variables: &self.variables,
             built: BTreeMap::new(),
         };

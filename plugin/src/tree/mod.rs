@@ -2,9 +2,10 @@
 //!
 //! `loader` reads what the command line names. `entry_points` finds what is deployed first, `deploy` renders it, and
 //! `clusters` sorts the results. `cluster` decodes the objects of one cluster, and `expected` adds those that something
-//! in the tree will create.
+//! in the tree will create. `ledger` accounts for the files that weren't checked.
 
 mod budget;
+pub(crate) mod chart_values;
 pub(crate) mod cluster;
 mod clusters;
 mod configuration;
@@ -17,6 +18,7 @@ mod files;
 pub(crate) mod fixes;
 mod gitops;
 mod ignores;
+pub(crate) mod ledger;
 mod loader;
 pub(crate) mod manifests;
 mod render;
@@ -27,9 +29,12 @@ mod variables;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gateway_shared::preview::report::Coverage;
+
 use self::budget::RenderBudget;
 use self::cluster::TreeCluster;
 use self::clusters::Part;
+use self::ledger::{Ledger, Outcome};
 use self::loader::Loader;
 pub(crate) use self::loader::TreeRequest;
 use crate::args::source::FileFlags;
@@ -42,6 +47,8 @@ pub(crate) struct Tree {
     pub(crate) clusters: Vec<TreeCluster>,
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub(crate) skipped: Vec<String>,
+    /// What was checked of the files, and what wasn't.
+    pub(crate) ledger: Ledger,
     /// The input from stdin.
     pub(crate) piped: Option<Arc<SourceFile>>,
     /// The directories and destinations that `--cluster` may name if there is only one cluster.
@@ -78,10 +85,11 @@ impl Tree {
     ) -> Result<Self, Failure> {
         let TreeRequest {
             files,
-            flags: _,
+            flags,
             namespace,
             configuration,
             root: _,
+            work_tree: _,
             edited: _,
         } = request;
         let mut loader = Loader::new(request, budget);
@@ -92,6 +100,12 @@ impl Tree {
             loader.add_kustomization(path)?;
         }
 
+        let mut outcome = Outcome::default();
+        for part in &loader.parts {
+            outcome.add_part(&part.content, &mut loader.inventory);
+        }
+        loader.add_objects_of_other_tools();
+
         let contents = clusters::sort_into_clusters(&loader.parts, budget);
         budget.check()?;
         let possible_names = possible_names(files, &loader.parts);
@@ -99,16 +113,42 @@ impl Tree {
         loader.parts = Vec::new();
 
         let mut clusters = Vec::new();
-        for content in contents {
+        for mut content in contents {
             budget.check()?;
-            clusters.push(TreeCluster::decode(content, files.as_stored, namespace, configuration)?);
+            content.content.gateway_classes.clone_from(&flags.gateway_class);
+            let deployed = outcome.add_content(&content.content);
+            let cluster = TreeCluster::decode(content, files.as_stored, namespace, configuration, budget)?;
+            budget.check()?;
+            outcome.add_cluster(&cluster, &deployed);
+            clusters.push(cluster);
         }
+
+        let ledger = Ledger::new(loader.inventory, outcome, flags.download);
+        let listed: BTreeSet<&str> = ledger.unchecked_names().collect();
+        loader.skipped.retain(|name| !listed.contains(name.as_str()));
         Ok(Self {
             clusters,
             skipped: loader.skipped,
+            ledger,
             piped: loader.piped,
             possible_names,
         })
+    }
+
+    /// How much of the files the check of its clusters covers.
+    pub(crate) fn coverage(&self) -> Coverage {
+        self.ledger.coverage(&self.clusters)
+    }
+
+    /// Notes in each cluster that an unchecked Route or Gateway may serve a request that the checked ones don't.
+    pub(crate) fn with_unchecked_routes(mut self) -> Self {
+        if let Some(files) = self.ledger.files_that_may_route() {
+            for cluster in &mut self.clusters {
+                let routes = &mut cluster.sources.unknowns.routes;
+                routes.get_or_insert_with(|| format!("the Routes and Gateways of {files} weren't checked"));
+            }
+        }
+        self
     }
 
     /// Frees the texts of the files, for a command that neither locates a field nor edits a file.

@@ -1,24 +1,26 @@
 //! Translates the clusters of a tree for the commands that answer from files, and runs a command on each.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::Arc;
 
 use gateway_shared::assumed;
 use gateway_shared::pipeline::{self, PipelineOutput};
 use gateway_shared::preview::with_assumed_fetches;
 use gateway_shared::reports::facts::ExplainContext;
+use gateway_shared::reports::other_controllers::{self, OtherControllers};
 use gateway_shared::reports::report::Severity;
 use gateway_shared::resources::Resources;
 use gateway_shared::resources::externals::Externals;
 
 use super::cluster::TreeCluster;
+use super::revision::Checkout;
 use super::{Tree, TreeRequest};
 use crate::args::source::{FileFlags, TreeFlags};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline::{self, Configuration};
-use crate::render::preview::coverage::skipped;
+use crate::render::preview::coverage::{routes_checked, skipped, unchecked_sentences};
 use crate::render::printer::Printer;
 use crate::render::style::Tone;
 
@@ -32,12 +34,15 @@ pub(crate) struct TreeInput<'a> {
     externals: Option<Arc<Externals>>,
     /// Whether what the agent would fetch is assumed to exist, without `--externals`. Otherwise it is unknown.
     pub(crate) assumes_fetches: bool,
+    /// Whether the command makes one document of the clusters that differ only in what is attached to their Gateways.
+    pub(crate) joins_alternatives: bool,
 }
 
 /// One cluster of a tree, as its agent would translate it.
 pub(crate) struct TranslatedCluster {
     pub(crate) cluster: TreeCluster,
     pub(crate) outcome: PipelineOutput,
+    others: OtherControllers,
     /// Whether its Services were given endpoints.
     has_assumed_pods: bool,
 }
@@ -66,22 +71,25 @@ impl<'a> TreeInput<'a> {
             configuration,
             externals,
             assumes_fetches: false,
+            joins_alternatives: false,
         })
     }
 
-    /// Reads `files`, which are a copy of the tree below `root` if that is given.
+    /// Reads `files`, which are in the copy `checkout` if that is given.
     pub(crate) fn read_from(
         &self,
         files: &FileFlags,
-        root: Option<&Path>,
+        checkout: Option<&Checkout>,
         reader: &mut Reader<'_>,
     ) -> Result<Tree, Failure> {
+        let root = checkout.map(Checkout::root);
         let request = TreeRequest {
             files,
             flags: self.flags,
             namespace: self.namespace,
             configuration: self.configuration.as_ref(),
-            root,
+            root: root.as_deref(),
+            work_tree: checkout.map(|checkout| checkout.repository.as_path()),
             edited: &BTreeMap::new(),
         };
         Tree::read(request, reader)
@@ -99,6 +107,7 @@ impl<'a> TreeInput<'a> {
             namespace: self.namespace,
             configuration: self.configuration.as_ref(),
             root: None,
+            work_tree: None,
             edited,
         };
         Tree::read(request, reader)
@@ -107,8 +116,10 @@ impl<'a> TreeInput<'a> {
     /// Reads the tree. It has to have an object, or something that says why not.
     pub(crate) fn read(&self, reader: &mut Reader<'_>) -> Result<Tree, Failure> {
         let tree = self.read_from(self.files, None, reader)?;
+        let has_unchecked_files = tree.ledger.unchecked_names().next().is_some();
         if tree.clusters.iter().all(TreeCluster::is_empty)
             && let Some(cluster) = tree.clusters.first()
+            && (!has_unchecked_files || !cluster.sources.faults.is_empty() || !cluster.sources.warnings.is_empty())
         {
             return Err(offline::no_objects_error(&cluster.sources, &cluster.ignored));
         }
@@ -140,7 +151,11 @@ impl<'a> TreeInput<'a> {
         {
             outcome = pipeline::run(&with_fetches, settings, &mut pipeline::Cache::default());
         }
+        let context = ExplainContext::new(&outcome, &cluster.sources, None);
+        let others = other_controllers::in_files(&context, &cluster.gateway_classes);
+        drop(context);
         TranslatedCluster {
+            others,
             cluster,
             outcome,
             has_assumed_pods,
@@ -158,6 +173,7 @@ impl<'a> TreeInput<'a> {
         mut run: impl FnMut(&TranslatedCluster, &mut Printer<'_>) -> CommandResult,
     ) -> CommandResult {
         let has_several = tree.clusters.len() > 1;
+        let notes = coverage_notes(&tree);
         let mut remaining = tree.clusters.into_iter().map(|cluster| self.translate(cluster));
 
         // Text is printed before the next cluster is translated, once one is known to be relevant.
@@ -172,13 +188,13 @@ impl<'a> TreeInput<'a> {
         let mut later = remaining.filter(&is_relevant);
         if !is_text {
             first.extend(later.by_ref());
-            if first.len() > 1 {
+            if first.len() > 1 && !(self.joins_alternatives && share_gateways(&first)) {
                 return Err(several_clusters_error(&first));
             }
         }
 
-        if let Some(line) = skipped(&tree.skipped) {
-            printer.note(&line);
+        for line in &notes {
+            printer.note(line);
         }
         let mut exit = Exit::Success;
         for (index, translated) in first.into_iter().chain(later).enumerate() {
@@ -191,6 +207,35 @@ impl<'a> TreeInput<'a> {
         }
         Ok(exit)
     }
+}
+
+/// The lines on the files of `tree` that weren't checked.
+fn coverage_notes(tree: &Tree) -> Vec<String> {
+    let coverage = tree.coverage();
+    let mut notes = Vec::new();
+    if !coverage.is_exact {
+        notes.push(routes_checked(&coverage));
+        let said: Vec<String> = tree
+            .clusters
+            .iter()
+            .flat_map(|cluster| cluster.not_checked.clone())
+            .collect();
+        let sentences = unchecked_sentences(&coverage, &said, false);
+        notes.extend(sentences.iter().map(|what| format!("not checked: {what}")));
+    }
+    notes.extend(skipped(&tree.skipped));
+    notes
+}
+
+/// Whether all `clusters` have their Gateways from the same lines of the same files.
+fn share_gateways(clusters: &[TranslatedCluster]) -> bool {
+    let mut places = Vec::new();
+    for translated in clusters {
+        let origins = translated.cluster.sources.origins.iter();
+        places.push(Vec::from_iter(origins.filter(|((kind, _), _)| kind == "Gateway")));
+    }
+    places.dedup();
+    places.len() == 1
 }
 
 fn several_clusters_error(clusters: &[TranslatedCluster]) -> Failure {
@@ -212,8 +257,8 @@ pub(super) fn assuming_fetches(outcome: PipelineOutput) -> PipelineOutput {
 
 impl TranslatedCluster {
     /// The input of reports.
-    pub(crate) const fn context(&self) -> ExplainContext<'_> {
-        ExplainContext::new(&self.outcome, &self.cluster.sources, None)
+    pub(crate) fn context(&self) -> ExplainContext<'_> {
+        ExplainContext::new(&self.outcome, &self.cluster.sources, None).with_other_controllers(&self.others)
     }
 
     /// The exit code of a command that ended with `command_exit`, given the errors in the cluster's files and builds.
@@ -267,7 +312,7 @@ impl TranslatedCluster {
         for what in assumed {
             printer.note(&format!("assumed: {what}"));
         }
-        for what in not_checked {
+        for what in not_checked.iter().chain(&self.others.not_checked) {
             printer.note(&format!("not checked: {what}"));
         }
     }

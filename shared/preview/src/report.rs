@@ -46,6 +46,10 @@ pub struct Preview {
     pub not_checked: Vec<String>,
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub skipped: Vec<String>,
+    /// How many of the Routes in the files were checked; absent if no files were read.
+    pub coverage: Option<Coverage>,
+    /// The files that differ from the other revision in a way that the preview doesn't show.
+    pub not_compared: Vec<UncomparedFiles>,
     /// What changes for each match of a Route, for the check of a fix. An older agent omits it, and no command prints it.
     #[cfg_attr(feature = "schemas", schemars(skip))]
     pub access: Option<Vec<AccessChange>>,
@@ -61,8 +65,63 @@ pub struct CheckedCluster {
     pub gateways: usize,
     /// The number of Routes.
     pub routes: usize,
-    /// The number of Gateways that belong to another controller, and weren't checked.
+    /// The number of Gateways that weren't checked, because their class seems meant for this controller and has another
+    /// `controllerName`. Those of other controllers are among `gateways`.
     pub foreign_gateways: usize,
+}
+
+/// How many of the Routes in the files were checked. A Route that several clusters deploy counts once.
+#[apply(output_struct!)]
+pub struct Coverage {
+    /// The number of Routes that were checked.
+    pub checked_routes: usize,
+    /// How many of those were made from the values of a chart that wasn't rendered.
+    pub approximate_routes: usize,
+    /// The number of Routes in the files.
+    pub total_routes: usize,
+    /// Whether all files were understood. Otherwise `totalRoutes` is an estimate.
+    pub is_exact: bool,
+    /// Whether the files have Routes, or may have, and none was checked.
+    pub is_undetermined: bool,
+    /// The one step that would check the most.
+    pub next_step: Option<String>,
+    /// The files with Routes, policies or Gateways that weren't checked, by reason.
+    pub unchecked: Vec<UncheckedFiles>,
+}
+
+impl Coverage {
+    /// The coverage of a check that leaves out the approximate Routes.
+    #[must_use]
+    pub fn without_approximate_routes(mut self) -> Self {
+        self.checked_routes = self.checked_routes.saturating_sub(self.approximate_routes);
+        self.approximate_routes = 0;
+        self.is_undetermined |= self.checked_routes == 0 && self.total_routes > 0;
+        self
+    }
+}
+
+/// The files that weren't checked for one reason.
+#[apply(output_struct!)]
+pub struct UncheckedFiles {
+    /// The reason.
+    pub reason: String,
+    /// What would check them.
+    pub step: Option<String>,
+    /// An estimate of their unchecked Routes.
+    pub routes: usize,
+    /// Their names.
+    pub files: Vec<String>,
+}
+
+/// The changed files that weren't compared for one reason.
+#[apply(output_struct!)]
+pub struct UncomparedFiles {
+    /// The reason.
+    pub reason: String,
+    /// Whether they may have Routes or policies, so that the result is undetermined.
+    pub may_have_routes: bool,
+    /// Their names.
+    pub files: Vec<String>,
 }
 
 /// The label of the evidence that names a cluster that has the finding.
@@ -223,6 +282,8 @@ pub struct RequestChange {
     /// Whether it needs authentication or authorization now, and will reach a backend without.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub opens: bool,
+    /// Why it may still succeed, if its failure rests on a partial result or an assumption.
+    pub uncertain: Option<String>,
 }
 
 /// The outcome of a request.
@@ -270,6 +331,8 @@ impl Preview {
             checked: Vec::new(),
             not_checked: Vec::new(),
             skipped: Vec::new(),
+            coverage: None,
+            not_compared: Vec::new(),
             access: None,
         }
     }
@@ -319,6 +382,12 @@ impl Preview {
         }
     }
 
+    /// Whether no Route of the files was checked, or a change that may be to a Route or policy wasn't compared.
+    pub fn is_undetermined(&self) -> bool {
+        self.coverage.as_ref().is_some_and(|coverage| coverage.is_undetermined)
+            || self.not_compared.iter().any(|group| group.may_have_routes)
+    }
+
     /// Whether the manifests introduce a problem: a new error, or a bad response in place of a good one.
     pub fn is_worse(&self) -> bool {
         let is_new = |judged: &PreviewFinding| {
@@ -330,7 +399,7 @@ impl Preview {
             || self
                 .requests
                 .iter()
-                .any(|request| request.before.good && !request.after.good)
+                .any(|request| request.before.good && !request.after.good && request.uncertain.is_none())
     }
 }
 

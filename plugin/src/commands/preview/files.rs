@@ -12,12 +12,15 @@ use gateway_shared::reports::facts::sources::{Sources, file_findings};
 use gateway_shared::reports::report::{Finding, ReportedObject};
 use gateway_shared::resources::decode::ManifestFinding;
 
+use super::relevance;
 use crate::args::source::FileFlags;
 use crate::exit::{Exit, Failure};
 use crate::input::Reader;
 use crate::offline;
 use crate::tree::Tree;
+use crate::tree::chart_values::changes::changed_releases;
 use crate::tree::cluster::TreeCluster;
+use crate::tree::ledger::comparison::{Earlier, uncompared};
 use crate::tree::revision::Checkout;
 use crate::tree::translation::TreeInput;
 
@@ -120,8 +123,23 @@ fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
         stand_ins: cluster.expected.stand_ins.clone(),
         unknowns,
         config: cluster.configuration.settings.clone(),
+        gateway_classes: cluster.gateway_classes.clone(),
     };
     (revision, findings)
+}
+
+/// The other revision of a tree.
+pub(super) struct EarlierTree {
+    tree: Tree,
+    origin: Earlier,
+}
+
+impl EarlierTree {
+    /// Keeps what the cluster `name` is compared with; `None` if this revision lacks that cluster.
+    pub(super) fn select(self, name: Option<&str>) -> Option<Self> {
+        let tree = self.tree.select_for_comparison(name)?;
+        Some(Self { tree, ..self })
+    }
 }
 
 /// The other revision of the tree, if `place` is a directory or a Git revision. `None` if it is a file.
@@ -129,10 +147,13 @@ pub(super) fn earlier_tree(
     place: &str,
     input: &TreeInput<'_>,
     reader: &mut Reader<'_>,
-) -> Result<Option<Tree>, Failure> {
+) -> Result<Option<EarlierTree>, Failure> {
     let path = Path::new(place);
     if path.is_dir() {
-        read_directory(path, input, reader).map(Some)
+        Ok(Some(EarlierTree {
+            tree: read_directory(path, input, reader)?,
+            origin: Earlier::Directory,
+        }))
     } else if path.exists() {
         Ok(None)
     } else {
@@ -153,7 +174,7 @@ fn read_directory(directory: &Path, input: &TreeInput<'_>, reader: &mut Reader<'
 }
 
 /// Reads the files of `input` as they are in `revision` of their Git repository.
-fn read_git_revision(revision: &str, input: &TreeInput<'_>, reader: &mut Reader<'_>) -> Result<Tree, Failure> {
+fn read_git_revision(revision: &str, input: &TreeInput<'_>, reader: &mut Reader<'_>) -> Result<EarlierTree, Failure> {
     let FileFlags {
         filename, kustomize, ..
     } = input.files;
@@ -173,30 +194,48 @@ fn read_git_revision(revision: &str, input: &TreeInput<'_>, reader: &mut Reader<
         kustomize: kustomize.as_ref().and_then(|path| checkout.place_of(path)),
         ..input.files.clone()
     };
-    input
-        .read_from(&files, Some(&checkout.root()), reader)
-        .map_err(|failure| Failure::new(Exit::BadInput, format!("at {revision}: {failure}")))
+    let tree = input
+        .read_from(&files, Some(&checkout), reader)
+        .map_err(|failure| checkout.failure_to_read(revision, &failure))?;
+    Ok(EarlierTree {
+        tree,
+        origin: Earlier::Revision(checkout.gaps),
+    })
 }
 
 /// The preview of all clusters of `tree`, compared with those of `earlier`.
-pub(super) fn preview(tree: &Tree, earlier: Option<&Tree>, files: &FileFlags) -> Preview {
+pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFlags) -> Preview {
     let now = files.at.or_else(offline::now);
-    let old_clusters = earlier.map(|earlier| earlier.clusters.as_slice()).unwrap_or_default();
+    let old_clusters = earlier
+        .map(|earlier| earlier.tree.clusters.as_slice())
+        .unwrap_or_default();
+    let preview_of = |name: &str, old: Option<&TreeCluster>, new: Option<&TreeCluster>| {
+        let mut preview = preview_cluster(name, old, new, now);
+        if earlier.is_some() && !files.as_stored {
+            relevance::drop_unrelated_changes(&mut preview, old, new);
+            let [old, new] = [old, new].map(|cluster| cluster.map(|cluster| &cluster.chart_values));
+            preview.objects.extend(changed_releases(old, new));
+        }
+        preview
+    };
 
     let mut previews = Vec::new();
     for new in &tree.clusters {
         let old = old_clusters.iter().find(|old| is_same_cluster(old, new));
-        previews.push((new.name.as_str(), preview_cluster(&new.name, old, Some(new), now)));
+        previews.push((new.name.as_str(), preview_of(&new.name, old, Some(new))));
     }
     for old in old_clusters {
         let is_removed = !tree.clusters.iter().any(|new| is_same_cluster(old, new));
         if is_removed {
-            previews.push((old.name.as_str(), preview_cluster(&old.name, Some(old), None, now)));
+            previews.push((old.name.as_str(), preview_of(&old.name, Some(old), None)));
         }
     }
 
+    let not_compared = earlier.map(|earlier| uncompared(&earlier.tree.ledger, &tree.ledger, &earlier.origin));
     Preview {
         skipped: tree.skipped.clone(),
+        coverage: Some(tree.coverage()),
+        not_compared: not_compared.unwrap_or_default(),
         ..Preview::of_clusters(previews)
     }
 }
@@ -213,8 +252,12 @@ fn preview_cluster(
     new: Option<&TreeCluster>,
     now: Option<Timestamp>,
 ) -> Preview {
-    let (before, old_findings) = old.map(revision).unwrap_or_default();
-    let (after, new_findings) = new.map(revision).unwrap_or_default();
+    let (mut before, old_findings) = old.map(revision).unwrap_or_default();
+    let (mut after, new_findings) = new.map(revision).unwrap_or_default();
+    if let (Some(old), Some(new)) = (old, new) {
+        new.drop_guesses_about_deleted(old, &mut after);
+        relevance::equalize_random_secrets(&mut before.objects, &after.objects, old, new);
+    }
     let mut preview = compare(name, &before, &after, now);
     if let Some(cluster) = new {
         complete(&mut preview, cluster, new_findings);

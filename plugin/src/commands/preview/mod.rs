@@ -1,6 +1,7 @@
 //! `analyze` and `diff`: preview the effect of applying manifests.
 
 mod files;
+mod relevance;
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -10,6 +11,7 @@ use gateway_shared::reports::findings::{CATALOGUE, FILE_BROKEN};
 use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use gateway_shared::reports::words::list;
 
+use self::files::EarlierTree;
 use crate::args::output::{DocumentFormat, FailOn};
 use crate::args::preview::{Analyze, CLUSTER, Diff, PreviewFlags, PreviewFormat};
 use crate::args::source::{AgentFlags, FileFlags};
@@ -18,13 +20,13 @@ use crate::cluster;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::checks::{self, Differences};
-use crate::render::junit::junit;
-use crate::render::preview::coverage::coverage;
+use crate::render::junit::junit_with_properties;
+use crate::render::preview::coverage::{coverage, routes_checked, unchecked_sentences};
 use crate::render::preview::{changes, findings, full_cause};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
-use crate::tree::Tree;
+
 use crate::tree::cluster::TreeCluster;
 use crate::tree::translation::TreeInput;
 
@@ -118,10 +120,14 @@ fn run_preview(
     let input = TreeInput::new(files, tree, namespace.namespace.as_deref(), reader, printer)?;
     let mut preview = match Baseline::resolve(against, &input, agent, reader)? {
         Baseline::Nothing => against_tree(&input, None, agent, reader, printer)?,
-        Baseline::Tree(earlier) => against_tree(&input, Some(earlier), agent, reader, printer)?,
+        Baseline::Tree(earlier) => against_tree(&input, Some(*earlier), agent, reader, printer)?,
         Baseline::Agent(flags) => against_agent(input, &flags, command, reader, printer)?,
     };
     preview.suppress(suppress);
+    if let Some(coverage) = &preview.coverage {
+        let sentences = unchecked_sentences(coverage, &preview.not_checked, *output == PreviewFormat::Wide);
+        preview.not_checked.extend(sentences);
+    }
 
     let mut at_least = report_gaps(preview.source.as_ref(), printer);
     print(command, &preview, *output, against.is_some(), printer)?;
@@ -142,7 +148,7 @@ fn run_preview(
 enum Baseline {
     Nothing,
     /// Another revision of the files.
-    Tree(Tree),
+    Tree(Box<EarlierTree>),
     /// The objects of the agent or support bundle that these flags select.
     Agent(Box<AgentFlags>),
 }
@@ -162,7 +168,7 @@ impl Baseline {
             return Ok(Self::Agent(Box::new(agent.clone())));
         }
         if let Some(earlier) = files::earlier_tree(place, input, reader)? {
-            return Ok(Self::Tree(earlier));
+            return Ok(Self::Tree(Box::new(earlier)));
         }
         let bundle = AgentFlags {
             from: Some(PathBuf::from(place)),
@@ -202,6 +208,9 @@ fn print(
     // A text result from files alone ends with what it covers. Otherwise that goes to stderr.
     let is_text = matches!(output, PreviewFormat::Table | PreviewFormat::Wide);
     let ends_with_coverage = is_text && !preview.checked.is_empty();
+    if !is_text && let Some(coverage) = preview.coverage.as_ref().filter(|coverage| !coverage.is_exact) {
+        printer.note(&routes_checked(coverage));
+    }
     if !ends_with_coverage {
         for line in coverage(preview) {
             printer.note(&line);
@@ -248,7 +257,7 @@ fn new_findings(preview: &Preview) -> impl Iterator<Item = &Finding> {
 }
 
 fn exit_for_preview(preview: &Preview, fail_on: FailOn) -> Exit {
-    if new_findings(preview).any(|finding| finding.code == FILE_BROKEN.code()) {
+    if new_findings(preview).any(|finding| finding.code == FILE_BROKEN.code() && finding.severity == Severity::Error) {
         return Exit::BadInput;
     }
 
@@ -259,6 +268,8 @@ fn exit_for_preview(preview: &Preview, fail_on: FailOn) -> Exit {
     let has_warning = migration_differs || new_findings(preview).any(|finding| finding.severity == Severity::Warning);
     if preview.is_worse() || (has_warning && fail_on == FailOn::Warning) {
         Exit::Problem
+    } else if preview.is_undetermined() {
+        Exit::Undetermined
     } else {
         Exit::Success
     }
@@ -273,14 +284,14 @@ fn warn_of_configuration(cluster: &TreeCluster, printer: &mut Printer<'_>) {
 /// The preview of the files of `input`, on their own or compared with their `earlier` revision.
 fn against_tree(
     input: &TreeInput<'_>,
-    earlier: Option<Tree>,
+    earlier: Option<EarlierTree>,
     agent: &AgentFlags,
     reader: &mut Reader<'_>,
     printer: &mut Printer<'_>,
 ) -> Result<Preview, Failure> {
     let cluster_name = agent.connection.cluster.as_deref();
     let tree = input.read(reader)?.select(cluster_name)?;
-    let earlier = earlier.and_then(|earlier| earlier.select_for_comparison(cluster_name));
+    let earlier = earlier.and_then(|earlier| earlier.select(cluster_name));
     for cluster in &tree.clusters {
         warn_of_configuration(cluster, printer);
     }
@@ -300,8 +311,10 @@ fn against_agent(
     let mut input = input;
     input.namespace = input.namespace.or(Some(client.namespace()));
 
+    let mut coverage = None;
     let (mut cluster, skipped) = if !input.files.is_empty() {
         let tree = input.read(reader)?;
+        coverage = Some(tree.coverage().without_approximate_routes()).filter(|coverage| !coverage.is_exact);
         (only_cluster(tree.clusters)?, tree.skipped)
     } else if client.direct().is_some() {
         (TreeCluster::default(), Vec::new())
@@ -314,6 +327,7 @@ fn against_agent(
     let (objects, findings) = files::admit(&cluster);
     let mut preview = Preview {
         skipped,
+        coverage,
         access: None,
         migration: None,
         ..client.preview(&objects)?
@@ -322,6 +336,18 @@ fn against_agent(
         && let Some(direct) = client.direct()
     {
         preview.migration = direct.migration().transpose().map(migration);
+    }
+    for entry in &mut preview.findings {
+        cluster.weaken_if_partial(&mut entry.finding);
+    }
+    for change in &mut preview.requests {
+        let route = change.after.route.as_ref().or(change.before.route.as_ref());
+        let document = route.and_then(|route| cluster.document_of(route));
+        if !change.after.good
+            && let Some(why) = document.and_then(|document| document.partial.as_ref())
+        {
+            change.uncertain = Some(why.to_string());
+        }
     }
     files::complete(&mut preview, &cluster, findings);
     Ok(preview)
@@ -340,6 +366,7 @@ fn only_cluster(mut clusters: Vec<TreeCluster>) -> Result<TreeCluster, Failure> 
 /// Removes what was guessed about the objects and the configuration outside the files. The running cluster has the real
 /// ones.
 fn drop_guesses(cluster: &mut TreeCluster) {
+    cluster.remove_approximate_objects();
     cluster
         .findings
         .retain(|finding| !cluster.expected.findings.contains(finding));
@@ -385,10 +412,21 @@ fn junit_report(preview: &Preview) -> String {
         errors.push(junit_message(finding));
     }
 
+    let mut properties = Vec::new();
+    if let Some(coverage) = &preview.coverage {
+        properties.push(("checkedRoutes", coverage.checked_routes.to_string()));
+        properties.push(("totalRoutes", coverage.total_routes.to_string()));
+        properties.push(("coverage", routes_checked(coverage)));
+    }
+    // A report without a failure would look like a pass.
+    if preview.is_undetermined() {
+        errors_by_object.insert("coverage".to_owned(), coverage(preview));
+    }
+
     let test_cases = errors_by_object
         .iter()
         .map(|(object, errors)| (object.as_str(), errors.as_slice()));
-    junit("manifests", test_cases)
+    junit_with_properties("manifests", &properties, test_cases)
 }
 
 /// `file:line: field: cause (code)`, without the parts that `finding` lacks.

@@ -1,6 +1,7 @@
 //! `trace`: which Route matches a request, and what responds to it.
 
 mod cases;
+mod doubts;
 mod object_changes;
 
 use std::path::Path;
@@ -22,6 +23,8 @@ use crate::render::junit::junit;
 use crate::render::printer::Printer;
 use crate::render::trace::{case as case_as_text, trace as as_text};
 use crate::tree::translation::{TranslatedCluster, TreeInput};
+
+const UNCHECKED_ROUTE_MAY_MATCH: &str = "a Route that wasn't checked may match this request";
 
 /// Where traces come from.
 enum TraceSource<'a> {
@@ -64,7 +67,10 @@ pub fn run(args: &Trace, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     let query = TraceQuery::from_args(args, reader)?;
     let namespace = args.namespace.namespace.as_deref();
     match QueryClient::or_cluster_unless_files(&args.files, &args.agent, namespace, printer)? {
-        Some(client) => query.run(args, &TraceSource::Agent(client), printer),
+        Some(client) => {
+            let client = client.with_other_controllers(&args.agent, namespace, &args.tree.gateway_class);
+            query.run(args, &TraceSource::Agent(client), printer)
+        }
         None => trace_in_files(args, &query, reader, printer),
     }
 }
@@ -109,7 +115,7 @@ fn trace_in_files(
     let is_text = matches!(args.output, Format::Table | Format::Wide) && args.junit.is_none();
     let is_relevant = |cluster: &TranslatedCluster| query.concerns(cluster);
     input.run_per_cluster(
-        tree.without_texts(),
+        tree.with_unchecked_routes().without_texts(),
         is_text,
         is_relevant,
         printer,
@@ -189,7 +195,12 @@ fn trace_cases(
     // A case whose trace is uncertain neither passes nor fails.
     let mut exit = Exit::Success;
     for result in &results {
-        let doubts = describe_doubts(&result.trace);
+        let mut doubts = source
+            .why_undetermined(&result.trace)
+            .unwrap_or_else(|| describe_doubts(&result.trace));
+        if doubts.is_empty() && source.may_have_another_route(&result.trace) {
+            UNCHECKED_ROUTE_MAY_MATCH.clone_into(&mut doubts);
+        }
         if !doubts.is_empty() {
             printer.warning(&format!("{}: {doubts}", result.name));
             exit = exit.and(Exit::Undetermined);
@@ -260,16 +271,19 @@ fn trace_request(
     };
     if let TraceSource::Agent(client) = source {
         client.add_pod_causes_to_trace(&args.agent.connection, &mut report);
+        client.note_other_controllers(printer);
     }
     print(&report, args.output, args.all, printer)?;
 
     if args.connection.cacert.is_some() {
         require_verified_certificates(&report)?;
     }
-    if source.has_unchecked_routes() && report.winner().is_none() && !report.succeeds() {
-        printer.warning(
-            "a Route that wasn't checked may match this request; to render charts, pass --download or --chart-dir DIR",
-        );
+    if let Some(why) = source.why_undetermined(&report) {
+        printer.warning(&why);
+        return Ok(Exit::Undetermined);
+    }
+    if source.may_have_another_route(&report) {
+        printer.warning(UNCHECKED_ROUTE_MAY_MATCH);
         return Ok(Exit::Undetermined);
     }
     if report_gaps(report.source.as_ref(), printer) != Exit::Success || is_undetermined(&report) {
@@ -309,7 +323,9 @@ fn check_expectation(args: &Trace, report: &Report, printer: &mut Printer<'_>) -
 
 /// Whether the trace shows neither a success nor a failure.
 fn is_undetermined(report: &Report) -> bool {
-    if report.unsent.is_some() || !report.redacted.is_empty() {
+    // At another controller, a failure is as unconfirmed as a success.
+    let is_unconfirmed = report.controller.is_some() && report.unknown.is_some();
+    if is_unconfirmed || report.unsent.is_some() || !report.redacted.is_empty() {
         return true;
     }
     let was_observed = |rating| {
@@ -367,6 +383,16 @@ fn parse_gateway(text: &str) -> Result<ObjectKey, Failure> {
 }
 
 impl TraceSource<'_> {
+    /// Why `report` rests on a partial result or an assumption about the files.
+    fn why_undetermined(&self, report: &Report) -> Option<String> {
+        let Self::Files(context) = self else { return None };
+        doubts::why_undetermined(context, report)
+    }
+    /// Whether no Route matches in `report`, and one that wasn't checked may.
+    fn may_have_another_route(&self, report: &Report) -> bool {
+        self.has_unchecked_routes() && report.winner().is_none() && !report.succeeds()
+    }
+
     /// Whether the files may have Routes that couldn't be read, such as those of a remote chart.
     fn has_unchecked_routes(&self) -> bool {
         match self {
@@ -378,7 +404,11 @@ impl TraceSource<'_> {
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Report, Failure> {
         match self {
             Self::Agent(live) => live.trace(request, gateway),
-            Self::Files(context) => local::trace(context, request, gateway),
+            Self::Files(context) => {
+                let mut report = local::trace(context, request, gateway)?;
+                doubts::end_at_approximate_route(context, &mut report);
+                Ok(report)
+            }
         }
     }
 }

@@ -5,6 +5,7 @@ use gateway_shared::preview::report::{
     StatusChange,
 };
 
+use super::coverage::{counted, routes_checked};
 use super::page::{Page, in_clusters, mark_and_word};
 use crate::render::style::{Mark, Style};
 use crate::render::text::object_count;
@@ -40,18 +41,29 @@ pub fn changes(preview: &Preview, style: &Style, wide: bool) -> String {
     }
     page.section("Statuses", &Vec::from_iter(statuses), write_status_change);
     page.section("Sent to proxies", &Vec::from_iter(resources), write_resource_change);
-    page.heading(&summary(preview, changed_objects.len()));
+    let shows_no_change = page.text.is_empty();
+    if let Some(coverage) = &preview.coverage {
+        page.heading(&routes_checked(coverage));
+    }
+    page.heading(&summary(preview, changed_objects.len(), shows_no_change));
     page.text
 }
 
 /// `2 objects would change, 1 would not`.
-fn summary(preview: &Preview, changed: usize) -> String {
+fn summary(preview: &Preview, changed: usize, shows_no_change: bool) -> String {
+    let uncompared: usize = preview.not_compared.iter().map(|group| group.files.len()).sum();
     let unchanged = preview.objects.len().saturating_sub(changed);
     let mut summary = match (changed, unchanged) {
-        (0, _) => "nothing would change".to_owned(),
+        (0, _) if uncompared > 0 => "no checked object would change".to_owned(),
+        (0, _) if shows_no_change => "nothing would change".to_owned(),
+        (0, _) => "no object would change".to_owned(),
         (_, 0) => format!("{} would change", object_count(changed)),
         _ => format!("{} would change, {unchanged} would not", object_count(changed)),
     };
+
+    if uncompared > 0 {
+        summary.push_str(&format!("; not compared: {}", counted(uncompared, "changed file")));
+    }
 
     let findings = preview.findings.iter();
     let suppressed = findings.filter(|found| found.suppressed.is_some()).count();
@@ -107,8 +119,10 @@ fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
         before,
         after,
         opens,
+        uncertain,
     } = change;
     let mark = match (before.good, after.good) {
+        _ if uncertain.is_some() => Mark::Warning,
         (true, false) => Mark::No,
         (false, false) => Mark::Warning,
         (_, true) if *opens => Mark::Warning,
@@ -128,6 +142,9 @@ fn write_request_change(change: &RequestChange, page: &mut Page<'_>) {
     page.marked_line(2, mark, &title);
     write_outcome("before", before, page);
     write_outcome("after", after, page);
+    if let Some(why) = uncertain {
+        page.line(6, &format!("uncertain, because {why}"));
+    }
 }
 
 /// `before: HTTPRoute shop/cart, rule 0: the response of Service shop/cart:80`, and the steps that differ.

@@ -1,6 +1,6 @@
 //! Says what a preview covers: what was checked, assumed, not checked and skipped.
 
-use gateway_shared::preview::report::{CheckedCluster, Preview};
+use gateway_shared::preview::report::{CheckedCluster, Coverage, Preview, UncheckedFiles};
 use gateway_shared::reports::words::list;
 
 /// The lines on what `preview` covers.
@@ -10,17 +10,81 @@ pub fn coverage(preview: &Preview) -> Vec<String> {
         assumed,
         not_checked,
         skipped: files,
+        not_compared,
         ..
     } = preview;
     let mut lines: Vec<String> = checked.iter().map(checked_line).collect();
     lines.extend(assumed.iter().map(|what| format!("assumed: {what}")));
     lines.extend(not_checked.iter().map(|what| format!("not checked: {what}")));
+    for group in not_compared {
+        lines.push(format!("not compared: {}: {}", list(&group.files, "and"), group.reason));
+    }
     lines.extend(skipped(files));
     lines
 }
 
+/// `21 of about 32 Routes checked; to check more, pass --download`.
+pub fn routes_checked(coverage: &Coverage) -> String {
+    let Coverage {
+        checked_routes,
+        approximate_routes,
+        total_routes,
+        is_exact,
+        is_undetermined: _,
+        next_step,
+        unchecked: _,
+    } = coverage;
+    let about = if *is_exact { "" } else { "about " };
+    let mut line = format!("{checked_routes} of {about}{total_routes} Routes checked");
+    if *approximate_routes > 0 {
+        line.push_str(&format!(", {approximate_routes} of them approximately"));
+    }
+    if let Some(step) = next_step {
+        line.push_str(&format!("; to check more, {step}"));
+    }
+    line
+}
+
+/// One sentence for each reason why files weren't checked. Unless `wide` asks for all names, it leaves out the files
+/// that one of the sentences `said` has already.
+pub fn unchecked_sentences(coverage: &Coverage, said: &[String], wide: bool) -> Vec<String> {
+    let mut sentences = Vec::new();
+    for UncheckedFiles {
+        reason,
+        step,
+        routes,
+        files,
+    } in &coverage.unchecked
+    {
+        let mut names: Vec<&str> = files.iter().map(String::as_str).collect();
+        names.retain(|name| wide || !said.iter().any(|sentence| has_name(sentence, name)));
+        if names.is_empty() {
+            continue;
+        }
+
+        let mut sentence = if wide { names.join(", ") } else { list(&names, "and") };
+        if *routes > 1 && names.len() == files.len() {
+            sentence.push_str(&format!(" (about {routes} Routes)"));
+        }
+        sentence.push_str(&format!(": {reason}"));
+        if let Some(step) = step
+            && coverage.next_step.as_ref() != Some(step)
+        {
+            sentence.push_str(&format!("; {step}"));
+        }
+        sentences.push(sentence);
+    }
+    sentences
+}
+
+/// Whether `sentence` has the file `name`, and not only a longer one.
+fn has_name(sentence: &str, name: &str) -> bool {
+    let sentence = format!(" {} ", sentence.replace(['(', ')', ',', ':'], " "));
+    sentence.contains(&format!(" {name} "))
+}
+
 /// `no Route`, `1 Route`, `2 Routes`.
-fn counted(count: usize, noun: &str) -> String {
+pub(super) fn counted(count: usize, noun: &str) -> String {
     match count {
         0 => format!("no {noun}"),
         1 => format!("1 {noun}"),

@@ -10,6 +10,7 @@ use gateway_shared::reports::installation_check::MigrationDifference;
 use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use gateway_shared::reports::words::list;
 
+use super::coverage::routes_checked;
 use super::page::{Page, in_clusters, mark_and_word};
 use crate::render::style::{Mark, Style};
 use crate::render::table::{state as state_cell, table as rows};
@@ -34,6 +35,9 @@ pub fn findings(preview: &Preview, compared: bool, style: &Style, wide: bool) ->
         }
     }
 
+    if let Some(coverage) = &preview.coverage {
+        page.heading(&routes_checked(coverage));
+    }
     page.heading(&(totals(preview, &groups, compared) + &suppressed_totals(preview)));
     if let Some(migration) = &preview.migration {
         write_migration(migration, &mut page);
