@@ -18,6 +18,7 @@ pub mod preview {
 /// Why an object does or doesn't serve traffic.
 pub mod reports {
     pub use gateway_core::reports::*;
+    pub use gateway_offline::other_controllers;
 
     /// Answers without an agent.
     pub mod direct {

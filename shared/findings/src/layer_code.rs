@@ -15,6 +15,8 @@ pub enum LayerCode {
     Unused,
     /// The verdict is `no`, but at least one parent accepts the Route.
     PartlyAttached,
+    /// Another controller serves the object, so the verdict `no` or `unknown` fails no list of objects.
+    OtherController,
     /// A code of a newer version.
     #[serde(other)]
     Other,

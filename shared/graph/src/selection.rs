@@ -9,6 +9,7 @@ use gateway_api::raw_object::{PolicyTarget, RawId, RawKind, RawObject, TargetKin
 use gateway_findings::query::ExplainKind;
 use gateway_reports::facts::{ExplainContext, evidence_scope, provenance};
 use gateway_reports::filter::Filter;
+use gateway_reports::foreign::layers::adopted_route;
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment, RouteKind};
 use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::engine::policy_index::Decider;
@@ -200,7 +201,9 @@ impl Selection {
 
     /// Links `parent` to the listeners that it adds to `gateway`.
     fn link_listeners(&mut self, context: &ExplainContext<'_>, gateway: &ObjectKey, parent: &Parent) {
-        let Some(gateway_context) = context.outcome.translation.gateway(gateway) else {
+        let mut translations = std::iter::once(context).chain(context.adopted());
+        let Some(gateway_context) = translations.find_map(|context| context.outcome.translation.gateway(gateway))
+        else {
             return;
         };
         for listener in gateway_context.listeners_of(parent) {
@@ -211,7 +214,12 @@ impl Selection {
 
     /// Links a Route to the listeners that accept it, or else to the parent that rejects it.
     fn link_route(&mut self, context: &ExplainContext<'_>, part: &GraphPart, fragment: &RouteFragment) {
+        let adopted = adopted_route(context, fragment);
         for reference in &fragment.parents {
+            let reference = match adopted.and_then(|route| route.parents.get(reference.index)) {
+                Some(theirs) if matches!(theirs.outcome, ParentOutcome::Ours { .. }) => theirs,
+                _ => reference,
+            };
             let Some(parent) = parent_of(reference) else { continue };
             let parent_part = GraphPart::parent(&parent);
 

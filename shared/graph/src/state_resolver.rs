@@ -10,6 +10,7 @@ use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Layer, LayerName, Report, ReportedObject};
 use gateway_findings::words;
 use gateway_reports::facts::{ExplainContext, items_at, value_at};
+use gateway_reports::foreign::layers::of_listener;
 use gateway_reports::layers;
 use gateway_reports::status::{ObjectState, StatusRow, row};
 use gateway_reports::subjects::listener;
@@ -72,7 +73,10 @@ impl<'f> StateResolver<'f> {
     fn rule_row(&self, id: &RouteId, index: usize) -> StatusRow {
         let report = self.report(ExplainKind::Route(id.kind), &id.key);
         let layers = match self.fragment(id) {
-            Some(route) => rule::layers(self.context, route, &route.parents, &report.layers, index),
+            Some((context, route)) => {
+                let layers = rule::layers(context, route, &route.parents, &report.layers, index);
+                self.with_their_traffic(context, layers, &report.layers)
+            }
             None => Vec::new(),
         };
         self.row_from_layers(self.context.subject(id.kind.kind(), &id.key), &layers)
@@ -86,7 +90,13 @@ impl<'f> StateResolver<'f> {
                 (object.key(), object.kind)
             }
             GraphPart::Listener(parent, name) => match self.listener_context(parent, name) {
-                Some((_gateway, listener)) => (name.clone(), describe_listener(&listener.listener)),
+                Some((_gateway, listener)) => {
+                    // An adopted listener may have another protocol than its author wrote.
+                    let gateway = self.context.outcome.resources.gateways().get(&parent.key);
+                    let mut written = gateway.into_iter().flat_map(|gateway| &gateway.spec.listeners);
+                    let written = written.find(|other| parent.kind == ParentKind::Gateway && other.name == *name);
+                    (name.clone(), describe_listener(written.unwrap_or(&listener.listener)))
+                }
                 None => (name.clone(), String::new()),
             },
             GraphPart::Rule(id, index) => {
@@ -115,16 +125,9 @@ impl<'f> StateResolver<'f> {
             kind: *kind,
             key: key.clone(),
         };
-        let Some(fragment) = self.fragment(&id) else {
+        let Some((context, fragment)) = self.fragment(&id) else {
             return Vec::new();
         };
-        let is_attached = fragment
-            .parents
-            .iter()
-            .any(|parent| parent.attachments().next().is_some());
-        if !is_attached {
-            return Vec::new();
-        }
 
         let manifest = self.context.route_manifest(*kind, key);
         let report = self.report(ExplainKind::Route(*kind), key);
@@ -132,7 +135,7 @@ impl<'f> StateResolver<'f> {
         for (index, rule) in items_at(&manifest, "spec.rules").iter().enumerate() {
             let mut backends = Vec::new();
             for reference in RuleBackendRef::read_from_rule(rule, index, &key.namespace) {
-                backends.push(self.record_backend(fragment, &report.layers, &reference));
+                backends.push(self.record_backend(context, fragment, &report.layers, &reference));
             }
             rules.push((GraphPart::Rule(id.clone(), index), backends));
         }
@@ -140,14 +143,21 @@ impl<'f> StateResolver<'f> {
     }
 
     /// The part for one backend of `route`. Its state is recorded, unless another rule has shown a worse one.
-    fn record_backend(&self, route: &RouteFragment, route_layers: &[Layer], reference: &RuleBackendRef) -> GraphPart {
+    fn record_backend(
+        &self,
+        context: &ExplainContext<'_>,
+        route: &RouteFragment,
+        route_layers: &[Layer],
+        reference: &RuleBackendRef,
+    ) -> GraphPart {
         let RuleBackendRef { kind, key, port, .. } = reference;
         let backend = GraphPart::Backend(BackendTarget {
             kind: kind.clone(),
             key: key.clone(),
             port: *port,
         });
-        let layers = rule::backend_layers(self.context, route, route_layers, reference);
+        let layers = rule::backend_layers(context, route, route_layers, reference);
+        let layers = self.with_their_traffic(context, layers, route_layers);
         let backend_row = self.row_from_layers(self.context.subject(kind, key), &layers);
 
         let mut worst_rows = self.backends.borrow_mut();
@@ -160,8 +170,32 @@ impl<'f> StateResolver<'f> {
         backend
     }
 
-    fn fragment(&self, id: &RouteId) -> Option<&'f RouteFragment> {
-        self.context.outcome.translation.routes.get(id).map(|route| &**route)
+    /// Our translation, and then the one for other controllers.
+    fn contexts(&self) -> impl Iterator<Item = &'f ExplainContext<'f>> {
+        std::iter::once(self.context).chain(self.context.adopted())
+    }
+
+    /// The first translation in which a listener accepts the Route, and the Route there.
+    fn fragment(&self, id: &RouteId) -> Option<(&'f ExplainContext<'f>, &'f RouteFragment)> {
+        self.contexts().find_map(|context| {
+            let route = context.outcome.translation.routes.get(id)?;
+            let is_attached = route.parents.iter().any(|parent| parent.attachments().next().is_some());
+            is_attached.then_some((context, &**route))
+        })
+    }
+
+    /// The `layers` of a part of a Route in `context`. At another controller, its traffic is as unknown as the Route's.
+    fn with_their_traffic(
+        &self,
+        context: &ExplainContext<'_>,
+        mut layers: Vec<Layer>,
+        of_route: &[Layer],
+    ) -> Vec<Layer> {
+        if !std::ptr::eq(context.outcome, self.context.outcome) {
+            layers.pop();
+            layers.extend(of_route.last().cloned());
+        }
+        layers
     }
 
     fn report(&self, kind: ExplainKind, key: &ObjectKey) -> Rc<Report> {
@@ -196,7 +230,9 @@ impl<'f> StateResolver<'f> {
             );
             return row(subject, String::new(), &[missing], true);
         };
-        self.row_from_layers(subject, &listener::layers(self.context, gateway, found))
+        let layers = of_listener(self.context, gateway, found);
+        let layers = layers.unwrap_or_else(|| listener::layers(self.context, gateway, found));
+        self.row_from_layers(subject, &layers)
     }
 
     fn listener_context(&self, parent: &Parent, name: &str) -> Option<(&'f GatewayContext, &'f ListenerContext)> {
@@ -205,7 +241,9 @@ impl<'f> StateResolver<'f> {
             ParentKind::Gateway => parent.key.clone(),
             ParentKind::ListenerSet => outcome.resources.listener_sets().get(&parent.key)?.gateway()?,
         };
-        let gateway_context = outcome.translation.gateway(&gateway)?;
+        let gateway_context = self
+            .contexts()
+            .find_map(|context| context.outcome.translation.gateway(&gateway))?;
         let found = gateway_context
             .listeners_of(parent)
             .iter()

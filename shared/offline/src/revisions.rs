@@ -12,7 +12,9 @@ use gateway_preview::{
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::{Sources, Unknowns};
 use gateway_resources::Resources;
-use gateway_translate::decision::{ParentOutcome, RouteFragment};
+use gateway_translate::decision::{ParentDecision, ParentOutcome};
+
+use crate::other_controllers::{self, OtherControllers};
 
 /// One revision of the files for a cluster.
 #[derive(Clone, Debug, Default)]
@@ -25,6 +27,8 @@ pub struct Revision {
     pub unknowns: Unknowns,
     /// The control plane's settings.
     pub config: Config,
+    /// The classes of other controllers whose errors aren't warnings.
+    pub gateway_classes: Vec<String>,
 }
 
 impl Revision {
@@ -35,6 +39,7 @@ impl Revision {
             stand_ins,
             unknowns: _,
             config,
+            gateway_classes: _,
         } = self;
 
         let mut empty_cluster = Resources::default();
@@ -82,6 +87,10 @@ pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Time
     let new_sources = after.sources();
     let current = ExplainContext::new(&old, &old_sources, None);
     let proposed = ExplainContext::new(&new, &new_sources, None);
+    let old_others = other_controllers::in_files(&current, &before.gateway_classes);
+    let new_others = other_controllers::in_files(&proposed, &after.gateway_classes);
+    let current = current.with_other_controllers(&old_others);
+    let proposed = proposed.with_other_controllers(&new_others);
 
     let (mut requests, untried) = requests::changes(&current, &proposed);
     for request in &mut requests {
@@ -95,7 +104,8 @@ pub fn compare(name: &str, before: &Revision, after: &Revision, now: Option<Time
         requests,
         untried,
         assumed,
-        checked: vec![checked(name, &new)],
+        checked: vec![checked(name, &new, &after.stand_ins, &new_others)],
+        not_checked: new_others.not_checked.clone(),
         ..Preview::new()
     }
 }
@@ -128,35 +138,40 @@ fn find_object(resources: &Resources, applied: &AppliedObject) -> Option<AnyObje
     resources.get(&object.kind, &ObjectKey::new(&object.namespace, &object.name))
 }
 
-/// Counts what was checked of the cluster `name`.
-fn checked(name: &str, output: &PipelineOutput) -> CheckedCluster {
+/// Counts what was checked of the cluster `name`. The `stand_ins` don't count.
+fn checked(name: &str, output: &PipelineOutput, stand_ins: &[AnyObject], others: &OtherControllers) -> CheckedCluster {
+    let is_unchecked = |class: &str| is_foreign_class(output, class) && !others.owners.contains_key(class);
+    let is_unchecked_parent = |parent: &ParentDecision| match &parent.outcome {
+        ParentOutcome::ForeignClass { class, .. } => is_unchecked(class),
+        _ => false,
+    };
+
     let gateways = output.resources.gateways();
     let foreign_gateways = gateways
         .iter()
-        .filter(|gateway| is_foreign_class(output, &gateway.spec.gateway_class_name))
+        .filter(|gateway| is_unchecked(&gateway.spec.gateway_class_name))
         .count();
+    let assumed = stand_ins
+        .iter()
+        .filter(|object| matches!(object, AnyObject::Gateway(_)));
     let routes = output.translation.routes.values();
     CheckedCluster {
         name: name.to_owned(),
-        gateways: gateways.iter().count() - foreign_gateways,
-        routes: routes.filter(|route| !is_foreign_route(output, route)).count(),
+        gateways: gateways
+            .iter()
+            .count()
+            .saturating_sub(foreign_gateways + assumed.count()),
+        routes: routes
+            .filter(|route| route.parents.is_empty() || !route.parents.iter().all(is_unchecked_parent))
+            .count(),
         foreign_gateways,
     }
 }
 
-/// Whether the GatewayClass `name` exists, and belongs to another controller.
+/// Whether the GatewayClass `name` exists, and has another `controllerName` than ours.
 fn is_foreign_class(output: &PipelineOutput, name: &str) -> bool {
     let Some(class) = output.resources.gateway_classes().get(&ObjectKey::cluster(name)) else {
         return false;
     };
     *class.spec.controller_name != *output.config.controller_name
-}
-
-/// Whether `route` has parents, and all of them belong to other controllers.
-fn is_foreign_route(output: &PipelineOutput, route: &RouteFragment) -> bool {
-    let all_are_foreign = route.parents.iter().all(|parent| match &parent.outcome {
-        ParentOutcome::ForeignClass { class, .. } => is_foreign_class(output, class),
-        _ => false,
-    });
-    !route.parents.is_empty() && all_are_foreign
 }

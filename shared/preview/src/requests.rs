@@ -9,6 +9,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::report::ReportedObject;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::route::string_match::StringMatch;
+use gateway_pipeline::PipelineOutput;
 use gateway_reports::facts::ExplainContext;
 use gateway_trace::filters::owner::kind_of;
 use gateway_trace::predict;
@@ -37,6 +38,14 @@ pub fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> (
     let mut tests = TestRequests::default();
     tests.add_changed_routes(current, proposed);
     tests.add_routes_of_changed_fleets(current, proposed);
+    if current.adopted().is_some() || proposed.adopted().is_some() {
+        let nothing = PipelineOutput::default();
+        let without_others = ExplainContext::new(&nothing, current.sources, None);
+        let current = current.adopted().unwrap_or(&without_others);
+        let proposed = proposed.adopted().unwrap_or(&without_others);
+        tests.add_changed_routes(current, proposed);
+        tests.add_routes_of_changed_fleets(current, proposed);
+    }
 
     let changes = tests
         .requests
@@ -66,7 +75,9 @@ fn trace_before_and_after(
     }
 
     let loses = |kinds: &[&str]| has_filter(&older, kinds) && !has_filter(&newer, kinds);
+    let uncertain = why_failure_is_uncertain(proposed, &before, &after).or_else(|| why_unconfirmed(&older, &newer));
     Some(RequestChange {
+        uncertain,
         request,
         made_from: Some(route),
         gateway: proposed.subject("Gateway", &gateway),
@@ -75,6 +86,29 @@ fn trace_before_and_after(
         after,
         opens: newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"])),
     })
+}
+
+/// Why a request that fails `after` the change may still succeed in the cluster.
+fn why_failure_is_uncertain(
+    proposed: &ExplainContext<'_>,
+    before: &PreviewOutcome,
+    after: &PreviewOutcome,
+) -> Option<String> {
+    if after.good {
+        return None;
+    }
+    let route = after.route.as_ref().or(before.route.as_ref())?;
+    let why = proposed.sources.unknowns.why_failure_is_uncertain(route)?;
+    Some(why.to_owned())
+}
+
+/// Why another controller may not make a request fail that succeeds in `older`.
+fn why_unconfirmed(older: &Trace, newer: &Trace) -> Option<String> {
+    if !older.succeeds() || newer.succeeds() {
+        return None;
+    }
+    let mut theirs = [newer, older].into_iter().filter(|trace| trace.controller.is_some());
+    theirs.find_map(|trace| trace.unknown.clone())
 }
 
 /// Whether the request passes a filter of one of these kinds.

@@ -81,7 +81,7 @@ impl<'r> Headline<'r> {
 fn worst_problem(layer: &Layer) -> Option<&Finding> {
     let worst = layer.findings.iter().min_by_key(|finding| finding.severity)?;
     // A warning doesn't explain a broken layer.
-    let least = if layer.verdict == Verdict::No {
+    let least = if layer.verdict == Verdict::No && !layer.has_code(LayerCode::OtherController) {
         Severity::Error
     } else {
         Severity::Warning
@@ -96,7 +96,11 @@ fn predicate(
     finding: Option<&Finding>,
 ) -> &'static str {
     let is_policy = matches!(ExplainKind::parse(&object.kind), Some(ExplainKind::Raw(_)));
+    let is_theirs = layer.is_some_and(|layer| layer.has_code(LayerCode::OtherController));
     match state {
+        ObjectState::Warning if layer.is_some_and(|layer| layer.verdict == Verdict::No) => "is broken",
+        ObjectState::Foreign if layer.is_some_and(|layer| layer.name == LayerName::Warming) => "is accepted",
+        ObjectState::Foreign if is_theirs => "belongs to another controller",
         ObjectState::Broken => layer.map_or("is broken", |layer| broken_predicate(object, layer, finding)),
         ObjectState::Warning => finding.map_or("has a warning", |finding| warning_predicate(object, finding)),
         ObjectState::Unknown if is_policy => "may not be in effect",

@@ -14,6 +14,7 @@ pub mod direct;
 pub mod facts;
 pub mod filter;
 mod fleet_size;
+pub mod foreign;
 pub mod headline;
 pub mod layers;
 pub mod proxies;
@@ -45,6 +46,9 @@ pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report 
 pub fn layers(context: &ExplainContext<'_>, kind: ExplainKind, key: &ObjectKey) -> Vec<Layer> {
     if let Some(why) = context.why_unread(kind.row(), key) {
         return Layer::all_unknown(&why);
+    }
+    if let Some(layers) = foreign::layers::of_object(context, kind, key) {
+        return layers;
     }
     let subject = context.subject_of(kind, key);
     let layers = match kind {

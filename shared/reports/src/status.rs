@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 use crate::facts::ExplainContext;
 use crate::facts::sources::{broken_file_finding, subject_of_remark};
 use crate::filter::Filter;
+use crate::foreign;
 use crate::subjects::{gateway, gateway_class, listener_set, policy, referenced, route, with_source_findings};
 
 /// The `why` of a valid object.
@@ -79,7 +80,7 @@ pub enum ObjectState {
     Serving,
     /// Nothing refers to it, so it has no effect.
     Unused,
-    /// Its class belongs to another controller, so its state isn't known here.
+    /// It belongs to another controller, so its traffic isn't known here.
     Foreign,
 }
 
@@ -111,6 +112,7 @@ impl ObjectState {
     /// The word shown in a row: the layer to look at, if there is one.
     pub const fn word(self, layer: Option<LayerName>) -> &'static str {
         match (self, layer) {
+            (Self::Foreign, Some(LayerName::Warming)) => "accepted",
             (Self::Foreign, _) => "not ours",
             (Self::Valid | Self::Unused, _) => self.name(),
             (_, Some(layer)) => layer.label(),
@@ -184,7 +186,7 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
         }
     }
 
-    items.sort_by(|a, b| (a.state, a.layer, &a.object, &a.parent).cmp(&(b.state, b.layer, &b.object, &b.parent)));
+    sort(&mut items);
     StatusList {
         api_version: API_VERSION.to_owned(),
         kind: "StatusList".to_owned(),
@@ -194,9 +196,17 @@ pub fn status(context: &ExplainContext<'_>, filter: &Filter) -> StatusList {
     }
 }
 
-/// The row of `subject`, from its `layers` and the findings of its source.
+/// Sorts `rows`, worst first.
+pub fn sort(rows: &mut [StatusRow]) {
+    rows.sort_by(|a, b| (a.state, a.layer, &a.object, &a.parent).cmp(&(b.state, b.layer, &b.object, &b.parent)));
+}
+
+/// The row of `subject`, from its `layers` and the findings of its source, unless it is another controller's.
 fn object_row(context: &ExplainContext<'_>, subject: ReportedObject, parent: String, layers: Vec<Layer>) -> StatusRow {
-    let layers = with_source_findings(context, &subject, layers);
+    // A Route has a row for each parent.
+    let kind = ExplainKind::parse(&subject.kind).filter(|kind| kind.route().is_none());
+    let theirs = kind.and_then(|kind| foreign::layers::of_object(context, kind, &subject.object_key()));
+    let layers = theirs.unwrap_or_else(|| with_source_findings(context, &subject, layers));
     row(subject, parent, &layers, context.live.is_some())
 }
 
@@ -259,6 +269,10 @@ fn add_route_rows(context: &ExplainContext<'_>, fragment: &RouteFragment, rows: 
 
     for parent in &fragment.parents {
         let parent_name = words::parent(&parent.parent, &fragment.key.namespace);
+        if let Some(layers) = foreign::layers::at_parent(context, fragment, parent) {
+            rows.push(row(subject.clone(), parent_name, &layers, context.live.is_some()));
+            continue;
+        }
         let layers = route::layers(context, fragment, &[parent]);
         let mut row = object_row(context, subject.clone(), parent_name, layers);
         if let Some(why) = route::served_elsewhere(context, fragment, parent) {
@@ -359,11 +373,37 @@ fn is_foreign(layer: &Layer) -> bool {
         && !layer.has_code(LayerCode::PartlyAttached)
 }
 
+/// The state of an object whose `layers` another controller has a part in, and the layer to look at.
+fn state_at_other_controller(layers: &[Layer]) -> (ObjectState, Option<&Layer>) {
+    let is_theirs = |layer: &Layer| layer.has_code(LayerCode::OtherController);
+    let broken = || layers.iter().filter(|layer| layer.verdict == Verdict::No);
+    if let Some(layer) = broken().find(|layer| !is_theirs(layer)) {
+        return (ObjectState::Broken, Some(layer));
+    }
+    if let Some(layer) = broken().next() {
+        return (ObjectState::Warning, Some(layer));
+    }
+
+    let unknown = layers.iter().find(|layer| layer.verdict == Verdict::Unknown);
+    if unknown.is_some_and(|layer| !is_theirs(layer)) {
+        return (ObjectState::Unknown, unknown);
+    }
+    if let Some(layer) = layers.iter().find(|layer| first_problem(layer).is_some()) {
+        return (ObjectState::Warning, Some(layer));
+    }
+    // Once the controller has accepted the object, what is left to ask about is its traffic.
+    let unaccepted = unknown.filter(|layer| layer.name <= LayerName::Ir);
+    (ObjectState::Foreign, unaccepted.or(layers.last()))
+}
+
 /// The state of an object with these `layers`, and the layer to look at. Every command takes its result from here.
 ///
 /// A broken layer comes first, then an unknown one, then a warning. Unless the answer `is_live`, only files were read,
 /// so unknown layers are expected and come last.
 pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>) {
+    if layers.iter().any(|layer| layer.has_code(LayerCode::OtherController)) {
+        return state_at_other_controller(layers);
+    }
     if let Some(broken) = layers.iter().find(|layer| layer.verdict == Verdict::No) {
         let state = if is_foreign(broken) {
             ObjectState::Foreign
@@ -379,7 +419,17 @@ pub fn state_of(layers: &[Layer], is_live: bool) -> (ObjectState, Option<&Layer>
     if is_live && !is_unused && unknown.is_some_and(|layer| !layer.has_code(LayerCode::NoConfiguration)) {
         return (ObjectState::Unknown, unknown);
     }
-    if let Some(warned) = layers.iter().find(|layer| layer.has_warning()) {
+    let has_uncertain_error = |layer: &Layer| {
+        let mut warnings = layer
+            .findings
+            .iter()
+            .filter(|finding| finding.severity == Severity::Warning);
+        warnings.any(crate::facts::sources::is_weakened)
+    };
+    if let Some(warned) = layers
+        .iter()
+        .find(|layer| layer.has_warning() || has_uncertain_error(layer))
+    {
         return (ObjectState::Warning, Some(warned));
     }
     if is_unused {

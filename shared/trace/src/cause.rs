@@ -25,7 +25,7 @@ pub(crate) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
 }
 
 /// Whether `finding` may be about the rule with this index, in a Route of the kind `route_kind`.
-fn is_about_rule(finding: &Finding, route_kind: &str, index: usize) -> bool {
+pub(crate) fn is_about_rule(finding: &Finding, route_kind: &str, index: usize) -> bool {
     match &finding.path {
         Some(path) if finding.object.kind == route_kind && path.starts_with("spec.rules[") => {
             path.starts_with(&format!("spec.rules[{index}]"))

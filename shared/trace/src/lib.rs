@@ -18,6 +18,7 @@ mod client;
 mod connection;
 mod entry_point;
 pub mod filters;
+mod foreign;
 mod layer4;
 pub mod live;
 pub mod matching;
@@ -76,7 +77,8 @@ pub fn trace(
     request: &Request,
     gateway: Option<&ObjectKey>,
 ) -> Result<Trace, AmbiguousGateway> {
-    Ok(cause::with_verdict(context, predict(context, request, gateway)?))
+    let ours = cause::with_verdict(context, predict_at_fleets(context, request, gateway)?);
+    or_at_other_controller(context, ours, gateway)
 }
 
 /// Like [`trace`], without the verdict and the warnings of `explain`.
@@ -84,6 +86,30 @@ pub fn trace(
 /// # Errors
 /// When more than one Gateway matches.
 pub fn predict(
+    context: &ExplainContext<'_>,
+    request: &Request,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, AmbiguousGateway> {
+    or_at_other_controller(context, predict_at_fleets(context, request, gateway)?, gateway)
+}
+
+/// `ours`, unless no Route of ours takes its request and a Gateway of another controller fits it better.
+fn or_at_other_controller(
+    context: &ExplainContext<'_>,
+    ours: Trace,
+    gateway: Option<&ObjectKey>,
+) -> Result<Trace, AmbiguousGateway> {
+    match context.adopted() {
+        Some(adopted) if ours.winner().is_none() => {
+            let theirs = predict_at_fleets(adopted, &ours.request, gateway)?;
+            Ok(foreign::choose(context, ours, theirs))
+        }
+        _ => Ok(ours),
+    }
+}
+
+/// Traces `request` through the fleets of the translation in `context`.
+fn predict_at_fleets(
     context: &ExplainContext<'_>,
     request: &Request,
     gateway: Option<&ObjectKey>,

@@ -23,6 +23,8 @@ pub struct Trace {
     pub addresses: Vec<String>,
     /// The Gateway it arrives at.
     pub gateway: Option<ReportedObject>,
+    /// The controller of that Gateway, if it is another one. The trace then follows Gateway API alone.
+    pub controller: Option<String>,
     /// The Gateway's listener, by name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub listener: String,
@@ -338,6 +340,7 @@ impl Trace {
             fleet: String::new(),
             addresses: Vec::new(),
             gateway: None,
+            controller: None,
             listener: String::new(),
             requires: Vec::new(),
             host: None,

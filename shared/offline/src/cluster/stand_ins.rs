@@ -24,7 +24,7 @@ type Listeners = BTreeMap<String, Value>;
 /// Adds a permissive object to `resources` for each one that `referrers` need and that `is_unread`. Returns them.
 pub(super) fn add<'v>(
     resources: &mut Resources,
-    referrers: impl Iterator<Item = &'v (ObjectKind, Value)>,
+    referrers: impl Iterator<Item = &'v (ObjectKind, Value)> + Clone,
     is_unread: impl Fn(ObjectKind, &ObjectKey) -> bool,
     controller: &str,
 ) -> BTreeSet<ObjectId> {
@@ -47,15 +47,19 @@ pub(super) fn add<'v>(
 
 /// The spec of a placeholder for each object that `referrers` name and that `is_needed`.
 fn placeholder_specs<'v>(
-    referrers: impl Iterator<Item = &'v (ObjectKind, Value)>,
+    referrers: impl Iterator<Item = &'v (ObjectKind, Value)> + Clone,
     is_needed: impl Fn(ObjectKind, &ObjectKey) -> bool,
     controller: &str,
 ) -> BTreeMap<ObjectId, Value> {
     let mut specs: BTreeMap<ObjectId, Value> = BTreeMap::new();
     let mut gateways: BTreeMap<ObjectKey, Listeners> = BTreeMap::new();
+    let others = other_controllers(referrers.clone(), controller);
     for (kind, object) in referrers {
-        for ((named_kind, key), spec) in proxy_and_class_specs(*kind, object, controller) {
-            if is_needed(named_kind, &key) {
+        let other = others.get(&key_of(object)).copied();
+        for ((named_kind, key), spec) in proxy_and_class_specs(*kind, object, other.unwrap_or(controller)) {
+            // A Gateway without Routes doesn't show whose class it has, but another Gateway may.
+            let is_known = other.is_none() && specs.contains_key(&(named_kind, key.clone()));
+            if is_needed(named_kind, &key) && !is_known {
                 specs.insert((named_kind, key), spec);
             }
         }
@@ -67,13 +71,45 @@ fn placeholder_specs<'v>(
     }
 
     for (key, listeners) in gateways {
-        specs.insert((ObjectKind::Gateway, key), gateway_spec(listeners));
+        let other = others.get(&key).copied();
+        let class = other.map_or_else(|| CLASS.to_owned(), |other| format!("{CLASS} of {other}"));
+        specs.insert((ObjectKind::Gateway, key), gateway_spec(&class, listeners));
         specs.insert(
-            (ObjectKind::GatewayClass, ObjectKey::cluster(CLASS)),
-            class_spec(controller),
+            (ObjectKind::GatewayClass, ObjectKey::cluster(&class)),
+            class_spec(other.unwrap_or(controller)),
         );
     }
     specs
+}
+
+/// The Gateways for which only other controllers than `ours` have written the statuses of Routes, each with one of those.
+fn other_controllers<'v>(
+    objects: impl Iterator<Item = &'v (ObjectKind, Value)>,
+    ours: &str,
+) -> BTreeMap<ObjectKey, &'v str> {
+    let mut controllers = BTreeMap::new();
+    for (_, object) in objects {
+        let namespace = key_of(object).namespace;
+        for entry in object.pointer("/status/parents").map(list_items).unwrap_or_default() {
+            if let Some(gateway) = entry
+                .get("parentRef")
+                .and_then(|parent| gateway_key(parent, &namespace))
+                && let Some(controller) = entry.get("controllerName").and_then(Value::as_str)
+                && controllers.get(&gateway) != Some(&ours)
+            {
+                controllers.insert(gateway, controller);
+            }
+        }
+    }
+    // Without our configuration, another name of Envoy Gateway may be ours.
+    controllers.retain(|_, controller| *controller != ours && !controller.contains("envoy"));
+    controllers
+}
+
+/// The key of an object as the API server returns it.
+pub fn key_of(object: &Value) -> ObjectKey {
+    let string_at = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    ObjectKey::new(string_at("/metadata/namespace"), string_at("/metadata/name"))
 }
 
 /// Placeholder specs for the EnvoyProxy and the class that `object` names, if it is a Gateway or a GatewayClass.
@@ -98,10 +134,10 @@ fn class_spec(controller: &str) -> Value {
     json!({"controllerName": controller})
 }
 
-fn gateway_spec(listeners: Listeners) -> Value {
+fn gateway_spec(class: &str, listeners: Listeners) -> Value {
     let listeners: Vec<Value> = listeners.into_values().collect();
     let everywhere = json!({"namespaces": {"from": "All"}});
-    json!({"gatewayClassName": CLASS, "listeners": listeners, "allowedListeners": everywhere})
+    json!({"gatewayClassName": class, "listeners": listeners, "allowedListeners": everywhere})
 }
 
 /// The Gateways that a Route or ListenerSet names as parents, each with the reference.

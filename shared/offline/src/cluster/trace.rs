@@ -22,6 +22,14 @@ pub fn with_uncertainty(context: &ExplainContext<'_>, trace: Trace) -> (Trace, O
         return unknown(Trace::new(&trace.request), why);
     }
 
+    // The trace already has the doubts about another controller, except for the Routes that weren't read.
+    if trace.controller.is_some() {
+        return match reading.unread.of_routing() {
+            Some(why) if trace.winner().is_none() => unknown(trace, why),
+            _ => (trace, None),
+        };
+    }
+
     let route = trace.winner().and_then(|route| route.object.clone());
     let layers = match route.as_ref().or(trace.gateway.as_ref()) {
         Some(object) => explained_layers(context, object),

@@ -19,12 +19,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::stand_ins;
-
-/// The key of an object as the API server returns it.
-pub fn key_of(object: &Value) -> ObjectKey {
-    let string_at = |pointer| object.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-    ObjectKey::new(string_at("/metadata/namespace"), string_at("/metadata/name"))
-}
+pub use super::stand_ins::key_of;
 
 /// `objects` as the input of a translation at the time `now`, and their stored statuses. Those that can't be decoded
 /// are added to `unread`.

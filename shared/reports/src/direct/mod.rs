@@ -9,4 +9,4 @@ mod detached;
 pub mod presence;
 pub mod reading;
 pub(crate) mod reconcile;
-mod uncertainty;
+pub(crate) mod uncertainty;

@@ -82,6 +82,20 @@ fn why_settings_unread(context: &ExplainContext<'_>, gateway: &GatewayContext) -
     context.why_unread(ObjectKind::EnvoyProxy, gateway.own_envoy_proxy.as_ref()?)
 }
 
+/// Whether `finding`, in the answer about `subject` below `gateway`, may be the effect of something unread.
+pub(crate) fn is_uncertain(
+    context: &ExplainContext<'_>,
+    gateway: Option<&ObjectKey>,
+    subject: &ReportedObject,
+    finding: &Finding,
+) -> bool {
+    let Some(reading) = context.cluster_read() else {
+        return false;
+    };
+    let ancestors = UnreadAncestors::for_gateways(context, gateway.cloned().as_slice());
+    why_uncertain(context, &reading.unread, &ancestors, subject, finding).is_some()
+}
+
 /// Why `finding`, in the answer about `subject`, may be untrue. It is the first unread thing that the finding depends on.
 pub(super) fn why_uncertain(
     context: &ExplainContext<'_>,

@@ -44,6 +44,7 @@ use self::trace_cache::TraceCache;
 use self::usage::Usage;
 use self::visibility::VisibleObjects;
 use crate::direct::reading::ClusterRead;
+use crate::foreign::owners::OtherControllers;
 
 type RoutesByHost = BTreeMap<Arc<str>, Vec<usize>>;
 
@@ -79,6 +80,10 @@ pub struct ExplainContext<'a> {
     pub(crate) blocked_starts: RefCell<BTreeMap<String, (String, &'static str)>>,
     /// Which objects suggestions may name.
     visible: VisibleObjects,
+    /// The other controllers and the context of their adopted translation, if any object is theirs.
+    others: Option<(&'a OtherControllers, Box<Self>)>,
+    /// Whether `outcome` is an adopted translation. What was read of a cluster doesn't describe that.
+    is_adopted: bool,
 }
 
 /// Why delivery and warming are unknown without an agent.
@@ -103,7 +108,30 @@ impl<'a> ExplainContext<'a> {
             routes_by_host: RefCell::new(BTreeMap::new()),
             blocked_starts: RefCell::new(BTreeMap::new()),
             visible: VisibleObjects::Everything,
+            others: None,
+            is_adopted: false,
         }
+    }
+
+    /// Also judges the objects of `others`. Without this, a report only says whose they are.
+    #[must_use]
+    pub fn with_other_controllers(mut self, others: &'a OtherControllers) -> Self {
+        if let Some(outcome) = &others.adopted {
+            let mut adopted = Self::new(outcome, self.sources, None);
+            adopted.is_adopted = true;
+            self.others = Some((others, Box::new(adopted)));
+        }
+        self
+    }
+
+    /// The other controllers, if any object is theirs.
+    pub fn other_controllers(&self) -> Option<&'a OtherControllers> {
+        self.others.as_ref().map(|(others, _)| *others)
+    }
+
+    /// The context of the translation in which the classes of other controllers are ours.
+    pub fn adopted(&self) -> Option<&Self> {
+        self.others.as_ref().map(|(_, adopted)| &**adopted)
     }
 
     /// Restricts suggestions to the objects that `visible` allows.
@@ -131,7 +159,11 @@ impl<'a> ExplainContext<'a> {
 
     /// What is known beside the objects, if the plugin read them from an API server.
     pub const fn cluster_read(&self) -> Option<&'a ClusterRead> {
-        self.sources.cluster.as_ref()
+        if self.is_adopted {
+            None
+        } else {
+            self.sources.cluster.as_ref()
+        }
     }
 
     /// Whether an object is a placeholder for one that couldn't be read.

@@ -7,7 +7,7 @@ pub(crate) mod intermediate;
 pub(crate) mod listener_fault;
 pub(crate) mod listener_refusal;
 pub mod nack;
-pub(crate) mod parent_fault;
+pub mod parent_fault;
 pub(crate) mod processes;
 pub(crate) mod reference_fault;
 pub(crate) mod remedy;

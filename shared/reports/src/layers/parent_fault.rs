@@ -445,7 +445,7 @@ fn class_of_another_controller(
 }
 
 /// The controller of GatewayClass `class`, if the class exists and is clearly not meant for us.
-pub(crate) fn other_controller<'f>(context: &ExplainContext<'f>, class: &str) -> Option<&'f str> {
+pub fn other_controller<'f>(context: &ExplainContext<'f>, class: &str) -> Option<&'f str> {
     let object = context
         .outcome
         .resources

@@ -1,0 +1,10 @@
+//! Reports on the Gateways and Routes of other controllers, by the rules of Gateway API alone.
+//!
+//! `gateway-offline` translates a copy of the objects in which their classes are ours (`owners`). `layers` takes an
+//! object's layers from that translation, and `specification` removes what only holds for Envoy Gateway. In a cluster,
+//! the statuses that the controller wrote decide (`stored`).
+
+pub mod layers;
+pub mod owners;
+mod specification;
+mod stored;

@@ -1,0 +1,228 @@
+//! Turns a trace through the adopted translation into a prediction for another controller: what Gateway API defines
+//! stays, and what is Envoy Gateway's goes.
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::assumed::ASSUMED_ADDRESS;
+use gateway_findings::catalogue::{self, FindingType, has_code};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
+use gateway_reports::facts::{ExplainContext, value_at};
+use gateway_reports::foreign::layers::{
+    adopted_route, at_parent, gateway_of, has_unknown_filter, of_listener, owner_of,
+};
+use gateway_reports::foreign::owners::Owner;
+use gateway_translate::decision::{FaultCondition, ParentOutcome, RouteFragment};
+use gateway_translate::engine::assembly::RouteId;
+
+use crate::cause::{is_about_rule, with_cause};
+use crate::report::{ExpectedResponse, RouteCandidate, Trace};
+
+/// The findings that make no request fail that reaches their rule.
+const HARMLESS: [FindingType; 5] = [
+    catalogue::SHADOWED,
+    catalogue::LITERAL_STAR,
+    catalogue::USELESS_REDIRECT,
+    catalogue::CERTIFICATE_FOR_ANOTHER_NAME,
+    catalogue::CERTIFICATE_EXPIRES,
+];
+
+/// The trace that gets further: `ours`, in which no Route takes the request, or `theirs` at another controller.
+pub(crate) fn choose(context: &ExplainContext<'_>, ours: Trace, theirs: Trace) -> Trace {
+    let Some(gateway) = theirs.gateway.as_ref().map(ReportedObject::object_key) else {
+        let has_own_gateway = !context.outcome.translation.fleets.is_empty();
+        return if has_own_gateway { ours } else { theirs };
+    };
+    let progress = |trace: &Trace| (trace.winner().is_some(), trace.host.is_some(), trace.gateway.is_some());
+    match owner_of(context, ObjectKind::Gateway, &gateway) {
+        Some(owner) if progress(&theirs) > progress(&ours) => for_owner(context, &owner, &gateway, theirs),
+        _ => ours,
+    }
+}
+
+fn for_owner(context: &ExplainContext<'_>, owner: &Owner, gateway: &ObjectKey, mut trace: Trace) -> Trace {
+    let layers = traced_layers(context, gateway, &trace).unwrap_or_default();
+    trace.controller = Some(owner.label.clone());
+    trace.findings = findings(&layers, &trace);
+    remove_envoy_details(context, &mut trace);
+
+    let failure = trace
+        .findings
+        .iter()
+        .find(|finding| !has_code(finding, &HARMLESS))
+        .cloned();
+    let is_failure_confirmed = !trace.succeeds() && layers.iter().any(|layer| layer.verdict == Verdict::No);
+    let mut doubt = why_match_is_unknown(context, owner, gateway, &trace);
+    match failure {
+        Some(finding) if !trace.succeeds() => trace = with_cause(&finding, trace),
+        _ if is_specified(&trace) => {}
+        _ => {
+            doubt.get_or_insert_with(|| format!("Gateway API leaves this response to {}", owner.label));
+            trace.answer = ExpectedResponse::without_status("unknown");
+            trace.cause = None;
+            trace.fix.clear();
+        }
+    }
+
+    let is_certain = owner.is_named && (context.cluster_read().is_none() || is_failure_confirmed);
+    if doubt.is_none() && !is_certain {
+        doubt = Some(why_unconfirmed(owner, &layers));
+    }
+    Trace {
+        unknown: doubt,
+        ..trace
+    }
+}
+
+/// Whether Gateway API defines the answer of `trace`, which has no finding that explains it.
+fn is_specified(trace: &Trace) -> bool {
+    match trace.winner() {
+        Some(_) => trace.succeeds() || trace.answer.location.is_some(),
+        None => matches!(trace.answer.status, None | Some(404)),
+    }
+}
+
+fn route_of<'a>(context: &ExplainContext<'a>, candidate: &RouteCandidate) -> Option<&'a RouteFragment> {
+    let object = candidate.object.as_ref()?;
+    let id = RouteId {
+        kind: ExplainKind::parse(&object.kind)?.route()?,
+        key: object.object_key(),
+    };
+    context.outcome.translation.routes.get(&id).map(|route| &**route)
+}
+
+/// The layers of the Route that takes the request, or else of the listener.
+fn traced_layers(context: &ExplainContext<'_>, gateway: &ObjectKey, trace: &Trace) -> Option<Vec<Layer>> {
+    let listener = format!("{gateway}/{}", trace.listener);
+    let Some(winner) = trace.winner() else {
+        let gateway = context.adopted()?.outcome.translation.gateway(gateway)?;
+        return of_listener(context, gateway, gateway.listener(&listener)?);
+    };
+
+    let route = route_of(context, winner)?;
+    let mut parents = adopted_route(context, route)?.parents.iter();
+    let at_listener = parents.position(|parent| {
+        let mut decisions = parent.listeners().iter();
+        decisions.any(|decision| decision.is_attached() && *decision.ir_name == *listener)
+    });
+    let parent = match at_listener {
+        Some(index) => route.parents.get(index)?,
+        None => route
+            .parents
+            .iter()
+            .find(|parent| gateway_of(parent) == Some(gateway))?,
+    };
+    at_parent(context, route, parent)
+}
+
+/// The errors and warnings of `layers`, without those on other rules than the one that takes the request.
+fn findings(layers: &[Layer], trace: &Trace) -> Vec<Finding> {
+    let mut findings: Vec<Finding> = layers.iter().flat_map(|layer| layer.findings.clone()).collect();
+    findings.retain(|finding| finding.severity != Severity::Info || finding.acknowledged.is_some());
+    if let Some(winner) = trace.winner()
+        && let Some(route) = &winner.object
+    {
+        findings.retain(|finding| is_about_rule(finding, &route.kind, winner.rule.unwrap_or_default()));
+    }
+    findings
+}
+
+/// Removes the names of Envoy's resources, its filters, and the placeholders of the adopted translation.
+fn remove_envoy_details(context: &ExplainContext<'_>, trace: &mut Trace) {
+    trace.fleet.clear();
+    trace.client = None;
+    trace.filters.clear();
+    let placeholders = context
+        .other_controllers()
+        .into_iter()
+        .flat_map(|others| &others.backends);
+    let names: Vec<(String, &String)> = placeholders
+        .map(|(key, name)| (format!("Service {key}:80"), name))
+        .collect();
+
+    for text in [&mut trace.answer.text]
+        .into_iter()
+        .chain(&mut trace.cause)
+        .chain(&mut trace.changes)
+    {
+        *text = text.replace(" from Envoy", " from the Gateway");
+        for (placeholder, name) in &names {
+            *text = text.replace(placeholder, name);
+        }
+    }
+    for backend in &mut trace.backends {
+        if let Some((_, name)) = names.iter().find(|(placeholder, _)| *placeholder == backend.name) {
+            backend.name.clone_from(name);
+        } else if backend.name == backend.cluster {
+            "a backend".clone_into(&mut backend.name);
+        }
+        backend.cluster.clear();
+        backend.panic_mode = false;
+        backend.notes.clear();
+        backend
+            .endpoints
+            .retain(|endpoint| !endpoint.starts_with(ASSUMED_ADDRESS));
+    }
+}
+
+/// Why the controller may choose another rule than `trace`, or do something else with the request.
+fn why_match_is_unknown(
+    context: &ExplainContext<'_>,
+    owner: &Owner,
+    gateway: &ObjectKey,
+    trace: &Trace,
+) -> Option<String> {
+    let label = &owner.label;
+    if let Some(winner) = trace.winner()
+        && let Some(route) = &winner.object
+        && has_unknown_filter(context, route, winner.rule.unwrap_or_default())
+    {
+        return Some(format!("the rule has a filter that only {label} knows"));
+    }
+
+    for candidate in &trace.considered {
+        if let Some(route) = route_of(context, candidate)
+            && has_regular_expression(context, route, candidate.rule.unwrap_or_default())
+        {
+            return Some(format!(
+                "{label} defines the syntax and the precedence of the regular expression in {} {}",
+                route.kind.kind(),
+                route.key
+            ));
+        }
+    }
+
+    let mut routes = context.adopted()?.outcome.translation.routes.values();
+    let untranslated = routes.find(|route| has_untranslated_rule(route, gateway))?;
+    Some(format!(
+        "{} {} has a rule that only {label} can evaluate",
+        untranslated.kind.kind(),
+        untranslated.key
+    ))
+}
+
+fn has_regular_expression(context: &ExplainContext<'_>, route: &RouteFragment, rule: usize) -> bool {
+    let manifest = context.route_manifest(route.kind, &route.key);
+    value_at(&manifest, &format!("spec.rules[{rule}].matches"))
+        .is_some_and(|matches| matches.to_string().contains("\"RegularExpression\""))
+}
+
+/// Whether our translator refuses a rule of `route` at `gateway`.
+fn has_untranslated_rule(route: &RouteFragment, gateway: &ObjectKey) -> bool {
+    route.parents.iter().any(|parent| {
+        let is_at_gateway = matches!(&parent.outcome, ParentOutcome::Ours { gateway: key, .. } if key == gateway);
+        let mut conditions = parent.faults.iter().map(|fault| fault.condition);
+        is_at_gateway && conditions.any(|condition| condition == FaultCondition::Accepted)
+    })
+}
+
+/// The reason of an unknown attachment or IR layer, or else what is never known about another controller.
+fn why_unconfirmed(owner: &Owner, layers: &[Layer]) -> String {
+    let unknown = layers
+        .iter()
+        .find(|layer| layer.verdict == Verdict::Unknown && layer.name <= LayerName::Ir);
+    match unknown {
+        Some(layer) => layer.reason().to_owned(),
+        None => format!("the plugin can't see the policies and the traffic of {}", owner.label),
+    }
+}
