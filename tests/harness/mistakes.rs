@@ -53,6 +53,9 @@ pub struct CaseHeader {
     /// Whether the cluster tests make the mistake too.
     #[serde(default)]
     pub cluster: bool,
+    /// Whether it is a mistake only for an agent, and the files are valid for another controller.
+    #[serde(default)]
+    pub portable: bool,
     /// How it is repaired.
     #[serde(default)]
     pub repair: Repair,

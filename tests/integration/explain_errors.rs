@@ -204,14 +204,14 @@ fn route_that_is_not_served_stays_broken_when_its_error_is_suppressed() {
 }
 
 #[test]
-fn explain_reports_and_fixes_a_class_of_another_controller() {
+fn explain_reports_and_fixes_a_class_of_a_misspelled_controller() {
     BrokenCase {
-        broken: &[("gateway.envoyproxy.io/gatewayclass-controller}", "example.com/other}\n---\napiVersion: gateway.networking.k8s.io/v1\nkind: GatewayClass\nmetadata: {name: ours}\nspec: {controllerName: gateway.envoyproxy.io/gatewayclass-controller}")],
+        broken: &[("gatewayclass-controller}", "gatewayclass-controler}")],
         layer: "attachment",
         code: "EGX-1104",
-        cause: "GatewayClass eg belongs to the controller example.com/other",
-        fix: "spec.gatewayClassName: ours",
-        fixed: &[("gatewayClassName: eg", "gatewayClassName: ours")],
+        cause: "looks like a misspelling of",
+        fix: "spec.controllerName: gateway.envoyproxy.io/gatewayclass-controller",
+        fixed: &[],
     }
     .check();
 }
@@ -519,11 +519,8 @@ fn explain_covers_gateways_and_gateway_classes() {
         &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")],
     );
     let (exit, text, _) = run(&["explain", "gc", "eg"], &foreign);
-    assert_eq!(exit, Exit::Problem);
-    assert!(
-        text.contains("✗ attachment   it belongs to another controller: example.com/other"),
-        "{text}"
-    );
+    assert_eq!(exit, Exit::Success);
+    assert!(text.contains("✓ attachment   managed by example.com/other"), "{text}");
 }
 
 #[test]
@@ -544,10 +541,10 @@ fn status_lists_one_object_per_line_with_broken_ones_first() {
         &[("gateway.envoyproxy.io/gatewayclass-controller", "example.com/other")],
     );
     let (exit, text, err) = run(&["status"], &foreign);
-    assert_eq!((exit, err.as_str()), (Exit::Success, ""), "{text}");
+    assert_eq!(exit, Exit::Success, "{text}");
     assert!(
-        text.contains("not ours") && text.ends_with("3 objects: 3 of other controllers\n"),
-        "{text}"
+        err.contains("the policies and filters of example.com/other") && text.ends_with("3 objects: 3 valid\n"),
+        "{text}{err}"
     );
     let (exit, text, _) = run(&["status", "gateways", "-o", "name"], &broken);
     assert_eq!((exit, text.as_str()), (Exit::Success, "gateway/edge\n"));

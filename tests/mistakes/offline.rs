@@ -18,8 +18,8 @@ extensionApis: {enableBackend: true, enableLua: true, enableEnvoyPatchPolicy: tr
 pub(crate) fn check(case: &MistakeCase) -> Result<(), String> {
     ensure_healthy(case, &case.good).map_err(|why| format!("before the mistake is made, {why}"))?;
     let (exit, report) = explain(case, &case.broken)?;
-    if matches!(case.head.answer.layer.as_str(), "delivery" | "warming") {
-        // Only a running proxy knows.
+    if case.head.portable || matches!(case.head.answer.layer.as_str(), "delivery" | "warming") {
+        // Only a running agent or proxy knows.
         return if worst(&report).is_none() {
             Ok(())
         } else {

@@ -55,6 +55,19 @@ pub struct TreeFlags {
     #[arg(long, value_name = "PATTERN")]
     pub exclude: Vec<String>,
 
+    /// Values file for the charts that nothing in the files deploys, as for Helm. Can be repeated
+    #[arg(long, value_name = "FILE", value_parser = parse_file)]
+    pub values: Vec<PathBuf>,
+
+    /// Value for the charts that nothing in the files deploys, as for Helm. Can be repeated
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_assignment)]
+    pub set: Vec<String>,
+
+    /// GatewayClass of another controller, such as Istio or Cilium, whose errors cause exit code 1. Without this flag
+    /// they are warnings. Can be repeated
+    #[arg(long, value_name = "NAME", value_delimiter = ',', help_heading = "Other controllers")]
+    pub gateway_class: Vec<String>,
+
     /// Directory with copies of remote charts, as `helm pull` writes them. Can be repeated
     #[arg(long, value_name = "DIR", value_parser = parse_directory)]
     pub chart_dir: Vec<PathBuf>,
@@ -62,6 +75,10 @@ pub struct TreeFlags {
     /// Download remote charts and remote bases of kustomizations
     #[arg(long)]
     pub download: bool,
+
+    /// Directory in which --download keeps charts [default: kubectl-gateway/charts in the user's cache directory]
+    #[arg(long, value_name = "DIR", requires = "download")]
+    pub chart_cache: Option<PathBuf>,
 
     /// Time limit for reading and rendering the files [default: 2m, or 10m with --download]
     #[arg(long, value_name = "DURATION", value_parser = duration::from_flag)]
@@ -81,6 +98,13 @@ pub struct KustomizeFlags {
     pub render_timeout: Option<Duration>,
 }
 
+impl TreeFlags {
+    /// Whether `--values` or `--set` is passed.
+    pub const fn has_chart_values(&self) -> bool {
+        !self.values.is_empty() || !self.set.is_empty()
+    }
+}
+
 impl From<&TreeFlags> for KustomizeFlags {
     fn from(flags: &TreeFlags) -> Self {
         Self {
@@ -95,6 +119,18 @@ fn parse_variable(text: &str) -> Result<(String, String), String> {
         Some((name, value)) if !name.is_empty() => Ok((name.to_owned(), value.to_owned())),
         _ => Err("use NAME=VALUE".to_owned()),
     }
+}
+
+fn parse_assignment(text: &str) -> Result<String, &'static str> {
+    match text.split_once('=') {
+        Some((key, _)) if !key.is_empty() => Ok(text.to_owned()),
+        _ => Err("use KEY=VALUE"),
+    }
+}
+
+fn parse_file(text: &str) -> Result<PathBuf, &'static str> {
+    let path = PathBuf::from(text);
+    if path.is_file() { Ok(path) } else { Err("it is no file") }
 }
 
 fn parse_directory(text: &str) -> Result<PathBuf, &'static str> {

@@ -2,6 +2,7 @@
 
 mod agent;
 mod backend_pods;
+mod beside;
 mod direct;
 pub(crate) mod local;
 mod location;
@@ -16,6 +17,7 @@ use gateway_shared::trace::report::Trace;
 
 pub use self::agent::RunningAgent;
 pub(crate) use self::agent::{Freshness, target};
+use self::beside::AgentBesideOthers;
 use self::direct::DirectClient;
 use self::direct::absence::{AgentAbsence, check_agent_installed};
 pub use self::location::AgentLocation;
@@ -39,6 +41,7 @@ pub struct QueryClient<'a> {
 #[derive(Debug)]
 enum QuerySource<'a> {
     Agent(RunningAgent<'a>),
+    AgentBesideOthers(Box<AgentBesideOthers<'a>>),
     Bundle(Box<SupportBundle>),
     Cluster(Box<DirectClient<'a>>),
 }
@@ -49,6 +52,7 @@ impl<'a> Deref for QueryClient<'a> {
     fn deref(&self) -> &Self::Target {
         match &self.source {
             QuerySource::Agent(agent) => agent,
+            QuerySource::AgentBesideOthers(both) => &**both,
             QuerySource::Bundle(bundle) => &**bundle,
             QuerySource::Cluster(direct) => &**direct,
         }
@@ -122,14 +126,61 @@ impl<'a> QueryClient<'a> {
         };
         print_absence(&absence, printer);
 
-        let mut namespaces = BTreeSet::from([self.namespace.clone()]);
-        if let Some(namespace) = namespace {
-            namespaces.insert(namespace.to_owned());
-        }
+        let direct = DirectClient::new(flags, absence, self.namespaces_with(namespace));
         Ok(Self {
-            source: QuerySource::Cluster(Box::new(DirectClient::new(flags, absence, namespaces))),
+            source: QuerySource::Cluster(Box::new(direct)),
             ..self
         })
+    }
+
+    /// The namespaces in which the user may have permissions. `named` is the one that `-n` names.
+    fn namespaces_with(&self, named: Option<&str>) -> BTreeSet<String> {
+        let mut namespaces = BTreeSet::from([self.namespace.clone()]);
+        namespaces.extend(named.map(str::to_owned));
+        namespaces
+    }
+
+    /// In a cluster, also judges the objects of other controllers. Those of the classes `named` can have errors.
+    #[must_use]
+    pub(crate) fn with_other_controllers(
+        mut self,
+        flags: &'a AgentFlags,
+        namespace: Option<&str>,
+        named: &'a [String],
+    ) -> Self {
+        let namespaces = self.namespaces_with(namespace);
+        self.source = match self.source {
+            QuerySource::Cluster(mut direct) => {
+                direct.judge_other_controllers(named);
+                QuerySource::Cluster(direct)
+            }
+            QuerySource::Agent(agent) if matches!(self.location, AgentLocation::Cluster { .. }) => {
+                let absence = AgentAbsence {
+                    failure: Failure::new(Exit::Undetermined, "the agent ignores the objects of other controllers"),
+                    is_installed: true,
+                };
+                let mut cluster = DirectClient::new(flags, absence, namespaces);
+                cluster.judge_other_controllers(named);
+                QuerySource::AgentBesideOthers(Box::new(AgentBesideOthers { agent, cluster }))
+            }
+            source => source,
+        };
+        self
+    }
+
+    /// Says on stderr what the queries so far didn't check of other controllers.
+    pub(crate) fn note_other_controllers(&self, printer: &mut Printer<'_>) {
+        for what in self.cluster_reader().map(DirectClient::not_checked).unwrap_or_default() {
+            printer.note(&format!("not checked: {what}"));
+        }
+    }
+
+    /// What reads the cluster's objects, for all answers or for those on other controllers.
+    fn cluster_reader(&self) -> Option<&DirectClient<'a>> {
+        match &self.source {
+            QuerySource::AgentBesideOthers(both) => Some(&both.cluster),
+            _ => self.direct(),
+        }
     }
 
     /// Like [`QueryClient::unless_files`], followed by [`QueryClient::or_cluster`].
@@ -165,6 +216,7 @@ impl<'a> QueryClient<'a> {
     pub fn agent(&self) -> Result<&RunningAgent<'a>, Failure> {
         match &self.source {
             QuerySource::Agent(agent) => Ok(agent),
+            QuerySource::AgentBesideOthers(both) => Ok(&both.agent),
             QuerySource::Bundle(_) => Err(queries::needs_agent(&self.location)),
             QuerySource::Cluster(direct) => Err(direct.needs_agent()),
         }
@@ -173,7 +225,7 @@ impl<'a> QueryClient<'a> {
     /// The bundle, if that is the source.
     pub(crate) fn bundle(&self) -> Option<&SupportBundle> {
         match &self.source {
-            QuerySource::Agent(_) | QuerySource::Cluster(_) => None,
+            QuerySource::Agent(_) | QuerySource::AgentBesideOthers(_) | QuerySource::Cluster(_) => None,
             QuerySource::Bundle(bundle) => Some(bundle),
         }
     }
@@ -181,7 +233,7 @@ impl<'a> QueryClient<'a> {
     /// The cluster, if its objects are the source.
     pub(crate) fn direct(&self) -> Option<&DirectClient<'a>> {
         match &self.source {
-            QuerySource::Agent(_) | QuerySource::Bundle(_) => None,
+            QuerySource::Agent(_) | QuerySource::AgentBesideOthers(_) | QuerySource::Bundle(_) => None,
             QuerySource::Cluster(direct) => Some(direct),
         }
     }
@@ -202,7 +254,7 @@ impl<'a> QueryClient<'a> {
 
     /// Makes the next query see the current state.
     pub(crate) fn refresh(&self) {
-        if let Some(direct) = self.direct() {
+        if let Some(direct) = self.cluster_reader() {
             direct.clear_cache();
         }
     }

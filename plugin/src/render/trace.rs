@@ -23,6 +23,7 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
         fleet: _,
         addresses: _,
         gateway: _,
+        controller,
         listener: _,
         requires,
         host,
@@ -54,6 +55,7 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
     };
 
     page.line("address", &format!("{} → {}", address(trace), entry_point(trace)));
+    page.lines("controller", controller);
     page.lines("requires", requires.iter().map(|requirement| &requirement.text));
     if let Some(host) = host {
         let noun = if *routes == 1 { "route" } else { "routes" };

@@ -7,18 +7,23 @@ use std::sync::Arc;
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::sources::{KindAndKey, Sources};
-use gateway_shared::reports::findings::UNDEFINED_VARIABLE;
+use gateway_shared::preview::revisions::Revision;
+use gateway_shared::reports::facts::sources::{KindAndKey, Sources, file_findings, weaken};
 use gateway_shared::reports::report::{Finding, ReportedObject};
 use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode::{self, DecodedFile, DecodedObject, ManifestFinding};
 use serde_json::Value;
 
+use super::budget::RenderBudget;
+use super::chart_values::changes::ChartValues;
+use super::chart_values::objects::add_approximate;
 use super::clusters::ClusterContent;
 use super::configuration::{self, FoundConfiguration};
 use super::content::{Content, MissingVariable};
-use super::document::Document;
+use super::document::{Document, walk};
+use super::expected::templates::{Templates, unknown_hostnames};
 use super::expected::{self, Expected};
+use super::gitops::argo::{UNKNOWN_PARAMETER, has_unknown_parameter};
 use super::variables::placeholder;
 use crate::exit::Failure;
 use crate::input::SourceFile;
@@ -45,16 +50,20 @@ pub(crate) struct TreeCluster {
     pub(crate) configuration_warnings: Vec<ManifestFinding>,
     /// The objects that something will create.
     pub(crate) expected: Expected,
+    /// What the values of unrendered charts have for routing.
+    pub(crate) chart_values: ChartValues,
     /// The findings about the tree itself.
     pub(crate) findings: Vec<Finding>,
     /// What was assumed, one sentence each.
     pub(crate) assumed: Vec<String>,
-    /// The part of `assumed` that is about variables.
+    /// The part of `assumed` that is about variables and partial results. A running cluster doesn't replace it.
     pub(crate) assumed_variables: Vec<String>,
     /// What wasn't checked and why, one sentence each.
     pub(crate) not_checked: Vec<String>,
     /// Why the objects of other kinds are ignored.
     pub(crate) ignored: Vec<ManifestFinding>,
+    /// The classes that `--gateway-class` names.
+    pub(crate) gateway_classes: Vec<String>,
 }
 
 /// Whether the object exists, but its contents can't be known.
@@ -67,12 +76,71 @@ fn is_opaque(document: &Document) -> bool {
 fn is_always_reported(document: &Document) -> bool {
     let has_gateway_kind =
         ObjectKind::named(&document.kind).is_some_and(|kind| kind.names().group.starts_with("gateway."));
-    document.is_named || document.is_of_gateway() || has_gateway_kind
+    let is_list_of_them = document.kind == "List" && document.source_text().contains("gateway.networking.k8s.io/");
+    document.is_named
+        || document.is_of_gateway()
+        || has_gateway_kind
+        || is_list_of_them
+        || is_broken_declaration(document)
+}
+
+/// Whether `document` is an object of Flux or Argo CD that isn't YAML. They stop at its file.
+fn is_broken_declaration(document: &Document) -> bool {
+    document.is_of_gitops() && (document.is_unparsable() || document.encoding_error.is_some())
+}
+
+/// Why the invalid field of `finding` may be valid in the cluster.
+fn why_invalid_is_uncertain(document: &Document, finding: &ManifestFinding) -> Option<String> {
+    if document.is_unparsable() || document.encoding_error.is_some() {
+        return None;
+    }
+    if let Some(why) = &document.partial {
+        return Some(why.to_string());
+    }
+    // A rule about several fields is reported at their parent.
+    let is_below = |path: &str| {
+        path.strip_prefix(&finding.path)
+            .is_some_and(|rest| rest.starts_with(['.', '[']))
+    };
+    let (path, _) = document.unknown_fields.iter().find(|(path, _)| is_below(path))?;
+    Some(format!("{path} has a variable without a value"))
+}
+
+/// Whether the field at `path` of `document` is unset or empty, as a chart's default often is on purpose.
+fn is_blank(document: &Document, path: &str) -> bool {
+    let mut has_value = false;
+    walk(document.value(), "", &mut |other, value| {
+        if other == path {
+            has_value = !value.is_null() && value != "" && !value.as_array().is_some_and(Vec::is_empty);
+        }
+    });
+    !has_value
+}
+
+/// Prepares the `documents` of a cluster for decoding. `has_namespace` is whether the user passed `--namespace`.
+fn mark_guesses(documents: &mut [Document], has_namespace: bool) -> Templates {
+    // Of two definitions the last one wins, and a partial one must not hide one that is known.
+    documents.sort_by_key(|document| document.partial.is_none());
+
+    let mut templates = Templates::default();
+    for document in documents {
+        templates.replace_in(document);
+        let is_namespaced = document.known_kind().is_some_and(|kind| kind.names().namespaced);
+        if !is_namespaced {
+            document.has_assumed_namespace = false;
+        } else if document.namespace().is_empty() {
+            document.has_assumed_namespace = !has_namespace && !document.is_named;
+        }
+    }
+    templates
 }
 
 /// Whether `later` gets a warning for defining the object of `earlier` again. `is_known_place` is whether the object
 /// was read from the file and line of `later` before.
 fn is_reported_duplicate(earlier: &Document, later: &Document, is_known_place: bool) -> bool {
+    if earlier.partial.is_some() || later.partial.is_some() {
+        return false;
+    }
     if later.is_named {
         return true;
     }
@@ -136,13 +204,19 @@ fn remove_repeats(findings: &mut Vec<ManifestFinding>) {
 
 /// One sentence for each reason, with all that wasn't checked for it.
 fn not_checked_sentences(not_checked: &BTreeSet<(String, String)>) -> Vec<String> {
-    let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (why, what) in not_checked {
-        by_reason.entry(why).or_default().push(what);
+    let groups = by_reason(not_checked).into_iter();
+    groups.map(|(why, subjects)| format!("{subjects}: {why}")).collect()
+}
+
+/// Each reason of `entries`, with the list of all that it applies to.
+fn by_reason(entries: &BTreeSet<(String, String)>) -> Vec<(&str, String)> {
+    let mut subjects: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for (why, what) in entries {
+        subjects.entry(why).or_default().push(what);
     }
-    by_reason
+    subjects
         .into_iter()
-        .map(|(why, subjects)| format!("{}: {why}", list(subjects, "and")))
+        .map(|(why, subjects)| (why, list(subjects, "and")))
         .collect()
 }
 
@@ -162,6 +236,8 @@ struct Decoding<'a> {
     incidental_warnings: Vec<ManifestFinding>,
     /// The files and objects that aren't checked, each with the reason.
     unchecked: Vec<(String, String)>,
+    /// The objects that are invalid as the plugin has them, and may be valid in the cluster.
+    uncertain: Vec<Document>,
 }
 
 impl Decoding<'_> {
@@ -170,7 +246,8 @@ impl Decoding<'_> {
         let mut extension_kinds = self.extension_kinds.iter();
         let is_extension = extension_kinds.any(|kind| document.is(&kind.group, &kind.kind));
         let is_read = ObjectKind::named(&document.kind).is_some() || document.kind.ends_with("List") || is_extension;
-        document.is_named || document.is_of_gateway() || (document.is_manifest() && is_read)
+        let is_read = document.is_manifest() && is_read;
+        document.is_named || document.is_of_gateway() || is_read || is_broken_declaration(document)
     }
 
     /// `decoded` with the locations of `document`; `None` if the document can't be checked. `text` is what was decoded,
@@ -182,8 +259,23 @@ impl Decoding<'_> {
         is_verbatim: bool,
         mut decoded: DecodedFile,
     ) -> Option<DecodedFile> {
+        if let Some((line, why)) = document.encoding_error.as_deref() {
+            let error = ManifestFinding {
+                file: document.file.name.clone(),
+                line: *line,
+                document: 0,
+                object: decoded.objects.first().map(|_| document.reported().to_string()),
+                path: String::new(),
+                message: why.clone(),
+                instead: None,
+            };
+            return Some(DecodedFile {
+                errors: vec![error],
+                ..DecodedFile::default()
+            });
+        }
         if !decoded.errors.is_empty() && !document.is_named && document.is_template() {
-            if document.is_of_gateway() {
+            if document.is_of_gateway() || is_broken_declaration(document) {
                 let why = "a template that belongs to no chart".to_owned();
                 self.unchecked.push((document.file.name.clone(), why));
             }
@@ -215,6 +307,7 @@ impl Decoding<'_> {
         for error in errors.extract_if(.., |error| document.is_unknown_field(&error.path)) {
             let object = format!("{} ({})", document.reported(), error.location());
             let why = format!("{} needs the value of a variable", error.path);
+            self.uncertain.push(document.clone());
             self.unchecked.push((object, why));
         }
     }
@@ -227,6 +320,7 @@ impl TreeCluster {
         as_stored: bool,
         namespace: Option<&str>,
         named: Option<&Configuration>,
+        budget: &RenderBudget,
     ) -> Result<Self, Failure> {
         let ClusterContent {
             name,
@@ -240,7 +334,10 @@ impl TreeCluster {
         };
         cluster.set_configuration(named, &content)?;
 
+        let mut templates = Templates::default();
         if !as_stored {
+            cluster.chart_values = add_approximate(&mut content, namespace, budget);
+            templates = mark_guesses(&mut content.documents, namespace.is_some());
             let opaque = content.documents.extract_if(.., |document| is_opaque(document));
             content.unchecked.extend(opaque);
         }
@@ -253,22 +350,31 @@ impl TreeCluster {
             incidental_errors: Vec::new(),
             incidental_warnings: Vec::new(),
             unchecked: Vec::new(),
+            uncertain: Vec::new(),
         };
         cluster.add_documents(&content.documents, &mut decoding);
         for (what, why) in decoding.unchecked {
             content.leave_unchecked(what, why);
         }
+        content.unchecked.extend(decoding.uncertain);
+        cluster.gateway_classes.clone_from(&content.gateway_classes);
 
         if !as_stored {
             let settings = &cluster.configuration.settings;
-            cluster.expected = expected::find(&mut cluster.objects, &cluster.sources.faults, &content, settings);
+            cluster.expected = expected::find(
+                &mut cluster.objects,
+                &cluster.documents,
+                &cluster.sources.faults,
+                &content,
+                settings,
+            );
         }
         let errors = cluster.about_referenced_objects(decoding.incidental_errors);
         cluster.sources.faults.extend(errors);
         let warnings = cluster.about_referenced_objects(decoding.incidental_warnings);
         cluster.sources.warnings.extend(warnings);
 
-        cluster.add_notes(&content);
+        cluster.add_notes(&content, templates);
         Ok(cluster)
     }
 
@@ -309,13 +415,25 @@ impl TreeCluster {
 
     fn add_decoded(&mut self, document: &Document, decoded: DecodedFile, decoding: &mut Decoding<'_>) {
         let DecodedFile {
-            objects,
+            mut objects,
             configurations: _,
-            warnings,
+            mut warnings,
             mut errors,
             foreign,
         } = decoded.with_extension_kinds(&decoding.extension_kinds);
         decoding.set_aside_placeholder_errors(document, &mut errors);
+        self.set_aside_uncertain_errors(document, &mut errors, decoding);
+        for object in &mut objects {
+            // Each refusal is also among the warnings.
+            object.refused.retain(|refusal| {
+                !document.is_unknown_field(&refusal.path) && why_invalid_is_uncertain(document, refusal).is_none()
+            });
+        }
+        for warning in &mut warnings {
+            if let Some(why) = why_invalid_is_uncertain(document, warning) {
+                warning.message = format!("{} (uncertain, because {why})", warning.message);
+            }
+        }
 
         if is_always_reported(document) {
             self.sources.warnings.extend(warnings);
@@ -329,11 +447,45 @@ impl TreeCluster {
         }
         self.ignored.extend(foreign.into_iter().map(|(_, finding)| finding));
 
-        if objects.is_empty() && !document.is_generated {
+        if objects.is_empty() && !document.is_generated && document.partial.is_none() {
             self.invalid_files.push(Arc::clone(&document.file));
         }
         for object in objects {
             self.add_object(object, document, decoding);
+        }
+    }
+
+    /// Lists `document` as not checked for those `errors` that it may not have in the cluster. Unless the field is only
+    /// blank, each becomes a warning.
+    fn set_aside_uncertain_errors(
+        &mut self,
+        document: &Document,
+        errors: &mut Vec<ManifestFinding>,
+        decoding: &mut Decoding<'_>,
+    ) {
+        let mut first_reason = None;
+        for error in std::mem::take(errors) {
+            let Some(why) = why_invalid_is_uncertain(document, &error) else {
+                errors.push(error);
+                continue;
+            };
+            first_reason.get_or_insert_with(|| format!("{}: {}, but {why}", error.path, error.message));
+            if document.is_of_gateway() && !is_blank(document, &error.path) {
+                let sources = Sources {
+                    faults: vec![error],
+                    ..Sources::default()
+                };
+                for mut finding in file_findings(&sources) {
+                    weaken(&mut finding, &why);
+                    self.findings.push(finding);
+                }
+            }
+        }
+
+        let Some(why) = first_reason else { return };
+        decoding.uncertain.push(document.clone());
+        if document.is_of_gateway() {
+            decoding.unchecked.push((document.name_and_location(), why));
         }
     }
 
@@ -371,12 +523,26 @@ impl TreeCluster {
     }
 
     /// Adds the findings about the tree, and what is unknown, assumed or not checked.
-    fn add_notes(&mut self, content: &Content) {
+    fn add_notes(&mut self, content: &Content, templates: Templates) {
         self.sources.unknowns = std::mem::take(&mut self.expected.unknowns);
         for (name, variable) in &content.variables {
             self.add_missing_variable(name, variable);
         }
+        self.sources.unknowns.approximate = self.chart_values.routes.clone();
+        self.assumed.extend(self.chart_values.assumption());
+        self.add_templates(templates);
+        if has_unknown_parameter(content) {
+            self.sources.unknowns.placeholders.insert(UNKNOWN_PARAMETER.to_owned());
+            self.assumed.push(format!(
+                "a parameter whose value only Argo CD knows is `{UNKNOWN_PARAMETER}`"
+            ));
+        }
         self.mark_fields_with_placeholders();
+        for (why, sources) in by_reason(&content.partial) {
+            let sentence = format!("the objects of {sources} as they were rendered; they may differ, because {why}");
+            self.assumed_variables.push(sentence);
+        }
+        self.add_assumed_namespaces();
 
         self.findings.extend_from_slice(&content.findings);
         self.findings.extend_from_slice(&self.expected.findings);
@@ -388,20 +554,10 @@ impl TreeCluster {
         self.not_checked.extend(not_checked_sentences(&content.not_checked));
     }
 
-    /// Reports the variable `name` as undefined, or its placeholder as assumed.
+    /// Notes the placeholder of the variable `name`, as assumed unless the variable is reported.
     fn add_missing_variable(&mut self, name: &str, variable: &MissingVariable) {
-        let MissingVariable {
-            object,
-            path,
-            is_undefined,
-        } = variable;
         let placeholder = placeholder(name);
-        if *is_undefined {
-            let cause = format!("the variable {name} has no value, so Flux replaces it with nothing");
-            let fix = "define it in `spec.postBuild` of the Kustomization, or set it with --var";
-            self.findings
-                .push(UNDEFINED_VARIABLE.found(object.clone(), cause).at(path).fix(fix));
-        } else {
+        if !variable.is_reported {
             self.assumed_variables.push(format!(
                 "the variable {name} is `{placeholder}`, since its value can't be read; set it with --var"
             ));
@@ -409,9 +565,39 @@ impl TreeCluster {
         self.sources.unknowns.placeholders.insert(placeholder);
     }
 
+    fn add_templates(&mut self, templates: Templates) {
+        let Templates {
+            expressions,
+            placeholders,
+        } = templates;
+        if !expressions.is_empty() {
+            let expressions = list(expressions.iter().map(|expression| format!("`{expression}`")), "and");
+            self.assumed_variables
+                .push(format!("a placeholder for {expressions}, since a tool fills that in"));
+        }
+        self.sources.unknowns.placeholders.extend(placeholders);
+    }
+
+    /// Says which namespaces the plugin chose for Gateways, Routes and policies.
+    fn add_assumed_namespaces(&mut self) {
+        let mut guesses = BTreeSet::new();
+        for ((kind, key), document) in &self.documents {
+            if document.has_assumed_namespace && document.is_of_gateway() {
+                guesses.insert((key.namespace.to_string(), format!("{kind} {}", key.name)));
+            }
+        }
+        for (namespace, objects) in by_reason(&guesses) {
+            self.assumed.push(format!(
+                "namespace {namespace} for {objects}, since the files don't set one"
+            ));
+        }
+    }
+
     /// Marks the fields that depend on a variable without a value as unknown.
     fn mark_fields_with_placeholders(&mut self) {
         for (id, document) in &self.documents {
+            let hostnames = unknown_hostnames(document, &self.sources.unknowns.placeholders);
+            self.sources.unknowns.hostnames.extend(hostnames);
             for (path, variable) in &document.unknown_fields {
                 let fields = self.sources.unknowns.fields.entry(id.clone()).or_default();
                 fields.push((path.clone(), format!("the variable {variable} has no value")));
@@ -428,6 +614,24 @@ impl TreeCluster {
     pub(crate) fn document_of(&self, object: &ReportedObject) -> Option<&Document> {
         self.documents
             .get(&(object.kind.clone(), ObjectKey::new(&object.namespace, &object.name)))
+    }
+
+    /// Makes `finding`, which a running cluster's objects gave, a warning if its own object is partial.
+    pub(crate) fn weaken_if_partial(&self, finding: &mut Finding) {
+        if let Some(why) = self
+            .document_of(&finding.object)
+            .and_then(|document| document.partial.as_ref())
+        {
+            weaken(finding, why);
+        }
+    }
+
+    /// Removes from its `revision` the stand-ins that are only guessed, for objects that the files had `earlier`.
+    pub(crate) fn drop_guesses_about_deleted(&self, earlier: &Self, revision: &mut Revision) {
+        revision.stand_ins.retain(|object| {
+            let id = (object.kind().to_owned(), object.key());
+            !self.expected.guessed.contains(&id) || !earlier.documents.contains_key(&id)
+        });
     }
 
     /// Points `finding` at the line of its field.

@@ -4,7 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::reports::report::{Finding, ReportedObject};
+use gateway_shared::reports::facts::sources::weaken;
+use gateway_shared::reports::report::Finding;
 use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};
@@ -25,6 +26,14 @@ pub(crate) struct Content {
     pub(crate) remote: BTreeSet<String>,
     /// What else wasn't checked: the reason, and the file or object.
     pub(crate) not_checked: BTreeSet<(String, String)>,
+    /// What the real tool may render differently: the reason, and the source.
+    pub(crate) partial: BTreeSet<(String, String)>,
+    /// The script or other file that installs objects that the manifests don't show.
+    pub(crate) installer: Option<String>,
+    /// The objects of the files that the next commit deletes.
+    pub(crate) deleted: Vec<Document>,
+    /// Whether files that can't be read have Routes.
+    pub(crate) has_unread_routes: bool,
     /// What a deployment tool would fail on.
     pub(crate) findings: Vec<Finding>,
     /// The variables without a value, by name.
@@ -33,6 +42,8 @@ pub(crate) struct Content {
     pub(crate) used: BTreeSet<PathBuf>,
     /// Whether Flux or Argo CD deploys any of it.
     pub(crate) is_gitops: bool,
+    /// The classes that `--gateway-class` names.
+    pub(crate) gateway_classes: Vec<String>,
     /// Whether an ApplicationSet or a variable decides about paths that are therefore unknown.
     pub(crate) has_unknown_paths: bool,
     /// Whether a kustomization names something outside the tree.
@@ -50,10 +61,15 @@ impl Content {
             releases,
             remote,
             not_checked,
+            partial,
+            installer,
+            deleted,
+            has_unread_routes,
             findings,
             variables,
             used,
             is_gitops,
+            gateway_classes,
             has_unknown_paths,
             leaves_tree,
             has_unread_parts,
@@ -63,12 +79,17 @@ impl Content {
         self.releases.extend(releases);
         self.remote.extend(remote);
         self.not_checked.extend(not_checked);
+        self.partial.extend(partial);
+        self.installer = self.installer.take().or(installer);
+        self.deleted.extend(deleted);
+        self.has_unread_routes |= has_unread_routes;
         self.findings.extend(findings);
         for (name, variable) in variables {
             self.variables.entry(name).or_insert(variable);
         }
         self.used.extend(used);
         self.is_gitops |= is_gitops;
+        self.gateway_classes.extend(gateway_classes);
         self.has_unknown_paths |= has_unknown_paths;
         self.leaves_tree |= leaves_tree;
         self.has_unread_parts |= has_unread_parts;
@@ -89,7 +110,7 @@ impl Content {
         for finding in &self.findings {
             budget.spend_bytes(size_of::<Finding>() + finding.cause.len());
         }
-        for (why, what) in &self.not_checked {
+        for (why, what) in self.not_checked.iter().chain(&self.partial) {
             budget.spend_bytes(VALUE_BYTES + why.len() + what.len());
         }
         for url in &self.remote {
@@ -103,6 +124,30 @@ impl Content {
     /// Notes that `what` wasn't checked.
     pub(crate) fn leave_unchecked(&mut self, what: impl ToString, why: impl ToString) {
         self.not_checked.insert((why.to_string(), what.to_string()));
+    }
+
+    /// Notes that the real tool may render `what`, the source of all this, differently. `why` follows "because".
+    pub(crate) fn mark_partial(&mut self, what: &str, why: &str) {
+        let reason: Arc<str> = why.into();
+        for document in self.documents.iter_mut().chain(&mut self.unchecked) {
+            document.partial.get_or_insert_with(|| Arc::clone(&reason));
+        }
+        for release in &mut self.releases {
+            if !release.partial.iter().any(|earlier| earlier == why) {
+                release.partial.push(why.to_owned());
+            }
+        }
+        for finding in &mut self.findings {
+            weaken(finding, why);
+        }
+
+        // A chart that wasn't rendered has no result that could differ.
+        let is_unrendered = |release: &Release| release.unrendered.is_some();
+        let lacks_result =
+            self.documents.is_empty() && !self.releases.is_empty() && self.releases.iter().all(is_unrendered);
+        if !lacks_result {
+            self.partial.insert((why.to_owned(), what.to_owned()));
+        }
     }
 
     /// Whether it has a Gateway.
@@ -123,12 +168,8 @@ impl Content {
 /// A variable without a value.
 #[derive(Clone, Debug)]
 pub(crate) struct MissingVariable {
-    /// The first object that uses it.
-    pub(crate) object: ReportedObject,
-    /// The field that uses it.
-    pub(crate) path: String,
-    /// Whether Flux has no value either. Otherwise the value may be in a place that can't be read.
-    pub(crate) is_undefined: bool,
+    /// Whether a finding or a line is about it. Otherwise its value may be in a place that can't be read.
+    pub(crate) is_reported: bool,
 }
 
 /// One installation of a Helm chart.
@@ -137,7 +178,9 @@ pub(crate) struct Release {
     pub(crate) name: String,
     pub(crate) namespace: String,
     pub(crate) chart: Chart,
-    /// The values, merged from all their sources.
+    /// What Helm gets, in order.
+    pub(crate) arguments: Vec<HelmArgument>,
+    /// The values of `arguments`, merged. They are for steps that read values; Helm doesn't get them.
     pub(crate) values: Value,
     /// The files that the values are from.
     pub(crate) inputs: Vec<Arc<SourceFile>>,
@@ -145,6 +188,11 @@ pub(crate) struct Release {
     pub(crate) unread_values: Vec<(String, String)>,
     /// The HelmRelease, Application, kustomization or chart that declares it.
     pub(crate) declaration: Document,
+    /// Why the real tool may render it differently, each worded to follow "because".
+    pub(crate) partial: Vec<String>,
+    /// The variables whose placeholders are in its values. They make all that Helm renders partial, but only some
+    /// fields of an approximate Route unknown.
+    pub(crate) unknown_variables: BTreeSet<String>,
     /// Why its objects are unknown; `None` if it was rendered.
     pub(crate) unrendered: Option<Unrendered>,
 }
@@ -161,6 +209,12 @@ impl Release {
         let texts = [&self.name, &self.namespace, name, version, repository].map(String::len);
         budget.spend_bytes(size_of::<Self>() + size_of_val(self.inputs.as_slice()) + texts.iter().sum::<usize>());
         budget.spend_value(&self.values);
+        for argument in &self.arguments {
+            budget.spend_bytes(VALUE_BYTES);
+            if let HelmArgument::Flag(flag) = argument {
+                budget.spend_bytes(flag.text().len());
+            }
+        }
         for (reference, why) in &self.unread_values {
             budget.spend_bytes(VALUE_BYTES + reference.len() + why.len());
         }
@@ -174,6 +228,40 @@ impl Release {
     }
 }
 
+/// One input of Helm for a release.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum HelmArgument {
+    /// The text of a values file.
+    Values(Arc<str>),
+    Flag(HelmFlag),
+}
+
+/// A flag of `helm template`, with its text as Helm gets it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) enum HelmFlag {
+    Set(String),
+    SetString(String),
+    SetLiteral(String),
+    ApiVersion(String),
+    KubeVersion(String),
+    NoHooks,
+    /// The `values.yaml` of a chart in the tree isn't used.
+    WithoutDefaults,
+}
+
+impl HelmFlag {
+    pub(crate) fn text(&self) -> &str {
+        match self {
+            Self::Set(text)
+            | Self::SetString(text)
+            | Self::SetLiteral(text)
+            | Self::ApiVersion(text)
+            | Self::KubeVersion(text) => text,
+            Self::NoHooks | Self::WithoutDefaults => "",
+        }
+    }
+}
+
 /// Why a chart wasn't rendered.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Unrendered {
@@ -181,6 +269,8 @@ pub(crate) enum Unrendered {
     Remote,
     /// Helm is missing or fails.
     Failed(String),
+    /// Helm fails although it has all inputs, and a finding reports that.
+    Rejected,
 }
 
 /// Where a chart is.
@@ -205,55 +295,4 @@ pub(crate) fn merge_values(values: &mut Value, over: &Value) {
         }
         (values, over) => over.clone_into(values),
     }
-}
-
-/// Sets `value` at `path` in `values`. The path has the form of `helm --set`: `a.b[0].c`.
-pub(crate) fn set_value(values: &mut Value, path: &str, value: Value, budget: &RenderBudget) {
-    const MAX_STEPS: usize = 64;
-    budget.spend_value(&value);
-    if budget.is_spent() {
-        return;
-    }
-
-    // An escaped dot is part of a key. A NUL stands for it while the path is split.
-    let path = path.replace("\\.", "\0");
-    let steps = path.split(['.', '[']).filter(|step| !step.is_empty());
-    let mut place = values;
-    for step in steps.take(MAX_STEPS) {
-        let next = match list_index(step) {
-            Some(index) => make_item(place, index, budget),
-            None => make_field(place, step.replace('\0', ".")),
-        };
-        let Some(next) = next else { return };
-        place = next;
-    }
-    *place = value;
-}
-
-/// The index in a step such as `3]`. One that would make a very long list counts as a key.
-fn list_index(step: &str) -> Option<usize> {
-    const LONGEST_LIST: usize = 1000;
-    let index: usize = step.strip_suffix(']')?.parse().ok()?;
-    (index < LONGEST_LIST).then_some(index)
-}
-
-/// Makes `place` a list that has an item at `index`, and returns that item.
-fn make_item<'v>(place: &'v mut Value, index: usize, budget: &RenderBudget) -> Option<&'v mut Value> {
-    if !place.is_array() {
-        *place = Value::Array(Vec::new());
-    }
-    let items = place.as_array_mut()?;
-    if items.len() <= index {
-        budget.spend_bytes((index + 1 - items.len()) * VALUE_BYTES);
-        items.resize(index + 1, Value::Null);
-    }
-    items.get_mut(index)
-}
-
-/// Makes `place` a mapping that has the field `name`, and returns that field.
-fn make_field(place: &mut Value, name: String) -> Option<&mut Value> {
-    if !place.is_object() {
-        *place = Value::Object(serde_json::Map::new());
-    }
-    Some(place.as_object_mut()?.entry(name).or_insert(Value::Null))
 }

@@ -83,7 +83,10 @@ fn objects_of_another_controller_are_no_findings() {
         .replace("name: edge", "name: guest")
         .replace("Name: eg", "Name: other");
     let repository = Repository::with_gateway(&[("all.yaml", &joined(&[ROUTE, SERVICE, &class, &gateway]))]);
-    repository.analyze().is_clean(&["1 Gateway of another controller"]);
+    let note = "not checked: the policies and filters of example.net/gatewayclass-controller";
+    repository
+        .analyze()
+        .is(Exit::Success, &["no findings", "checked: 2 Gateways and 1 Route", note]);
 }
 
 #[test]

@@ -2,6 +2,7 @@
 
 mod argo;
 mod budget;
+mod chart_values;
 mod charts;
 mod clusters;
 mod containment;
@@ -10,8 +11,12 @@ mod files;
 mod fixes;
 mod flux;
 mod kustomize;
+mod ledger;
+mod other_controllers;
 mod revisions;
 mod same_mistake;
+mod tools;
+mod uncertain;
 
 use std::path::PathBuf;
 

@@ -5,6 +5,7 @@ answer:
   code: EGX-1104
   object: Gateway infra/edge
   field: spec.gatewayClassName
+portable: true
 repair: by hand
 ---
 apiVersion: gateway.networking.k8s.io/v1

@@ -2,6 +2,8 @@
 
 pub(super) mod absence;
 mod proxies;
+#[cfg(test)]
+mod tests;
 mod translated_cluster;
 
 use std::cell::RefCell;
@@ -25,7 +27,6 @@ use gateway_shared::proto::v1::{
 };
 use gateway_shared::reports::direct::preview::preview;
 use gateway_shared::reports::direct::reading::{ClusterRead, ObjectId};
-use gateway_shared::reports::explain;
 use gateway_shared::reports::extension_kind::parse_type_and_name;
 use gateway_shared::reports::facts::concern::{self, EvidenceScope};
 use gateway_shared::reports::facts::evidence::{
@@ -33,11 +34,13 @@ use gateway_shared::reports::facts::evidence::{
 };
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::graph::{Graph, ReadableObjects, Selection};
+use gateway_shared::reports::other_controllers;
 use gateway_shared::reports::proxies::ProxyList;
 use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
 use gateway_shared::reports::report::{Report, ReportSource, ReportedObject};
-use gateway_shared::reports::status::{StatusList, status};
+use gateway_shared::reports::status::{StatusList, StatusRow, status};
 use gateway_shared::reports::words::list;
+use gateway_shared::reports::{explain, resolve};
 use gateway_shared::trace::direct::with_uncertainty;
 use gateway_shared::trace::report::Trace;
 use gateway_shared::trace::request::Request;
@@ -60,6 +63,8 @@ pub(crate) struct DirectClient<'a> {
     absence: AgentAbsence,
     /// The namespaces in which the user may have permissions.
     namespaces: BTreeSet<String>,
+    /// The classes that `--gateway-class` names; `None` if the objects of other controllers aren't judged.
+    named_classes: Option<&'a [String]>,
     /// The last reading, which later queries of the same command share.
     loaded: RefCell<Option<Rc<TranslatedCluster>>>,
     /// The fleets of that reading whose proxies were queried.
@@ -82,10 +87,61 @@ impl<'a> DirectClient<'a> {
             flags,
             absence,
             namespaces,
+            named_classes: None,
             loaded: RefCell::default(),
             fleets: RefCell::default(),
             expressions: RefCell::default(),
         }
+    }
+
+    /// Also judges the objects of other controllers. Those of the classes `named` can have errors.
+    pub(super) const fn judge_other_controllers(&mut self, named: &'a [String]) {
+        self.named_classes = Some(named);
+    }
+
+    /// What the last reading doesn't check of other controllers, one sentence each.
+    pub(super) fn not_checked(&self) -> Vec<String> {
+        let loaded = self.loaded.borrow();
+        loaded
+            .iter()
+            .flat_map(|loaded| loaded.others.not_checked.clone())
+            .collect()
+    }
+
+    /// The rows for `request` of the objects that other controllers serve. No proxy is queried.
+    pub(super) fn rows_of_other_controllers(&self, request: &StatusRequest) -> Result<Vec<StatusRow>, Failure> {
+        let (loaded, filter) = self.selected(&request.targets, request.namespace.as_ref(), &request.selector)?;
+        let live = LiveEvidence::default();
+        let context = loaded.context(Some(&live));
+        let mut rows = status(&context, &filter).items;
+        rows.retain(|row| {
+            kind_and_key(&row.object)
+                .is_some_and(|(kind, key)| other_controllers::layers(&context, kind, &key).is_some())
+        });
+        Ok(rows)
+    }
+
+    /// The answer to `question`, if another controller serves its object. No proxy is queried.
+    pub(super) fn report_of_other_controller(&self, question: &ExplainQuery) -> Result<Option<Report>, Failure> {
+        let loaded = self.loaded(vec![(question.kind.row(), question.key.clone())], &[])?;
+        let context = loaded.context(None);
+        let key = resolve(&context, question.kind, &question.key);
+        let is_theirs = other_controllers::owner_of(&context, question.kind.row(), &key).is_some();
+        Ok(is_theirs.then(|| explain(question, &context)))
+    }
+
+    /// The trace of `request`, if it arrives at a Gateway of another controller. No proxy is queried.
+    pub(super) fn trace_at_other_controller(
+        &self,
+        request: &Request,
+        gateway: Option<&ObjectKey>,
+    ) -> Result<Option<Trace>, Failure> {
+        let named = gateway.map(|key| (ObjectKind::Gateway, key.clone()));
+        let loaded = self.loaded(Vec::from_iter(named), &[])?;
+        let mut context = loaded.context(None);
+        let trace = local::trace_with_expressions(&mut context, &self.expressions, request, gateway)?;
+        let (trace, _unknown) = with_uncertainty(&context, trace);
+        Ok(trace.controller.is_some().then_some(trace))
     }
 
     /// The failure of a query that needs an agent.
@@ -144,10 +200,14 @@ impl<'a> DirectClient<'a> {
             wanted.objects.insert((kind, key));
         }
 
-        let loaded = Rc::new(cluster::block_on(async {
+        let mut loaded = cluster::block_on(async {
             let cluster = Cluster::connect(&self.flags.connection).await?;
             Ok(TranslatedCluster::read(&cluster, &self.flags.control_plane_namespace, wanted, manifests).await)
-        })?);
+        })?;
+        if let Some(named) = self.named_classes {
+            loaded = loaded.with_other_controllers(named);
+        }
+        let loaded = Rc::new(loaded);
         self.clear_cache();
         self.loaded.replace(Some(Rc::clone(&loaded)));
         Ok(loaded)
@@ -247,10 +307,17 @@ impl<'a> DirectClient<'a> {
         loaded: &TranslatedCluster,
         why_unknown: impl IntoIterator<Item = String>,
     ) -> Option<ReportSource> {
-        let unread = match &loaded.sources.cluster {
-            Some(reading) => reading.unread.missing(),
-            None => Vec::new(),
-        };
+        let mut unread = loaded
+            .sources
+            .cluster
+            .as_ref()
+            .map(|reading| reading.unread.clone())
+            .unwrap_or_default();
+        if loaded.has_only_other_controllers() {
+            // No answer depends on it.
+            unread.configuration = None;
+        }
+        let unread = unread.missing();
         let mut unknown = Vec::from_iter(why_unknown);
         if let Some(failure) = &loaded.stored.failure {
             unknown.push(failure.to_string());

@@ -8,6 +8,7 @@ use gateway_shared::reports::direct::translation::translate_cluster;
 use gateway_shared::reports::facts::ExplainContext;
 use gateway_shared::reports::facts::evidence::LiveEvidence;
 use gateway_shared::reports::facts::sources::Sources;
+use gateway_shared::reports::other_controllers::{self, OtherControllers};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
@@ -21,6 +22,7 @@ pub(super) struct TranslatedCluster {
     pub(super) stored: ClusterObjects,
     pub(super) outcome: PipelineOutput,
     pub(super) sources: Sources,
+    pub(super) others: OtherControllers,
 }
 
 impl TranslatedCluster {
@@ -67,11 +69,25 @@ impl TranslatedCluster {
             stored,
             outcome,
             sources,
+            others: OtherControllers::default(),
         }
     }
 
-    pub(super) const fn context<'a>(&'a self, live: Option<&'a LiveEvidence>) -> ExplainContext<'a> {
-        ExplainContext::new(&self.outcome, &self.sources, live)
+    /// Also judges the objects of other controllers. Those of the classes `named` can have errors.
+    pub(super) fn with_other_controllers(mut self, named: &[String]) -> Self {
+        let others = other_controllers::in_cluster(&self.context(None), &self.stored.objects, named);
+        self.others = others;
+        self
+    }
+
+    /// Whether the cluster has classes, and all are other controllers'.
+    pub(super) fn has_only_other_controllers(&self) -> bool {
+        let classes = self.outcome.resources.gateway_classes().iter().count();
+        classes > 0 && classes == self.others.owners.len()
+    }
+
+    pub(super) fn context<'a>(&'a self, live: Option<&'a LiveEvidence>) -> ExplainContext<'a> {
+        ExplainContext::new(&self.outcome, &self.sources, live).with_other_controllers(&self.others)
     }
 }
 

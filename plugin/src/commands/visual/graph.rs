@@ -46,12 +46,14 @@ pub fn run(args: &Graph, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
     };
 
     if let Some(client) = client {
+        let client = client.with_other_controllers(agent, scope.namespace.as_deref(), &tree.gateway_class);
         let drawn = client.graph(GraphRequest {
             targets: api_targets(&filter),
             namespace: filter.namespace.clone(),
             limit,
             selector: scope.selector.clone(),
         })?;
+        client.note_other_controllers(printer);
         return show(&drawn, &filter, true, *output, printer);
     }
 

@@ -1,11 +1,17 @@
 //! The objects that aren't in the files, but that something in them will create.
 //!
-//! A Secret, ConfigMap, Service or GatewayClass gets a stand-in, so that what uses it is still checked. For other kinds,
-//! the reference is marked as unknown.
+//! A Secret, ConfigMap, Service, Gateway or GatewayClass gets a stand-in, so that what uses it is still checked. For other
+//! kinds, the reference is marked as unknown. A finding about an object that may exist is a warning (`absent`, `doubts`).
 
+mod absent;
+mod classes;
+mod doubts;
+mod gateways;
 mod references;
 pub(super) mod releases;
 mod secrets;
+pub(super) mod surroundings;
+pub(super) mod templates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,21 +20,23 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::assumed::placeholder_endpoint_slice;
 use gateway_shared::config::Config;
-use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns};
-use gateway_shared::reports::findings::BACKEND_NOT_IN_FILES;
+use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns, weaken};
+use gateway_shared::reports::findings::{
+    BACKEND_INVALID, BACKEND_NOT_IN_FILES, FILTER_NOT_RESOLVED, LISTENER_CONFLICT, NO_SUCH_BACKEND,
+    NO_SUCH_CERTIFICATE, RULE_NOT_USED,
+};
+use gateway_shared::reports::other_controllers::UNKNOWN_CONTROLLER;
 use gateway_shared::reports::report::{Finding, ReportedObject};
 use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode::{self, DecodedObject, ManifestFinding};
 use serde_json::{Value, json};
 
+use self::doubts::{Doubts, NAME_LABEL, OF_GRANTS, is_parent, is_route, labels_from_argo};
 use self::references::{Reference, references_in};
 use self::releases::{is_misspelling, is_named_after};
 pub(super) use self::secrets::is_replica;
 use super::content::{Content, Release, merge_values};
-use super::document::Document;
-
-/// The label that Kubernetes gives every namespace.
-const NAME_LABEL: &str = "kubernetes.io/metadata.name";
+use super::document::{Document, field_or_null, string_at, walk};
 
 /// If this many objects name the same missing Service, the name is no typo.
 const REFERRERS_THAT_RULE_OUT_A_TYPO: usize = 3;
@@ -37,33 +45,19 @@ const REFERRERS_THAT_RULE_OUT_A_TYPO: usize = 3;
 const IN_UNCHECKED_FILES: &str = "in files that weren't checked";
 const FROM_UNRENDERED_CHART: &str = "created by a chart in that namespace that wasn't rendered";
 
-/// Words in the names of other controllers' GatewayClasses.
-const OTHER_CONTROLLERS: [&str; 12] = [
-    "agentgateway",
-    "amazon",
-    "azure",
-    "cilium",
-    "contour",
-    "gke",
-    "istio",
-    "kgateway",
-    "kong",
-    "nginx",
-    "tailscale",
-    "traefik",
-];
-
 /// What is expected to exist in one cluster, besides the objects in its files.
 #[derive(Clone, Default)]
 pub(crate) struct Expected {
     /// The objects that stand in for expected ones.
     pub(crate) stand_ins: Vec<AnyObject>,
+    /// The stand-ins that are assumed only because the files have nothing of their kind.
+    pub(crate) guessed: BTreeSet<KindAndKey>,
     /// The references that can't be judged.
     pub(crate) unknowns: Unknowns,
     /// The references to objects that have an error in their file: the referring object and its field.
     pub(crate) to_invalid: Vec<(KindAndKey, String)>,
     /// The objects that a Gateway, Route or policy refers to.
-    pub(super) referenced: BTreeSet<KindAndKey>,
+    pub(crate) referenced: BTreeSet<KindAndKey>,
     /// The findings that only hold if there is no running cluster to ask.
     pub(crate) findings: Vec<Finding>,
     pub(super) assumed: Vec<String>,
@@ -97,6 +91,10 @@ struct Search<'c> {
     content: &'c Content,
     /// The objects in the files.
     present: BTreeMap<(ObjectKind, ObjectKey), &'c AnyObject>,
+    /// The document of each of them.
+    documents: &'c BTreeMap<KindAndKey, Document>,
+    /// The Routes and ListenerSets that have a parent in the files.
+    with_present_parent: BTreeSet<KindAndKey>,
     config: &'c Config,
     expected: Expected,
     /// The names of the expected objects, by kind and reason.
@@ -106,6 +104,7 @@ struct Search<'c> {
 /// Finds the expected objects for the references of `objects`, and gives their Namespaces the name label.
 pub(super) fn find(
     objects: &mut [DecodedObject],
+    documents: &BTreeMap<KindAndKey, Document>,
     faults: &[ManifestFinding],
     content: &Content,
     config: &Config,
@@ -123,8 +122,24 @@ pub(super) fn find(
         references.extend(references_in(object));
     }
 
+    let mut doubts = Doubts {
+        content,
+        documents,
+        unknowns: &mut expected.unknowns,
+    };
+    doubts.add_all(&references);
+
+    let mut with_present_parent = BTreeSet::new();
+    for reference in references.iter().filter(|reference| is_parent(reference)) {
+        if present.contains_key(&(reference.kind, reference.key.clone())) {
+            with_present_parent.insert(reference.from.clone());
+        }
+    }
+
     let mut search = Search {
         content,
+        documents,
+        with_present_parent,
         present,
         config,
         expected,
@@ -132,7 +147,7 @@ pub(super) fn find(
     };
     search.follow_references(&references, faults);
     search.add_mirrored_endpoints();
-    search.check_parents_in_values();
+    search.check_ports_without_parent(&references);
     search.finish()
 }
 
@@ -183,19 +198,6 @@ fn missing_namespaces(objects: &[DecodedObject], content: &Content) -> Vec<AnyOb
     namespaces
 }
 
-/// The labels that an Application gives the namespace `name`.
-fn labels_from_argo<'c>(name: &str, content: &'c Content) -> Option<&'c Value> {
-    let mut applications = content
-        .documents
-        .iter()
-        .filter(|document| document.kind == "Application" && document.string_at("/spec/destination/namespace") == name);
-    applications.find_map(|document| {
-        document
-            .value()
-            .pointer("/spec/syncPolicy/managedNamespaceMetadata/labels")
-    })
-}
-
 /// The Namespace `manifest` with its name and name label; `None` if a label is invalid, so that no selector matches.
 fn labelled_namespace(mut manifest: Value, name: &str) -> Option<AnyObject> {
     let metadata = json!({"metadata": {"name": name, "labels": {NAME_LABEL: name}}});
@@ -242,6 +244,23 @@ fn service_ports(references: &[&Reference]) -> Vec<Value> {
         ports.push(json!({"name": name, "port": port, "protocol": protocol}));
     }
     ports
+}
+
+/// The object that has `reference`.
+fn referrer(reference: &Reference) -> ReportedObject {
+    let (kind, key) = &reference.from;
+    ReportedObject {
+        kind: kind.clone(),
+        namespace: key.namespace.to_string(),
+        name: key.name.to_string(),
+        generation: None,
+        origin: None,
+    }
+}
+
+/// Whether `name` differs from `other` by a slip, and not by a word.
+fn is_typo(name: &str, other: &str) -> bool {
+    name.len().abs_diff(other.len()) <= 1 && is_misspelling(name, other)
 }
 
 fn class_manifest(controller_name: &str) -> Value {
@@ -293,23 +312,82 @@ impl<'c> Search<'c> {
         }
     }
 
-    /// Checks the parentRefs in the values of unrendered releases.
-    fn check_parents_in_values(&mut self) {
-        let mut gateways = BTreeMap::new();
-        for ((kind, key), object) in &self.present {
-            if *kind == ObjectKind::Gateway {
-                gateways.insert(key.clone(), *object);
+    /// Checks the backends' ports of the Routes whose parents are all uncertain. Translation leaves such a Route out.
+    fn check_ports_without_parent(&mut self, references: &[Reference]) {
+        let Expected {
+            stand_ins, unknowns, ..
+        } = &self.expected;
+        let mut untranslated = BTreeSet::new();
+        for Reference { from, path, key, .. } in references.iter().filter(|reference| is_parent(reference)) {
+            let is_unknown = unknowns
+                .fields
+                .get(from)
+                .into_iter()
+                .flatten()
+                .any(|(field, _)| field == path);
+            let mut doubts = unknowns.doubts.get(from).into_iter().flatten();
+            let is_doubted = doubts.any(|doubt| doubt.types.is_empty() && path.starts_with(&doubt.field));
+            let is_assumed = |object: &AnyObject| object.row() == ObjectKind::Gateway && object.key() == *key;
+            if (is_unknown || is_doubted)
+                && !self.with_present_parent.contains(from)
+                && !stand_ins.iter().any(is_assumed)
+            {
+                untranslated.insert(from);
             }
         }
-        let findings = releases::wrong_parents(&self.content.releases, &gateways);
-        self.expected.findings.extend(findings);
+
+        for reference in references
+            .iter()
+            .filter(|reference| untranslated.contains(&reference.from))
+        {
+            let finding = self.wrong_port(reference);
+            self.expected.findings.extend(finding);
+        }
+    }
+
+    /// The finding if `reference` names a Service in the files, and a port that it lacks.
+    fn wrong_port(&self, reference: &Reference) -> Option<Finding> {
+        let Reference {
+            from,
+            path,
+            kind,
+            key,
+            value,
+        } = reference;
+        let AnyObject::Service(service) = self.present.get(&(*kind, key.clone()))? else {
+            return None;
+        };
+        let port = value.get("port")?.as_i64()?;
+        let ports: Vec<i64> = service
+            .spec
+            .ports
+            .iter()
+            .flatten()
+            .map(|port| i64::from(port.port))
+            .collect();
+        let field = format!("{path}.port");
+        if ports.is_empty() || ports.contains(&port) || self.documents.get(from)?.is_unknown_field(&field) {
+            return None;
+        }
+
+        let ports = list(ports.iter().map(ToString::to_string), "and");
+        let cause = format!("Service {key} has no port {port}; its ports are {ports}");
+        let mut finding = NO_SUCH_BACKEND
+            .found(referrer(reference), cause)
+            .at(field)
+            .fix(NO_SUCH_BACKEND.fix);
+        let mut doubts = self.expected.unknowns.doubts_of(&finding.object).iter();
+        if let Some(doubt) = doubts.find(|doubt| doubt.types.is_empty() && path.starts_with(&doubt.field)) {
+            weaken(&mut finding, &doubt.why);
+        }
+        Some(finding)
     }
 
     fn finish(self) -> Expected {
         let mut expected = self.expected;
 
-        let is_route = |document: &Document| document.is_of_gateway() && document.kind.ends_with("Route");
         if self.content.releases.iter().any(Release::has_unchecked_routes)
+            || self.content.has_unread_routes
             || self.content.unchecked.iter().any(is_route)
         {
             expected.unknowns.routes = Some("some Routes weren't checked".to_owned());
@@ -327,10 +405,21 @@ impl<'c> Search<'c> {
         let expectation = match kind {
             _ if holds_data => self.expect_secret(kind, key, references),
             ObjectKind::Service => self.expect_service(key, references),
+            ObjectKind::Gateway => self.expect_gateway(key, references),
             ObjectKind::GatewayClass => self.expect_class(&key.name),
             _ => self.expect_other(kind, key),
         };
+        for reference in references {
+            if self.has_unknown_name(reference) {
+                self.mark_unknown(reference);
+                let why = "the reference has a variable without a value";
+                self.expected
+                    .unknowns
+                    .add_doubt(&reference.from, &reference.path, OF_GRANTS, why);
+            }
+        }
         let Some(Expectation { why, stand_in }) = expectation else {
+            self.doubt_absence(kind, key, references);
             return;
         };
 
@@ -346,6 +435,176 @@ impl<'c> Search<'c> {
         }
         let names = self.reasons.entry((kind.names().kind, why)).or_default();
         names.push(key.to_string());
+    }
+
+    /// Whether the name or namespace in `reference` has a variable without a value.
+    fn has_unknown_name(&self, reference: &Reference) -> bool {
+        let Some(document) = self.documents.get(&reference.from) else {
+            return false;
+        };
+        let mut fields = ["name", "namespace"].into_iter();
+        fields.any(|field| document.is_unknown_field(&format!("{}.{field}", reference.path)))
+    }
+
+    /// Makes warnings of the findings that the object `key` is missing, unless that is certain.
+    fn doubt_absence(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
+        if absent::is_deleted(self.content, kind, key) {
+            return;
+        }
+        let has_namesake = self.present_keys(kind).any(|other| other.name == key.name);
+        let has_near_name = has_namesake || self.has_near_name(kind, key);
+        let mut source = absent::possible_source(self.content, kind, key, has_near_name);
+        if source.is_none() && kind == ObjectKind::Service && !self.has_service_in(&key.namespace) {
+            source = Some(format!("the files have no Service in namespace {}", key.namespace));
+        }
+
+        for reference in references {
+            let referrer = self.documents.get(&reference.from);
+            let inherits_guess =
+                reference.value.get("namespace").is_none() && referrer.is_some_and(Document::has_uncertain_namespace);
+            let why = match &source {
+                Some(why) => why,
+                None if has_namesake && inherits_guess => "the namespace of the reference is assumed",
+                None => continue,
+            };
+            self.expected
+                .unknowns
+                .add_doubt(&reference.from, &reference.path, &[], why);
+            if kind == ObjectKind::Secret && reference.path.starts_with("spec.listeners") {
+                self.assume_certificate(reference, why);
+            }
+        }
+    }
+
+    /// Warns that the Secret of a listener is missing, and gives it a stand-in. Otherwise the listener would have no Routes.
+    fn assume_certificate(&mut self, reference: &Reference, why: &str) {
+        let Reference { key, path, .. } = reference;
+        if !self.has_stand_in(ObjectKind::Secret, key) {
+            self.add_stand_in(ObjectKind::Secret, key, secrets::certificate_manifest());
+        }
+        let cause = format!("there is no Secret {key} in the files");
+        let is_reported = self
+            .expected
+            .findings
+            .iter()
+            .any(|finding| finding.object == referrer(reference) && finding.cause.starts_with(&cause));
+        if is_reported || self.has_unknown_name(reference) {
+            return;
+        }
+        let finding = NO_SUCH_CERTIFICATE.found(referrer(reference), cause);
+        let mut finding = finding.at(format!("{path}.name")).fix(NO_SUCH_CERTIFICATE.fix);
+        weaken(&mut finding, why);
+        self.expected.findings.push(finding);
+    }
+
+    fn has_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        let mut stand_ins = self.expected.stand_ins.iter();
+        stand_ins.any(|object| object.row() == kind && object.key() == *key)
+    }
+
+    /// Whether the files have an object that `key` is likely a slip for, also among those that weren't checked.
+    fn has_near_name(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        let is_meant = |other: &ObjectKey| other.namespace == key.namespace && is_typo(&key.name, &other.name);
+        let mut unchecked = self.content.unchecked.iter();
+        self.present_keys(kind).any(is_meant)
+            || unchecked.any(|document| document.known_kind() == Some(kind) && is_typo(&key.name, document.name()))
+    }
+
+    fn has_service_in(&self, namespace: &str) -> bool {
+        self.present_keys(ObjectKind::Service)
+            .any(|key| *key.namespace == *namespace)
+    }
+
+    /// Notes that the stand-in for `key` is assumed only because the files have nothing of its kind.
+    fn note_guess(&mut self, kind: ObjectKind, key: &ObjectKey) {
+        self.expected
+            .guessed
+            .insert((kind.names().kind.to_owned(), key.clone()));
+    }
+
+    /// Whether a Gateway is expected. Files without any Gateway get each that they name.
+    fn expect_gateway(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
+        let kind = ObjectKind::Gateway;
+        let why = match self.expect_other(kind, key) {
+            Some(expectation) => expectation.why,
+            None if self.present_keys(kind).next().is_some() || self.has_near_name(kind, key) => return None,
+            None if absent::is_deleted(self.content, kind, key) => return None,
+            None => {
+                self.note_guess(kind, key);
+                "created elsewhere with listeners that admit the Routes, since the files have no Gateway".to_owned()
+            }
+        };
+        // A Route with a parent in the files is checked there, and a request would match both.
+        if references
+            .iter()
+            .any(|reference| self.with_present_parent.contains(&reference.from))
+        {
+            return Some(Expectation::without_stand_in(&why));
+        }
+
+        let class = ObjectKey::cluster(gateways::ASSUMED);
+        if !self.has_stand_in(ObjectKind::GatewayClass, &class) {
+            self.add_stand_in(
+                ObjectKind::GatewayClass,
+                &class,
+                class_manifest(&self.config.controller_name),
+            );
+        }
+        let secret = ObjectKey::new(&key.namespace, gateways::ASSUMED);
+        self.add_stand_in(ObjectKind::Secret, &secret, secrets::certificate_manifest());
+
+        let reason = format!("Gateway {key} isn't in the files");
+        self.expected
+            .unknowns
+            .add_doubt(&("Gateway".to_owned(), key.clone()), "", &[], &reason);
+        for reference in references {
+            self.doubt_fit_with_gateway(reference, &reason);
+        }
+        self.expected.unknowns.routes = Some(reason);
+        Some(Expectation::with_stand_in(why, gateways::manifest(references)))
+    }
+
+    /// The listeners of an assumed Gateway are unknown, and so are the kinds of filters and backends that its controller has.
+    fn doubt_fit_with_gateway(&mut self, reference: &Reference, why: &str) {
+        let Reference { from, path, .. } = reference;
+        let unknowns = &mut self.expected.unknowns;
+        unknowns.add_doubt(from, "", &[LISTENER_CONFLICT], why);
+        if !is_parent(reference) {
+            unknowns.add_doubt(from, path, &[], why);
+        }
+        let Some(document) = self.documents.get(from) else {
+            return;
+        };
+        walk(
+            field_or_null(&document.read_value(), "spec"),
+            "spec",
+            &mut |path, value| {
+                if !matches!(
+                    string_at(value, "/group"),
+                    "" | "gateway.networking.k8s.io" | "gateway.envoyproxy.io"
+                ) {
+                    unknowns.add_doubt(from, path, &[FILTER_NOT_RESOLVED, BACKEND_INVALID, RULE_NOT_USED], why);
+                }
+            },
+        );
+    }
+
+    /// Why the Service `key` is assumed although nothing in the files creates it: they leave its namespace to another tool.
+    fn guess_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
+        let kind = ObjectKind::Service;
+        let is_likely_mistake = self.has_service_in(&key.namespace)
+            || self.has_similar_service(key)
+            || absent::has_workload(self.content, key)
+            || absent::is_deleted(self.content, kind, key);
+        if is_likely_mistake {
+            return None;
+        }
+        self.note_guess(kind, key);
+        let why = format!("the files have no Service in namespace {}", key.namespace);
+        for Reference { from, path, .. } in references {
+            self.expected.unknowns.add_doubt(from, path, OF_GRANTS, &why);
+        }
+        Some("installed by another tool, since the files have no Service in that namespace")
     }
 
     fn add_stand_in(&mut self, kind: ObjectKind, key: &ObjectKey, mut manifest: Value) {
@@ -423,10 +682,10 @@ impl<'c> Search<'c> {
     }
 
     fn expect_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<Expectation> {
-        let why = match self.likely_service_source(key) {
-            Some(why) => why,
-            None => self.possible_service_source(key, references)?,
-        };
+        let why = self
+            .likely_service_source(key)
+            .or_else(|| self.possible_service_source(key, references))
+            .or_else(|| self.guess_service(key, references))?;
         for reference in references {
             // A policy may name a port of the Service, and those names are unknown.
             if reference.value.get("port").is_none() {
@@ -493,16 +752,11 @@ impl<'c> Search<'c> {
         let cause =
             format!("there is no Service {key} in the files; only the chart of release {names} could create it");
         for reference in references {
-            let (kind, referrer) = &reference.from;
-            let object = ReportedObject {
-                kind: kind.clone(),
-                namespace: referrer.namespace.to_string(),
-                name: referrer.name.to_string(),
-                generation: None,
-                origin: None,
-            };
+            if self.has_unknown_name(reference) {
+                continue;
+            }
             let finding = BACKEND_NOT_IN_FILES
-                .found(object, cause.clone())
+                .found(referrer(reference), cause.clone())
                 .at(format!("{}.name", reference.path))
                 .fix(BACKEND_NOT_IN_FILES.fix);
             self.expected.findings.push(finding);
@@ -519,13 +773,6 @@ impl<'c> Search<'c> {
 
     fn expect_class(&self, name: &str) -> Option<Expectation> {
         let content = self.content;
-        let is_gateway_in_tree = |document: &Document| document.kind == "Gateway" && !document.is_named;
-        let is_foreign_name = OTHER_CONTROLLERS.iter().any(|word| is_named_after(name, word));
-        if is_foreign_name && content.documents.iter().any(is_gateway_in_tree) {
-            let manifest = class_manifest(&format!("{name}.invalid/controller"));
-            return Some(Expectation::with_stand_in("belongs to another controller", manifest));
-        }
-
         let mut unchecked = content.unchecked.iter();
         if let Some(class) = unchecked.find(|document| document.kind == "GatewayClass" && document.name() == name) {
             let why = format!("applied from {}", class.file.name);
@@ -537,8 +784,18 @@ impl<'c> Search<'c> {
         let has_own_class = self.present.values().any(
             |object| matches!(object, AnyObject::GatewayClass(class) if *class.spec.controller_name == **controller),
         );
+        if classes::is_of_another_controller(name, content, has_own_class) {
+            let manifest = class_manifest(UNKNOWN_CONTROLLER);
+            return Some(Expectation::with_stand_in("belongs to another controller", manifest));
+        }
+
+        // A GatewayClass is usually installed with its controller, and not with the Gateways of a directory.
         let has_unread_sources = content.is_gitops
-            || !content.remote.is_empty()
+            || content
+                .documents
+                .iter()
+                .any(|document| document.is_gateway() && !document.is_named)
+            || absent::unread_anywhere(content).is_some()
             || content.releases.iter().any(|release| release.unrendered.is_some());
         if has_own_class || !has_unread_sources {
             return None;
@@ -553,27 +810,14 @@ impl<'c> Search<'c> {
             return Some(Expectation::without_stand_in(IN_UNCHECKED_FILES));
         }
 
-        let is_typo = self.present_keys(kind).any(|other| {
-            other.namespace == key.namespace
-                && other.name.len().abs_diff(key.name.len()) <= 1
-                && is_misspelling(&key.name, &other.name)
-        });
-        if is_typo {
+        if self.has_near_name(kind, key) {
             return None;
         }
-
-        let is_route = kind.names().kind.ends_with("Route");
-        for release in self.unrendered_releases(&key.namespace) {
-            let may_create = if is_route {
-                release.may_name(&key.name)
-            } else {
-                // The values of a chart with Routes name a Gateway as their parent, which the chart doesn't create.
-                !release.has_unchecked_routes() && release.mentions(&key.name)
-            };
-            if may_create {
-                return Some(Expectation::without_stand_in(FROM_UNRENDERED_CHART));
-            }
-        }
-        None
+        let is_created = self
+            .content
+            .releases
+            .iter()
+            .any(|release| release.may_create(kind, key));
+        is_created.then(|| Expectation::without_stand_in(FROM_UNRENDERED_CHART))
     }
 }

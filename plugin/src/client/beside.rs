@@ -1,0 +1,150 @@
+//! An agent in a cluster that also runs other controllers. The agent ignores their objects, so the plugin reads those.
+
+use std::collections::BTreeMap;
+
+use gateway_shared::api::any_object::AnyObject;
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::inspect::levels::LogLevelList;
+use gateway_shared::inspect::resources::ResourceList;
+use gateway_shared::inspect::traffic::UnresponsiveProxy;
+use gateway_shared::preview::report::Preview;
+use gateway_shared::proto::v1::{
+    BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
+    StatusRequest, VersionResponse,
+};
+use gateway_shared::reports::findings::PARENT_KIND_NOT_SERVED;
+use gateway_shared::reports::graph::Graph;
+use gateway_shared::reports::proxies::ProxyList;
+use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
+use gateway_shared::reports::report::Report;
+use gateway_shared::reports::status::{self, ObjectState, StatusList, StatusRow};
+use gateway_shared::trace::report::Trace;
+use gateway_shared::trace::request::Request;
+use serde_json::Value;
+
+use super::agent::{RunningAgent, target};
+use super::direct::DirectClient;
+use super::queries::Queries;
+use crate::exit::Failure;
+
+/// The agent, and the cluster's objects for what the agent leaves to others. They are read only if it does.
+#[derive(Debug)]
+pub(super) struct AgentBesideOthers<'a> {
+    pub(super) agent: RunningAgent<'a>,
+    pub(super) cluster: DirectClient<'a>,
+}
+
+/// Whether the agent says that it doesn't serve the object of `row`, or that parent of it.
+fn is_left_to_others(row: &StatusRow) -> bool {
+    row.state == ObjectState::Foreign || row.code == Some(PARENT_KIND_NOT_SERVED.code())
+}
+
+impl AgentBesideOthers<'_> {
+    /// `list`, which is the agent's answer to `request`, with the rows of other controllers' objects from the cluster.
+    fn with_their_rows(&self, mut list: StatusList, request: &StatusRequest) -> Result<StatusList, Failure> {
+        if !list.items.iter().any(is_left_to_others) {
+            return Ok(list);
+        }
+        let mut theirs = BTreeMap::new();
+        for row in self.cluster.rows_of_other_controllers(request)? {
+            theirs.insert((row.object.to_string(), row.parent.clone()), row);
+        }
+        for row in list.items.iter_mut().filter(|row| is_left_to_others(row)) {
+            if let Some(judged) = theirs.get(&(row.object.to_string(), row.parent.clone())) {
+                row.clone_from(judged);
+            }
+        }
+        status::sort(&mut list.items);
+        Ok(list)
+    }
+
+    /// Whether the agent knows of a Gateway that it doesn't serve.
+    fn has_their_gateway(&self) -> Result<bool, Failure> {
+        let gateways = self.agent.status(StatusRequest {
+            targets: vec![target(ExplainKind::Gateway, "", None)],
+            namespace: None,
+            selector: String::new(),
+            at_once: true,
+        })?;
+        Ok(gateways.items.iter().any(is_left_to_others))
+    }
+}
+
+impl Queries for AgentBesideOthers<'_> {
+    fn explain(&self, questions: &[ExplainQuery]) -> Result<Vec<Report>, Failure> {
+        let mut reports = self.agent.explain(questions)?;
+        for (question, report) in questions.iter().zip(&mut reports) {
+            let row = status::row(report.object.clone(), String::new(), &report.layers, true);
+            if is_left_to_others(&row)
+                && let Some(theirs) = self.cluster.report_of_other_controller(question)?
+            {
+                *report = theirs;
+            }
+        }
+        Ok(reports)
+    }
+
+    fn status(&self, request: StatusRequest) -> Result<StatusList, Failure> {
+        self.with_their_rows(self.agent.status(request.clone())?, &request)
+    }
+
+    fn status_with_partial(
+        &self,
+        request: StatusRequest,
+        meanwhile: &mut dyn FnMut(StatusList),
+    ) -> Result<StatusList, Failure> {
+        let mut without_theirs = |mut early: StatusList| {
+            early.items.retain(|row| !is_left_to_others(row));
+            meanwhile(early);
+        };
+        let list = self.agent.status_with_partial(request.clone(), &mut without_theirs)?;
+        self.with_their_rows(list, &request)
+    }
+
+    fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
+        let ours = self.agent.trace(request, gateway)?;
+        // The agent's own answer stands for a user who may not list Gateways.
+        if ours.winner().is_some() || !self.has_their_gateway().unwrap_or(false) {
+            return Ok(ours);
+        }
+        Ok(self
+            .cluster
+            .trace_at_other_controller(request, gateway)?
+            .unwrap_or(ours))
+    }
+
+    fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
+        self.agent.graph(request)
+    }
+
+    fn preview(&self, objects: &[AnyObject]) -> Result<Preview, Failure> {
+        self.agent.preview(objects)
+    }
+
+    fn proxies(&self, request: ProxiesRequest) -> Result<ProxyList, Failure> {
+        self.agent.proxies(request)
+    }
+
+    fn version(&self) -> Result<VersionResponse, Failure> {
+        self.agent.version()
+    }
+
+    fn resources(&self, request: ResourcesRequest) -> Result<ResourceList, Failure> {
+        self.agent.resources(request)
+    }
+
+    fn bootstraps(
+        &self,
+        request: BootstrapRequest,
+    ) -> Result<(BTreeMap<String, Value>, Vec<UnresponsiveProxy>), Failure> {
+        self.agent.bootstraps(request)
+    }
+
+    fn representation(&self, request: RepresentationRequest) -> Result<Value, Failure> {
+        self.agent.representation(request)
+    }
+
+    fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
+        self.agent.log_levels(request)
+    }
+}
