@@ -1,5 +1,7 @@
 //! Argo CD Applications and ApplicationSets.
 
+mod sources;
+
 use kubectl_gateway::exit::Exit;
 
 use super::{ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
