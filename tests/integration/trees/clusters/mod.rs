@@ -1,5 +1,7 @@
 //! Several clusters or overlays in one tree.
 
+mod guesses;
+
 use kubectl_gateway::exit::Exit;
 
 use super::{CLASS, GATEWAY, ROUTE, Repository, SERVICE, joined, wrong_port};
