@@ -15,6 +15,7 @@ use gateway_shared::reports::status::{ObjectState, status};
 use serde_json::Value;
 
 use super::cluster::TreeCluster;
+use super::clusters::references::{kind_and_name, references};
 use super::document::{Document, field_name, walk};
 use super::files::edited_text;
 use super::translation::{TreeInput, assuming_fetches};
@@ -155,6 +156,41 @@ fn assumption(action: &Action, cluster: &TreeCluster, has_namespace: bool) -> Op
         }
         if is_patch && matches!(field.as_str(), "name" | "gatewayClassName") && is_stand_in(&text, cluster) {
             return Some(format!("{text} is only assumed to exist"));
+        }
+    }
+    None
+}
+
+/// The first partial or approximate object that `planned` rests on: one that it fixes or edits, one that these refer
+/// to, or one that it names.
+fn uncertain_object(planned: &PlannedFix<'_>, action: &Action, cluster: &TreeCluster) -> Option<String> {
+    let mut involved: Vec<&Document> = Vec::new();
+    involved.extend(planned.objects.iter().filter_map(|object| cluster.document_of(object)));
+    if let Action::Patch(patch) = action {
+        let id = (patch.kind.clone(), ObjectKey::new(&patch.namespace, &patch.name));
+        involved.extend(cluster.documents.get(&id));
+    }
+
+    let mut referenced = BTreeSet::new();
+    for document in &involved {
+        referenced.extend(references(&document.read_value()));
+    }
+    let mut written_names = written_strings(action);
+    written_names.retain(|(field, _)| matches!(field.as_str(), "name" | "gatewayClassName"));
+    for document in cluster.documents.values() {
+        let is_named = written_names.iter().any(|(_, name)| name == document.name());
+        if is_named || referenced.contains(&kind_and_name(document)) {
+            involved.push(document);
+        }
+    }
+
+    for document in involved {
+        let object = document.reported();
+        if document.is_approximate {
+            return Some(format!("{object} is approximate, since its chart wasn't rendered"));
+        }
+        if let Some(why) = &document.partial {
+            return Some(format!("{object} is partial: {why}"));
         }
     }
     None
@@ -435,6 +471,10 @@ impl<'a> TreeFixer<'a> {
             return Err(EditError::not_applicable());
         };
         if let Some(why) = assumption(action, self.cluster, self.input.namespace.is_some()) {
+            return Err(EditError::unchecked(why));
+        }
+
+        if let Some(why) = uncertain_object(planned, action, self.cluster) {
             return Err(EditError::unchecked(why));
         }
 
