@@ -2,6 +2,7 @@
 
 mod allowed;
 mod ambiguous;
+pub(super) mod go_yaml;
 pub(super) mod helm;
 pub(super) mod kustomize;
 pub(super) mod sandbox;

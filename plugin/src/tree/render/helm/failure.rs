@@ -1,0 +1,100 @@
+//! Decides whether a failure of Helm is one that a deployment would have too.
+
+use std::fs::File;
+use std::io::Read as _;
+use std::path::Path;
+
+use flate2::read::GzDecoder;
+use gateway_shared::reports::findings::BUILD_FAILS;
+use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+
+use super::download::paths_in;
+use super::job::Plan;
+use crate::tree::content::Release;
+
+/// How much of one file or unpacked archive is searched.
+const SEARCHED_BYTES: u64 = 32 << 20;
+
+/// What the files of a chart mention.
+#[derive(Default)]
+struct Mentions {
+    /// A Gateway, Route or policy, or an object that may deploy one.
+    routing: bool,
+    /// Something that only a cluster can answer, and that may be the cause of a failure.
+    cluster: bool,
+}
+
+impl Mentions {
+    /// Searches the chart or the file at `path`.
+    fn search(&mut self, path: &Path) {
+        if path.is_dir() && !path.is_symlink() {
+            for entry in paths_in(path) {
+                self.search(&entry);
+            }
+            return;
+        }
+        let is_archive = path.extension().is_some_and(|extension| extension == "tgz");
+        let Ok(text) = text_of(path, is_archive) else {
+            self.cluster = true;
+            return;
+        };
+        let groups = [
+            "gateway.networking.",
+            "gateway.envoyproxy.io",
+            "fluxcd.io",
+            "argoproj.io",
+        ];
+        self.routing |= groups.iter().any(|group| text.contains(group));
+        self.cluster |= text.contains("lookup \"") || text.contains("lookup $") || text.contains("lookup (");
+        self.cluster |= text.contains(".Capabilities") && text.contains("fail ");
+    }
+}
+
+fn text_of(path: &Path, is_archive: bool) -> std::io::Result<String> {
+    if !path.is_file() {
+        return Err(std::io::ErrorKind::InvalidInput.into());
+    }
+    let file = File::open(path)?;
+    let mut bytes = Vec::new();
+    if is_archive {
+        GzDecoder::new(file).take(SEARCHED_BYTES).read_to_end(&mut bytes)?;
+    } else {
+        file.take(SEARCHED_BYTES).read_to_end(&mut bytes)?;
+    }
+    Ok(String::from_utf8_lossy(&bytes).into_owned())
+}
+
+/// The finding for Helm's `message`; `None` if a deployment has other inputs, or the chart doesn't affect routing.
+pub(super) fn finding(release: &Release, plan: &Plan, message: &str) -> Option<Finding> {
+    // The version of the cluster is a guess.
+    if !plan.is_complete || message.contains("kubeVersion") {
+        return None;
+    }
+    let mut mentions = Mentions::default();
+    mentions.search(&plan.chart);
+    if !mentions.routing {
+        return None;
+    }
+
+    let declaration = &release.declaration;
+    let mut object = ReportedObject {
+        origin: Some(declaration.location("")),
+        ..declaration.reported()
+    };
+    // A kustomization or a `Chart.yaml` is no object.
+    if declaration.name().is_empty() {
+        "File".clone_into(&mut object.kind);
+        object.name.clone_from(&declaration.file.name);
+    }
+    let mut cause = format!("helm fails for release {}: {message}", release.name);
+    let mut severity = Severity::Error;
+    if mentions.cluster {
+        cause.push_str("; the chart queries the cluster, so it may render there");
+        severity = Severity::Warning;
+    }
+    let fix = "correct the chart or its values. `helm template` shows the whole error";
+    Some(Finding {
+        severity,
+        ..BUILD_FAILS.found(object, cause).fix(fix)
+    })
+}
