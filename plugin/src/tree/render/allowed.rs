@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use self::Shape::{Fields, List, Map, Scalar};
+use self::Shape::{Fields, List, Map, Scalar, Withheld};
 use crate::tree::document::{child_path, string_at};
 
 /// The allowed form of a value.
@@ -16,6 +16,8 @@ enum Shape {
     List(&'static Shape),
     /// The fields of several groups.
     Fields(&'static [Group]),
+    /// Any value. Kustomize doesn't get it.
+    Withheld,
 }
 
 type Group = &'static [(&'static str, Shape)];
@@ -52,11 +54,12 @@ const REPLACEMENT_TARGET: Shape = Fields(&[&[
     ("fieldPaths", TEXTS),
     ("options", FIELD_OPTIONS),
 ]]);
-const REPLACEMENTS: Shape = List(&Fields(&[&[
+const REPLACEMENT: Group = &[
     ("source", REPLACEMENT_SOURCE),
     ("sourceValue", Scalar),
     ("targets", List(&REPLACEMENT_TARGET)),
-]]));
+];
+const REPLACEMENTS: Shape = List(&Fields(&[REPLACEMENT]));
 
 const LABEL: Shape = Fields(&[&[
     ("pairs", Map),
@@ -82,6 +85,8 @@ const VALUE_TARGET: Shape = Fields(&[&[
     ("filePathPosition", Scalar),
 ]]);
 
+const SORT_ORDER: Shape = Fields(&[&[("orderFirst", TEXTS), ("orderLast", TEXTS)]]);
+
 /// The fields of a ConfigMap or Secret generator that are copied as they are.
 const PLAIN_GENERATOR: Group = &[
     ("name", Scalar),
@@ -105,38 +110,57 @@ const PLAIN: Group = &[
     ("labels", List(&LABEL)),
     ("generatorOptions", GENERATOR_OPTIONS),
     ("images", List(&IMAGE)),
+    ("imageTags", List(&IMAGE)),
+    (
+        "sortOptions",
+        Fields(&[&[("order", Scalar), ("legacySortOptions", SORT_ORDER)]]),
+    ),
     ("replicas", List(&REPLICA)),
     ("vars", List(&VARIABLE)),
 ];
 
-/// The fields of a kustomization that the plugin writes again.
+/// The fields of a kustomization that the plugin writes again, with the same shape.
 const REWRITTEN: Group = &[
     ("resources", TEXTS),
     ("components", TEXTS),
     ("configurations", TEXTS),
+    ("crds", TEXTS),
     ("transformers", TEXTS),
+    ("patchesStrategicMerge", TEXTS),
+    ("buildMetadata", TEXTS),
+    ("openapi", Fields(&[PATH, &[("version", Scalar)]])),
+];
+
+/// The shape of some fields in a copy.
+const ONLY_IN_COPY: Group = &[
     ("patches", List(&Fields(&[PATCH]))),
+    ("patchesJson6902", List(&Fields(&[PATCH]))),
     ("replacements", REPLACEMENTS),
     ("configMapGenerator", GENERATORS),
     ("secretGenerator", GENERATORS),
 ];
 
-/// The other fields of a kustomization. The plugin applies them itself, or leaves them out.
-const WITHHELD: [&str; 14] = [
-    "bases",
-    "patchesStrategicMerge",
-    "patchesJson6902",
-    "generators",
-    "helmCharts",
-    "helmGlobals",
-    "helmChartInflationGenerator",
-    "imageTags",
-    "validators",
-    "crds",
-    "openapi",
-    "metadata",
-    "buildMetadata",
-    "sortOptions",
+const PATH: Group = &[("path", Scalar)];
+const WRITTEN_GENERATORS: Shape = List(&Fields(&[
+    PLAIN_GENERATOR,
+    &[("files", TEXTS), ("envs", TEXTS), ("env", Scalar)],
+]));
+
+/// The other fields of a kustomization as the tree has it. The plugin rewrites them, applies them itself, or leaves
+/// them out.
+const ONLY_IN_ORIGINAL: Group = &[
+    ("patches", List(&Fields(&[PATCH, PATH]))),
+    ("patchesJson6902", List(&Fields(&[PATCH, PATH]))),
+    ("replacements", List(&Fields(&[REPLACEMENT, PATH]))),
+    ("configMapGenerator", WRITTEN_GENERATORS),
+    ("secretGenerator", WRITTEN_GENERATORS),
+    ("bases", TEXTS),
+    ("generators", TEXTS),
+    ("validators", TEXTS),
+    ("helmCharts", Withheld),
+    ("helmGlobals", Withheld),
+    ("helmChartInflationGenerator", Withheld),
+    ("metadata", Withheld),
 ];
 
 /// The fields of each built-in transformer, besides `apiVersion`, `kind` and `metadata`.
@@ -220,14 +244,75 @@ pub(super) fn plain_generator_fields() -> Vec<&'static str> {
     PLAIN_GENERATOR.iter().map(|(name, _)| *name).collect()
 }
 
-/// Whether `name` is a field at the top of a kustomization.
-pub(super) fn is_kustomization_field(name: &str) -> bool {
-    PLAIN.iter().chain(REWRITTEN).any(|(known, _)| *known == name) || WITHHELD.contains(&name)
-}
-
 /// The path of the first field that isn't allowed in the `copy` of a kustomization.
 pub(super) fn unknown_in_copy(copy: &Value) -> Option<String> {
-    first_unknown(copy, Fields(&[PLAIN, REWRITTEN]), "")
+    first_unknown(copy, Fields(&[PLAIN, REWRITTEN, ONLY_IN_COPY]), "")
+}
+
+/// A field of a kustomization that is unknown or has the wrong type.
+pub(super) struct UnknownField {
+    pub(super) path: String,
+    /// A kustomization with only this field and no content in it, so that kustomize can judge it without following it.
+    pub(super) sample: Value,
+}
+
+/// Removes the unknown fields from `kustomization`, and returns them. The others get their usual spelling.
+pub(super) fn take_unknown_fields(kustomization: &mut Value) -> Vec<UnknownField> {
+    take_unknown(kustomization, Fields(&[PLAIN, REWRITTEN, ONLY_IN_ORIGINAL]), "")
+}
+
+/// Replaces what `shape` doesn't allow in `value` with null, or removes it. The samples have the type of `value`.
+fn take_unknown(value: &mut Value, shape: Shape, path: &str) -> Vec<UnknownField> {
+    let mut unknown = Vec::new();
+    match (&mut *value, shape) {
+        (Value::Null, _) | (_, Withheld) | (Value::String(_) | Value::Bool(_) | Value::Number(_), Scalar) => {}
+        (Value::Array(items), List(item_shape)) => {
+            for (index, item) in items.iter_mut().enumerate() {
+                for UnknownField { path, sample } in take_unknown(item, *item_shape, &format!("{path}[{index}]")) {
+                    let sample = json!([sample]);
+                    unknown.push(UnknownField { path, sample });
+                }
+            }
+            items.retain(|item| !item.is_null());
+        }
+        (Value::Object(fields), Map | Fields(_)) => {
+            for (name, mut field) in std::mem::take(fields) {
+                let path = child_path(path, &name);
+                // Of two spellings of one field, the second is unknown.
+                let Some((usual, shape)) = field_of(shape, &name).filter(|(usual, _)| !fields.contains_key(usual))
+                else {
+                    let sample = json!({&name: null});
+                    unknown.push(UnknownField { path, sample });
+                    continue;
+                };
+                for UnknownField { path, sample } in take_unknown(&mut field, shape, &path) {
+                    let sample = json!({&name: sample});
+                    unknown.push(UnknownField { path, sample });
+                }
+                fields.insert(usual, field);
+            }
+        }
+        (_, Scalar | Map | List(_) | Fields(_)) => {
+            let sample = match value.take() {
+                Value::Array(_) => json!([]),
+                Value::Object(_) => json!({}),
+                _ => json!(""),
+            };
+            let path = path.to_owned();
+            unknown.push(UnknownField { path, sample });
+        }
+    }
+    unknown
+}
+
+/// The usual spelling and the shape of the field `name` in `shape`. Kustomize ignores the case of field names.
+fn field_of(shape: Shape, name: &str) -> Option<(String, Shape)> {
+    let Fields(groups) = shape else {
+        return Some((name.to_owned(), Scalar));
+    };
+    let mut allowed = groups.iter().copied().flatten();
+    let (usual, shape) = allowed.find(|(known, _)| known.eq_ignore_ascii_case(name))?;
+    Some(((*usual).to_owned(), *shape))
 }
 
 /// Why a generator or transformer that isn't built in is left out.

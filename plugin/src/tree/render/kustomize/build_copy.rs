@@ -1,15 +1,14 @@
 //! The steps for a copy that kustomize builds. It gets no plugin, and the plugin renders its charts.
 
+use serde_json::json;
 use std::path::PathBuf;
-use std::sync::Arc;
 
-use serde_json::{Value, json};
-
+use super::helm_charts;
 use super::job::KustomizeJob;
 use super::original::Original;
+use super::patches::inline_transformer_files;
 use super::stage::{Purpose, Stage};
-use crate::tree::content::{Chart, Release, merge_values};
-use crate::tree::document::{Document, first_non_empty, items_at, string_at, strings_at};
+use crate::tree::document::{Document, items_at, strings_at};
 use crate::tree::files::{Files, Unreadable};
 use crate::tree::render::allowed::{self, PLUGINS_ARE_NOT_RUN, Reference};
 use crate::tree::render::helm::Charts;
@@ -24,13 +23,19 @@ impl Purpose for BuildCopy<'_> {
         match why {
             Unreadable::Outside => job.leave_out(name, why),
             // It isn't marked as left out, so that `-k` still reports the error of kustomize itself.
-            Unreadable::Invalid(_) | Unreadable::Missing => job.content.leave_unchecked(name, why),
+            Unreadable::Invalid(_) | Unreadable::Missing => {
+                job.content.leave_unchecked(name, why);
+                job.note_gap(name);
+            }
             Unreadable::Excluded => {}
         }
     }
 
-    /// The copy is written from what the plugin has read, so it has no ambiguity.
-    fn note_ambiguity(&self, _name: &str, _what: &str, _job: &mut KustomizeJob) {}
+    /// The copy is written from what the plugin has read, so it is safe, but it may differ from the original.
+    fn note_ambiguity(&self, name: &str, what: &str, job: &mut KustomizeJob) {
+        let gap = format!("{name} has {what}, which kustomize may read differently");
+        job.gap.get_or_insert(gap.into());
+    }
 
     fn classify(&self, _original: &Original<'_>, reference: &str) -> Reference {
         Reference::classify(reference)
@@ -79,13 +84,16 @@ impl Purpose for BuildCopy<'_> {
             if budget.is_spent() {
                 break;
             }
-            let release = release(original, entry, declaration);
+            let release = helm_charts::release(original, entry, declaration);
             release.spend_copy(budget);
 
             let helm = self.charts.prepare(release);
             let output = helm.run(budget);
-            job.is_partial |= output.is_err();
+            job.is_partial |= !output.is_rendered();
             let mut content = self.charts.finish(helm, output);
+            job.is_partial |= content.documents.iter().any(|document| document.partial.is_some());
+            // Kustomize can't build the original either, since it isn't allowed to run Helm.
+            content.has_unread_parts |= !content.findings.is_empty();
             documents.append(&mut content.documents);
             job.content.extend(content);
         }
@@ -100,7 +108,11 @@ impl Purpose for BuildCopy<'_> {
         let entry = original.read_plugin_entry(reference, job)?;
         let mut copy = String::new();
         for configuration in entry.configurations(&original.files.budget) {
-            match configuration.and_then(|written| allowed::transformer(&written)) {
+            let allowed = configuration.and_then(|mut written| {
+                inline_transformer_files(original, &mut written, job);
+                allowed::transformer(&written)
+            });
+            match allowed {
                 Ok(transformer) => copy.push_str(&format!("---\n{transformer}\n")),
                 Err(why) => {
                     job.reject(entry.name, why);
@@ -128,68 +140,4 @@ fn ksops_secrets(configuration: &Document, files: &Files) -> Vec<Document> {
         secrets.push(Document::generated(&configuration.file, configuration.line, secret));
     }
     secrets
-}
-
-/// The release of one `entry` of `helmCharts` in the kustomization `declaration`.
-fn release(original: &Original<'_>, entry: &Value, declaration: &Document) -> Release {
-    let chart = chart(original, entry);
-    let namespace = first_non_empty([string_at(entry, "/namespace"), string_at(original.fields, "/namespace")]);
-    let mut release = Release {
-        name: first_non_empty([string_at(entry, "/releaseName"), &chart.name]).to_owned(),
-        namespace: namespace.to_owned(),
-        chart,
-        values: json!({}),
-        inputs: Vec::new(),
-        unread_values: Vec::new(),
-        declaration: declaration.clone(),
-        unrendered: None,
-    };
-
-    let values_file = string_at(entry, "/valuesFile");
-    if !values_file.is_empty() {
-        add_values_file(original, values_file, &mut release);
-    }
-    for reference in strings_at(entry, "/additionalValuesFiles") {
-        add_values_file(original, reference, &mut release);
-    }
-    if let Some(inline @ Value::Object(_)) = entry.get("valuesInline") {
-        merge_values(&mut release.values, inline);
-    }
-    release.inputs.push(Arc::clone(&declaration.file));
-    release
-}
-
-/// The chart of one `entry` of `helmCharts`. It has a directory if it is in the kustomization's chart home.
-fn chart(original: &Original<'_>, entry: &Value) -> Chart {
-    let name = string_at(entry, "/name");
-    let version = string_at(entry, "/version");
-    let home = first_non_empty([string_at(original.fields, "/helmGlobals/chartHome"), "charts"]);
-    let candidates = [format!("{home}/{name}-{version}/{name}"), format!("{home}/{name}")];
-    let directory = candidates
-        .iter()
-        .filter_map(|candidate| original.resolve(candidate).ok())
-        .find(|directory| Files::is_chart(directory));
-    Chart {
-        name: name.to_owned(),
-        version: version.to_owned(),
-        repository: string_at(entry, "/repo").to_owned(),
-        directory,
-    }
-}
-
-fn add_values_file(original: &Original<'_>, reference: &str, release: &mut Release) {
-    let files = original.files;
-    let file = match original.resolve(reference).and_then(|path| files.read(&path)) {
-        Ok(file) => file,
-        Err(why) => {
-            release.note_unread_values(reference, &why);
-            return;
-        }
-    };
-    for document in &file.documents {
-        if !files.budget.is_spent() && document.value().is_object() {
-            merge_values(&mut release.values, document.value());
-        }
-    }
-    release.inputs.push(Arc::clone(&file.source));
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::job::{KustomizeJob, ORIGIN};
+use super::job::{KustomizeJob, UNKNOWN_CONTENTS};
 use super::original::{Original, pick_fields};
 use crate::tree::budget::FILE_BYTES;
 use crate::tree::content::merge_values;
@@ -71,7 +71,7 @@ fn copy_files(
     for entry in strings_at(generator, "/files") {
         let (key, reference) = key_and_path(entry);
         match read_data(original, reference, note_outside, job) {
-            Some(bytes) => copied.files.push(format!("{key}={}", job.add_file(bytes)?)),
+            Some(bytes) => copied.files.push(format!("{key}={}", job.add_file(reference, bytes)?)),
             None => copied.is_complete = false,
         }
     }
@@ -79,7 +79,7 @@ fn copy_files(
     let single_env = generator.get("env").and_then(Value::as_str);
     for reference in strings_at(generator, "/envs").chain(single_env) {
         match read_data(original, reference, note_outside, job) {
-            Some(bytes) => copied.envs.push(job.add_file(bytes)?),
+            Some(bytes) => copied.envs.push(job.add_file(reference, bytes)?),
             None => copied.is_complete = false,
         }
     }
@@ -112,6 +112,7 @@ fn read_data(
         Err(_) => return None,
     };
     job.content.used.insert(path.clone());
+    original.note_if_above(&path, reference, job);
 
     let bytes = original.files.bytes(&path).ok()?;
     if is_encrypted(&bytes) { None } else { Some(bytes) }
@@ -138,8 +139,10 @@ fn copy_generator(generator: &Value, kind: DataKind, files: CopiedFiles, job: &m
     copy.insert("envs".to_owned(), files.envs.into());
     let mut copy = Value::Object(copy);
     if !files.is_complete {
-        let origin = format!("unknown {}", kind.name());
-        merge_values(&mut copy, &json!({"options": {"annotations": {ORIGIN: origin}}}));
+        merge_values(
+            &mut copy,
+            &json!({"options": {"annotations": {UNKNOWN_CONTENTS: "true"}}}),
+        );
     }
     copy
 }

@@ -1,6 +1,6 @@
 //! The copy of one kustomization: what it leaves out, and how kustomize is run on it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
@@ -20,13 +20,35 @@ use crate::tree::render::allowed::Reference;
 use crate::tree::render::sandbox::NetworkAccess;
 use crate::tree::render::tool::{self, ToolError};
 
-/// The annotation with the index of an object's source. Any other value marks an object with unknown contents.
-pub(super) const ORIGIN: &str = "kubectl-gateway.io/origin";
+/// The annotation of a generated object that lacks some of its files.
+pub(super) const UNKNOWN_CONTENTS: &str = "kubectl-gateway.io/unknown-contents";
+
+/// A mistake in a kustomization that its copy doesn't have.
+pub(super) struct Mistake {
+    /// Its cause is completed with the message of kustomize, if there is a `sample`.
+    pub(super) finding: Finding,
+    /// A kustomization with only the mistake, if kustomize has to confirm it.
+    pub(super) sample: Option<Value>,
+}
 
 /// A kustomization in the temporary directory.
 #[derive(Clone, Default)]
 pub(crate) struct KustomizeJob {
     pub(super) directory: PathBuf,
+    /// Its number among the copies.
+    pub(super) number: usize,
+    /// Why its own objects, and those of its bases, may differ from the original's.
+    pub(super) gap: Option<Arc<str>>,
+    /// The numbers of it and of its bases, each with the gap that affects the objects of that kustomization.
+    pub(super) members: BTreeMap<usize, Option<Arc<str>>>,
+    /// The first mistake of each member that has one.
+    pub(super) mistakes: BTreeMap<usize, Arc<Mistake>>,
+    /// The warning about a file that kustomize reads only without its load restrictor.
+    pub(super) file_above: Option<Arc<Finding>>,
+    /// Whether it names a directory with Gateways, Routes or policies that isn't built.
+    pub(super) names_unbuilt_routing: bool,
+    /// The reference that each file from [`Self::add_file`] is a copy of, by the file's name.
+    pub(super) added_files: BTreeMap<String, Arc<str>>,
     /// The file that a failure is reported at.
     pub(super) file: Option<Arc<SourceFile>>,
     /// The objects of its sources are in `unchecked`, and files that only the decoder can report on in `documents`.
@@ -68,16 +90,20 @@ impl KustomizeJob {
         let output = build(&self.directory, self.network, budget)?;
         let documents = decode::documents(&output);
         budget.spend_objects(documents.len());
+        // CRDs are large, and only their patches need them.
+        let is_crd = |text: &str| text.lines().any(|line| line == "kind: CustomResourceDefinition");
         Ok(documents
             .iter()
+            .filter(|document| !is_crd(document.text))
             .filter_map(|document| parse_within(document.text, budget))
             .collect())
     }
 
-    /// Writes a file for this kustomization, and returns its name.
-    pub(super) fn add_file(&self, bytes: impl AsRef<[u8]>) -> std::io::Result<String> {
-        let name = format!("file-{}.yaml", self.directory.read_dir()?.count());
+    /// Writes the copy of the file `reference` for this kustomization, and returns its name.
+    pub(super) fn add_file(&mut self, reference: &str, bytes: impl AsRef<[u8]>) -> std::io::Result<String> {
+        let name = format!("file-{}-{}.yaml", self.number, self.added_files.len());
         std::fs::write(self.directory.join(&name), bytes)?;
+        self.added_files.insert(name.clone(), reference.into());
         Ok(name)
     }
 
@@ -86,6 +112,7 @@ impl KustomizeJob {
         self.content.spend_copy(budget);
         // Kustomize builds a base again for each reference, also one without objects.
         budget.spend_objects(self.patches.len());
+        budget.spend_bytes(VALUE_BYTES * (self.members.len() + self.added_files.len()));
         budget.spend_bytes(self.generated.iter().map(|name| VALUE_BYTES + name.len()).sum());
     }
 
@@ -93,6 +120,13 @@ impl KustomizeJob {
     pub(super) fn include(&mut self, base: Self) {
         let Self {
             directory: _,
+            number: _,
+            gap: _,
+            members,
+            mistakes,
+            file_above,
+            names_unbuilt_routing,
+            added_files,
             file: _,
             content,
             patches,
@@ -103,6 +137,14 @@ impl KustomizeJob {
             refusal,
         } = base;
         self.content.extend(content);
+        for (number, gap) in members {
+            let known = self.members.entry(number).or_default();
+            *known = known.take().or(gap);
+        }
+        self.mistakes.extend(mistakes);
+        self.file_above = self.file_above.take().or(file_above);
+        self.names_unbuilt_routing |= names_unbuilt_routing;
+        self.added_files.extend(added_files);
         self.patches.extend(patches);
         self.is_partial |= is_partial;
         self.generated.extend(generated);
@@ -116,7 +158,36 @@ impl KustomizeJob {
 
     /// Reports `cause` at the line of the kustomization that has `reference`.
     pub(super) fn report(&mut self, severity: Severity, cause: String, reference: &str) {
-        let Some(file) = &self.file else { return };
+        let finding = self.finding(severity, cause, reference);
+        self.content.findings.extend(finding);
+    }
+
+    /// Notes a mistake that the copy doesn't have, at the line that has `reference`.
+    pub(super) fn note_mistake(&mut self, cause: String, reference: &str, sample: Option<Value>) {
+        if let Some(finding) = self.finding(Severity::Error, cause, reference) {
+            let mistake = Arc::new(Mistake { finding, sample });
+            self.mistakes.entry(self.number).or_insert(mistake);
+        }
+    }
+
+    /// Notes that its objects may differ from the original's, because the copy lacks `what`.
+    pub(super) fn note_gap(&mut self, what: &str) {
+        if self.gap.is_none() {
+            self.gap = Some(format!("kustomize didn't get {}", self.describe(what)).into());
+        }
+    }
+
+    /// Extends its own gap to its bases, once all of them are included.
+    pub(super) fn spread_gap(&mut self) {
+        self.members.insert(self.number, None);
+        for gap in self.members.values_mut().filter(|gap| gap.is_none()) {
+            gap.clone_from(&self.gap);
+        }
+    }
+
+    /// The finding with `cause` at the line of the kustomization that has `reference`; `None` if it has no file.
+    pub(super) fn finding(&self, severity: Severity, cause: String, reference: &str) -> Option<Finding> {
+        let file = self.file.as_ref()?;
         let index = file.text.lines().position(|line| line.contains(reference));
         let line = index.unwrap_or_default() + 1;
         let object = ReportedObject {
@@ -126,10 +197,10 @@ impl KustomizeJob {
             generation: None,
             origin: Some(format!("{}:{line}", file.name)),
         };
-        self.content.findings.push(Finding {
+        Some(Finding {
             severity,
             ..BUILD_FAILS.found(object, cause).fix(BUILD_FAILS.fix)
-        });
+        })
     }
 
     /// Reports all the files and directories that don't exist in one warning.
@@ -145,6 +216,10 @@ impl KustomizeJob {
     /// Notes that the copy lacks what `reference` names, because it can't be read.
     pub(super) fn leave_out(&mut self, reference: &str, why: &Unreadable) {
         self.is_partial = true;
+        // What the user excludes is no part of the tree.
+        if *why != Unreadable::Excluded {
+            self.note_gap(reference);
+        }
         match why {
             Unreadable::Missing => self.missing.push(reference.to_owned()),
             Unreadable::Excluded => self.content.has_unread_parts = true,
@@ -164,11 +239,16 @@ impl KustomizeJob {
         self.leave_out(reference, &Unreadable::Invalid(why.into()));
     }
 
-    fn list_as_not_checked(&mut self, reference: &str, why: &Unreadable) {
-        let what = match &self.file {
+    /// `reference` with the name of the kustomization that has it.
+    fn describe(&self, reference: &str) -> String {
+        match &self.file {
             Some(file) => format!("{reference} of {}", file.name),
             None => reference.to_owned(),
-        };
+        }
+    }
+
+    fn list_as_not_checked(&mut self, reference: &str, why: &Unreadable) {
+        let what = self.describe(reference);
         self.content.leave_unchecked(what, why);
     }
 }

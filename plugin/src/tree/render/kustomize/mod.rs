@@ -2,7 +2,7 @@
 //!
 //! Kustomize doesn't get the tree. Each kustomization is written again to a temporary directory, from a list of allowed
 //! fields, with copies of the files that it names. So it can't read outside the tree, fetch a remote base or run a
-//! plugin. The copies also carry the location of each object.
+//! plugin. Each object gets a file of its own with its original text, so that kustomize reports where it is from.
 //!
 //! `stage` writes the copies, for one of two purposes: `build_copy` has kustomize build them, and `check_original` only
 //! finds out whether kustomize may get the original.
@@ -10,6 +10,8 @@
 mod build_copy;
 mod check_original;
 mod data_generators;
+mod failure;
+mod helm_charts;
 mod job;
 mod original;
 mod output;

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use gateway_shared::reports::report::Severity;
 use gateway_shared::resources::decode;
 use serde_json::{Map, Value};
 
@@ -62,15 +63,36 @@ impl Original<'_> {
             Ok(file) => Arc::clone(&file.source),
             Err(why) => {
                 job.leave_out(reference, &why);
+                job.note_gap(reference);
                 return None;
             }
         };
         job.content.used.extend(source.path.clone());
+        if let Some(path) = &source.path {
+            self.note_if_above(path, reference, job);
+        }
 
         // Each reference makes a copy.
         let budget = &self.files.budget;
         budget.spend_bytes(VALUE_BYTES + source.text.len());
         if budget.is_spent() { None } else { Some(source) }
+    }
+
+    /// Notes the file at `path` if kustomize refuses it by default, because it isn't below the kustomization.
+    pub(super) fn note_if_above(&self, path: &Path, reference: &str, job: &mut KustomizeJob) {
+        if self.document.is_some()
+            && job.file_above.is_none()
+            && let Ok(target) = path.canonicalize()
+            && self
+                .directory
+                .canonicalize()
+                .is_ok_and(|directory| !target.starts_with(directory))
+        {
+            let cause = format!(
+                "{reference} isn't below the kustomization, so kustomize needs --load-restrictor LoadRestrictionsNone"
+            );
+            job.file_above = job.finding(Severity::Warning, cause, reference).map(Arc::new);
+        }
     }
 
     /// Reads an entry of `generators` or `transformers`. `reference` is a path, or the YAML itself.

@@ -2,46 +2,37 @@
 
 use std::sync::Arc;
 
-use gateway_shared::reports::report::Severity;
 use serde_json::{Value, json};
 
-use super::job::{KustomizeJob, ORIGIN};
+use super::job::{KustomizeJob, UNKNOWN_CONTENTS};
 use super::stage::Stage;
 use crate::input::SourceFile;
 use crate::tree::content::{Content, merge_values};
-use crate::tree::document::Document;
+use crate::tree::document::{Document, string_at};
 use crate::tree::render::tool::ToolError;
 
 /// The patches and values files that may have set the fields of an object.
 type Inputs = Arc<[Arc<SourceFile>]>;
 
-/// What the annotation [`ORIGIN`] says about an object.
-enum Origin {
-    /// The index of its source.
-    Source(usize),
-    /// A generator made it.
-    Generated,
-    /// A generator made it without some of its files.
-    UnknownContents,
-}
+/// The annotation in which kustomize names the file of an object.
+const ORIGIN: &str = "config.kubernetes.io/origin";
 
-/// Removes the annotation [`ORIGIN`] from `object`.
-fn take_origin(object: &mut Value) -> Origin {
-    let Some(Value::Object(annotations)) = object.pointer_mut("/metadata/annotations") else {
-        return Origin::Generated;
-    };
-    let Some(Value::String(origin)) = annotations.shift_remove(ORIGIN) else {
-        return Origin::Generated;
-    };
-    match origin.parse() {
-        Ok(index) => Origin::Source(index),
-        Err(_) => Origin::UnknownContents,
+/// Removes the annotation `name` from `object`, and returns it.
+fn take_annotation(object: &mut Value, name: &str) -> Option<Value> {
+    let metadata = object.get_mut("metadata")?.as_object_mut()?;
+    let annotations = metadata.get_mut("annotations")?.as_object_mut()?;
+    let annotation = annotations.shift_remove(name)?;
+    if annotations.is_empty() {
+        metadata.shift_remove("annotations");
     }
+    Some(annotation)
 }
 
-/// Whether `document` is a Gateway, Route or policy, or may deploy one.
-fn affects_routing(document: &Document) -> bool {
-    document.is_of_gateway() || document.group().ends_with("fluxcd.io") || document.group() == "argoproj.io"
+/// The index in the name of the file that `origin` names; `None` for a generator or a remote base.
+fn index_in(origin: &Value) -> Option<usize> {
+    let path = origin.as_str()?.trim_end().strip_prefix("path: ")?;
+    let name = path.rsplit(['/', '\\']).next()?;
+    name.strip_prefix("object-")?.strip_suffix(".yaml")?.parse().ok()
 }
 
 impl Stage<'_> {
@@ -60,19 +51,25 @@ impl Stage<'_> {
         if job.file.is_none() {
             job.file.clone_from(&declaration_file);
         }
+        let findings = self.findings_of_original(&mut job, declaration);
+        job.content.findings.extend(findings);
         let objects = match output {
             Ok(objects) => objects,
-            Err(error) => return self.content_of_failure(job, error),
+            Err(error) => {
+                self.note_failure(&mut job, error);
+                return job.content;
+            }
         };
 
         // The output replaces the objects of the sources.
         job.content.unchecked.clear();
-        let inputs: Inputs = declaration_file.into_iter().chain(job.patches).collect();
+        let patches = std::mem::take(&mut job.patches);
+        let inputs: Inputs = declaration_file.into_iter().chain(patches).collect();
         for object in objects {
             if budget.is_spent() {
                 break;
             }
-            if let Some(mut document) = self.document_for(object, job.file.as_ref()) {
+            if let Some(mut document) = self.document_for(object, &job) {
                 document.inputs = self.joined_inputs(&inputs, &document.inputs);
                 job.content.documents.push(document);
             }
@@ -80,19 +77,40 @@ impl Stage<'_> {
         job.content
     }
 
-    /// `object` with the location of its source. One that a generator made is located at `kustomization`.
-    fn document_for(&self, mut object: Value, kustomization: Option<&Arc<SourceFile>>) -> Option<Document> {
-        match take_origin(&mut object) {
-            Origin::Source(index) => {
-                if let Some(source) = self.origins.get(index) {
-                    return Some(source.clone().with_value(object));
-                }
-            }
+    /// `object` with the location of its source. One that a generator made is located at the kustomization.
+    fn document_for(&self, mut object: Value, job: &KustomizeJob) -> Option<Document> {
+        if take_annotation(&mut object, UNKNOWN_CONTENTS).is_some() {
             // This marks it as encrypted, so that it exists but its contents aren't checked.
-            Origin::UnknownContents => merge_values(&mut object, &json!({"sops": {}})),
-            Origin::Generated => {}
+            merge_values(&mut object, &json!({"sops": {}}));
         }
-        Some(Document::generated(kustomization?, 1, object))
+        let source = match take_annotation(&mut object, ORIGIN).as_ref().and_then(index_in) {
+            Some(index) => self.origins.get(index),
+            None => self.only_source_like(&object, job),
+        };
+        let (mut document, number) = match source {
+            Some((source, number)) => (source.clone().with_value(object), *number),
+            None => (Document::generated(job.file.as_ref()?, 1, object), job.number),
+        };
+        if document.partial.is_none() {
+            document.partial = job.members.get(&number).cloned().flatten();
+        }
+        Some(document)
+    }
+
+    /// The one source in `job` with the kind and name of `object`. A patch that replaces all annotations removes
+    /// [`ORIGIN`] too.
+    fn only_source_like(&self, object: &Value, job: &KustomizeJob) -> Option<&(Document, usize)> {
+        let kind = string_at(object, "/kind");
+        if matches!(kind, "ConfigMap" | "Secret") {
+            return None;
+        }
+        let mut alike = self.origins.iter().filter(|(source, number)| {
+            source.kind == kind
+                && job.members.contains_key(number)
+                && source.name() == string_at(object, "/metadata/name")
+        });
+        let first = alike.next()?;
+        if alike.next().is_some() { None } else { Some(first) }
     }
 
     /// The `patches` of a kustomization, followed by the `earlier` inputs of one of its objects.
@@ -103,33 +121,5 @@ impl Stage<'_> {
         let bytes = size_of_val(&**patches) + size_of_val(&**earlier);
         self.files.budget.spend_bytes(bytes);
         patches.iter().chain(earlier.iter()).cloned().collect()
-    }
-
-    /// The content of a `job` that kustomize can't build. Its objects stay unchecked.
-    fn content_of_failure(&self, mut job: KustomizeJob, error: ToolError) -> Content {
-        let name = job.file.as_ref().map(|file| file.name.clone()).unwrap_or_default();
-        let why = match error {
-            ToolError::NotInstalled => "neither kubectl nor kustomize is in the PATH".to_owned(),
-            ToolError::Failed(message) => format!("kustomize fails: {}", self.with_tree_paths(message)),
-        };
-
-        // If the copy lacks objects, the original may well build.
-        if !job.is_partial && job.content.unchecked.iter().any(affects_routing) {
-            job.report(Severity::Error, why, "");
-            job.content.leave_unchecked(name, "kustomize fails");
-        } else {
-            job.content.leave_unchecked(name, why);
-        }
-        job.content
-    }
-
-    /// `message` with the name of each temporary directory replaced by that of its original.
-    fn with_tree_paths(&self, mut message: String) -> String {
-        for (copy, name) in &self.copies {
-            let absolute = copy.display().to_string();
-            let relative = format!("../{}", copy.file_name().unwrap_or_default().display());
-            message = message.replace(&absolute, name).replace(&relative, name);
-        }
-        message
     }
 }

@@ -1,5 +1,6 @@
 //! Writes the copy of a kustomization, and of its bases, to the temporary directory.
 
+use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -8,15 +9,16 @@ use gateway_shared::reports::report::Severity;
 use serde_json::{Value, json};
 
 use super::data_generators::{DataKind, copy_generators};
-use super::job::{KustomizeJob, ORIGIN};
+use super::job::KustomizeJob;
 use super::original::{Original, pick_fields};
-use super::patches::{inline_patches, inline_replacements};
+use super::patches::{copy_patches, inline_replacements};
 use crate::tree::budget::FILE_BYTES;
 use crate::tree::content::merge_values;
-use crate::tree::document::{Document, items_at, string_at, strings_at};
+use crate::tree::document::{Document, field_name, items_at, string_at, strings_at};
 use crate::tree::files::{Files, ParsedFile, Unreadable};
-use crate::tree::render::allowed::{self, Reference};
+use crate::tree::render::allowed::{self, Reference, UnknownField};
 use crate::tree::render::ambiguous::first_ambiguity;
+use crate::tree::render::go_yaml;
 use crate::tree::render::sandbox::NetworkAccess;
 
 /// How deeply kustomizations may be nested.
@@ -59,17 +61,19 @@ pub(crate) trait Purpose {
 pub(crate) struct Stage<'t> {
     pub(super) files: &'t Files,
     purpose: &'t dyn Purpose,
-    root: &'t Path,
+    pub(super) root: &'t Path,
     /// Whether remote bases are passed on to kustomize.
     may_download: bool,
-    /// The source of each object, by its [`ORIGIN`].
-    pub(super) origins: Vec<Document>,
+    /// The source of each file `object-INDEX.yaml`, with the number of the kustomization that lists it.
+    pub(super) origins: Vec<(Document, usize)>,
     /// The copy of each base.
     staged: BTreeMap<PathBuf, KustomizeJob>,
     /// The directories that are being written, the outermost first.
     open: Vec<PathBuf>,
     /// Each temporary directory, with the name of the tree's directory that it is a copy of.
     pub(super) copies: Vec<(PathBuf, String)>,
+    /// Whether the tree is built without kustomize's load restrictor, once that is known.
+    pub(super) lifts_load_restrictor: OnceCell<bool>,
 }
 
 impl<'t> Stage<'t> {
@@ -83,6 +87,7 @@ impl<'t> Stage<'t> {
             staged: BTreeMap::new(),
             open: Vec::new(),
             copies: Vec::new(),
+            lifts_load_restrictor: OnceCell::new(),
         }
     }
 
@@ -95,14 +100,16 @@ impl<'t> Stage<'t> {
         let document = file.as_ref().and_then(|file| file.documents.first());
 
         let mut fields = match document {
-            Some(document) => document.value().clone(),
+            Some(document) => go_yaml::parse(document.source_text(), &files.budget).unwrap_or_default(),
             None => kustomization_with(resources),
         };
         if !fields.is_object() {
             job.report(Severity::Error, "the kustomization isn't a YAML mapping".to_owned(), "");
+            fields = json!({});
         }
+        leave_out_unknown_fields(&mut fields, &mut job);
         add_fields(&mut fields, added);
-        self.note_unread_parts(&fields, &mut job);
+        self.note_unread_parts(&fields, file.as_ref().map_or(&[], |file| &file.documents), &mut job);
         files.budget.spend_bytes(FILE_BYTES);
         files.budget.spend_value(&fields);
 
@@ -117,6 +124,7 @@ impl<'t> Stage<'t> {
         self.open.pop();
 
         job.report_missing();
+        job.spread_gap();
         if let Err(error) = result {
             job.content
                 .leave_unchecked(files.name(directory), format!("the copy failed: {error}"));
@@ -128,10 +136,12 @@ impl<'t> Stage<'t> {
     fn new_job(&mut self, directory: &Path) -> KustomizeJob {
         // With the final dash, no name is the start of another, so each can be replaced in the messages of kustomize.
         let copy = self.root.join(format!("kustomization-{}-", self.copies.len()));
+        let number = self.copies.len();
         self.copies.push((copy.clone(), self.files.name(directory)));
 
         let mut job = KustomizeJob {
             directory: copy,
+            number,
             ..KustomizeJob::default()
         };
         job.content.used.insert(directory.to_path_buf());
@@ -155,21 +165,15 @@ impl<'t> Stage<'t> {
         }
     }
 
-    /// Notes what may make kustomize read more than the plugin has: validators, unknown fields and ambiguous YAML.
-    fn note_unread_parts(&self, fields: &Value, job: &mut KustomizeJob) {
+    /// Notes what may make kustomize read more than the plugin has: validators and ambiguous YAML.
+    fn note_unread_parts(&self, fields: &Value, documents: &[Document], job: &mut KustomizeJob) {
         if !items_at(fields, "/validators").is_empty() {
             job.content.has_unread_parts = true;
         }
         let Some(file) = job.file.clone() else { return };
 
-        if let Value::Object(fields) = fields {
-            for name in fields.keys().filter(|name| !allowed::is_kustomization_field(name)) {
-                job.content.has_unread_parts = true;
-                job.content
-                    .leave_unchecked(format!("`{name}` of {}", file.name), "the field is unknown");
-            }
-        }
-        if let Some(what) = first_ambiguity(&file.text) {
+        let has_repeated_key = documents.iter().any(|document| document.source().is_none());
+        if let Some(what) = first_ambiguity(&file.text).or(has_repeated_key.then_some("a repeated key")) {
             job.content.has_unread_parts = true;
             self.purpose.note_ambiguity(&file.name, what, job);
         }
@@ -182,16 +186,16 @@ impl<'t> Stage<'t> {
         let purpose = self.purpose;
         std::fs::create_dir_all(&job.directory)?;
 
-        // Directories stay references. The objects of all files, generators and charts go into one file.
+        // Directories stay references. Each object of a file, a generator or a chart gets a file.
         let mut documents = Vec::new();
         let mut resources = self.add_resources(original, "/resources", &mut documents, job);
         resources.extend(self.add_resources(original, "/bases", &mut documents, job));
-        let components = self.add_resources(original, "/components", &mut documents, job);
+        let components = self.add_components(original, &mut documents, job);
         for reference in strings_at(original.fields, "/generators") {
             documents.extend(purpose.generate(self, original, reference, job));
         }
         documents.extend(purpose.render_charts(original, job));
-        resources.push(job.add_file(self.annotated(&documents))?);
+        resources.extend(self.write_objects(&documents, job)?);
         job.content.unchecked.extend(documents);
 
         let mut copy = pick_fields(original.fields, &allowed::plain_fields());
@@ -202,9 +206,17 @@ impl<'t> Stage<'t> {
         }
         copy.insert("resources".to_owned(), resources.into());
         copy.insert("components".to_owned(), components.into());
-        copy.insert("configurations".to_owned(), copy_configurations(original, job)?.into());
+        for field in ["configurations", "crds"] {
+            copy.insert(field.to_owned(), copy_listed_files(original, field, job)?.into());
+        }
+        if let Some(schema) = self.copy_schema(original, job)? {
+            copy.insert("openapi".to_owned(), schema);
+        }
+        let mut metadata: Vec<&str> = strings_at(original.fields, "/buildMetadata").collect();
+        metadata.push("originAnnotations");
+        copy.insert("buildMetadata".to_owned(), metadata.into());
         copy.insert("transformers".to_owned(), self.copy_transformers(original, job)?.into());
-        copy.insert("patches".to_owned(), inline_patches(original, job).into());
+        copy.extend(copy_patches(original, job)?);
         copy.insert("replacements".to_owned(), inline_replacements(original, job).into());
         move_releases(original, job);
 
@@ -230,6 +242,59 @@ impl<'t> Stage<'t> {
             references.extend(self.add_resource(original, reference, documents, job));
         }
         references
+    }
+
+    /// Like [`Self::add_resources`] for `components`. What a component lacks affects all objects of `job`.
+    fn add_components(
+        &mut self,
+        original: &Original<'_>,
+        documents: &mut Vec<Document>,
+        job: &mut KustomizeJob,
+    ) -> Vec<String> {
+        let mut references = Vec::new();
+        for reference in strings_at(original.fields, "/components") {
+            let Some(copy) = self.add_resource(original, reference, documents, job) else {
+                job.note_gap(reference);
+                continue;
+            };
+            references.push(copy);
+            if let Ok(path) = original.resolve(reference)
+                && let Some(component) = self.staged.get(&self.purpose.base_directory(path))
+                && job.gap.is_none()
+            {
+                job.gap.clone_from(&component.gap);
+            }
+        }
+        references
+    }
+
+    /// The field `openapi` for the copy; `None` if the original has none, or its schema can't be read.
+    fn copy_schema(&self, original: &Original<'_>, job: &mut KustomizeJob) -> std::io::Result<Option<Value>> {
+        let Some(schema) = original.fields.get("openapi") else {
+            return Ok(None);
+        };
+        let mut copy = pick_fields(schema, &["version"]);
+        let reference = string_at(schema, "/path");
+        if reference.is_empty() {
+            return Ok(Some(Value::Object(copy)));
+        }
+
+        let path = match self.purpose.classify(original, reference) {
+            Reference::Remote if self.may_download => {
+                job.network = NetworkAccess::Allowed;
+                reference.to_owned()
+            }
+            Reference::Remote => {
+                job.reject(reference, "it is remote; to fetch it, pass --download");
+                return Ok(None);
+            }
+            Reference::Path | Reference::Refused => match original.read_file(reference, job) {
+                Some(file) => job.add_file(reference, &file.text)?,
+                None => return Ok(None),
+            },
+        };
+        copy.insert("path".to_owned(), path.into());
+        Ok(Some(Value::Object(copy)))
     }
 
     /// Adds the objects of the file `reference` to `documents`. For a directory or a URL, returns the copy's reference.
@@ -265,7 +330,7 @@ impl<'t> Stage<'t> {
             Ok(path) if path.is_dir() => self.add_base(path, reference, job),
             Ok(path) => {
                 original.read_file(reference, job)?;
-                self.add_objects(&path, documents, job);
+                self.add_objects(original, &path, documents, job);
                 None
             }
             Err(why) => {
@@ -275,14 +340,18 @@ impl<'t> Stage<'t> {
         }
     }
 
-    /// Adds the objects of the file `path` to `documents`. What kustomize would refuse goes to the decoder instead.
-    fn add_objects(&self, path: &Path, documents: &mut Vec<Document>, job: &mut KustomizeJob) {
+    /// Adds the documents of the file `path` to `documents`, also those that kustomize will refuse. A broken object of
+    /// a kind that the plugin reads goes to the decoder instead, and so does what another tool may complete first.
+    fn add_objects(&self, original: &Original<'_>, path: &Path, documents: &mut Vec<Document>, job: &mut KustomizeJob) {
         for document in self.files.documents(path) {
             self.files.budget.spend_objects(1);
-            if is_kustomize_object(&document) {
+            if is_kustomize_object(&document) || (original.document.is_some() && is_for_kustomize_to_judge(&document)) {
                 documents.push(document);
             } else {
                 job.is_partial = true;
+                if document.is_template() {
+                    job.note_gap(&format!("the template {}", document.file.name));
+                }
                 job.content.documents.push(document);
             }
         }
@@ -293,6 +362,7 @@ impl<'t> Stage<'t> {
         let path = self.purpose.base_directory(path);
         if self.open.contains(&path) || self.open.len() > MAX_DEPTH || self.files.kustomization_in(&path).is_none() {
             job.reject(reference, "it has no kustomization, or includes itself");
+            self.note_unbuildable_base(&path, reference, job);
             return None;
         }
 
@@ -311,41 +381,83 @@ impl<'t> Stage<'t> {
         Some(reference_to_copy)
     }
 
+    /// Notes the mistake in the base at `path`, which can't be copied. An empty directory may be a Git submodule.
+    fn note_unbuildable_base(&self, path: &Path, reference: &str, job: &mut KustomizeJob) {
+        let manifests = self.files.manifests_below(path);
+        let cause = if self.open.iter().any(|open| open == path) {
+            "includes itself"
+        } else if !manifests.is_empty() && self.files.kustomization_in(path).is_none() {
+            "has no kustomization"
+        } else {
+            return;
+        };
+        job.note_mistake(format!("the directory {reference} {cause}"), reference, None);
+        let mut documents = manifests.iter().flat_map(|file| self.files.documents(file));
+        job.names_unbuilt_routing |= documents.any(|document| affects_routing(&document));
+    }
+
     /// Writes a file for each transformer that may run, and returns their names.
     fn copy_transformers(&self, original: &Original<'_>, job: &mut KustomizeJob) -> std::io::Result<Vec<String>> {
         let mut names = Vec::new();
         for reference in strings_at(original.fields, "/transformers") {
             if let Some(text) = self.purpose.transformer(original, reference, job) {
                 // Kustomize takes an inline text that it can't decode for a path or a URL, so each gets a file.
-                names.push(job.add_file(text)?);
+                names.push(job.add_file(reference.lines().next().unwrap_or_default(), text)?);
             }
         }
         Ok(names)
     }
 
-    /// The text of `documents` without the CRDs, each object with its [`ORIGIN`].
-    fn annotated(&mut self, documents: &[Document]) -> String {
+    /// Writes a file for each of `documents`, and returns their names.
+    fn write_objects(&mut self, documents: &[Document], job: &KustomizeJob) -> std::io::Result<Vec<String>> {
         let budget = &self.files.budget;
-        let mut text = String::new();
+        let mut names = Vec::new();
         for document in documents {
+            let text = match &document.rendered {
+                Some(object) => format!("---\n{object}\n"),
+                None => document.source_text().to_owned(),
+            };
+            budget.spend_bytes(FILE_BYTES + text.len());
             if budget.is_spent() {
                 break;
             }
-            if document.kind == "CustomResourceDefinition" {
-                continue;
-            }
-            for mut object in objects_in(document) {
-                let origin = self.origins.len().to_string();
-                merge_values(&mut object, &json!({"metadata": {"annotations": {ORIGIN: origin}}}));
-                self.origins.push(document.clone());
-
-                let copy = format!("---\n{object}\n");
-                budget.spend_bytes(size_of::<Document>() + copy.len());
-                text.push_str(&copy);
-            }
+            let name = format!("object-{}.yaml", self.origins.len());
+            std::fs::write(job.directory.join(&name), text)?;
+            self.origins.push((document.clone(), job.number));
+            names.push(name);
         }
-        text
+        Ok(names)
     }
+}
+
+/// Removes the fields that are unknown or have the wrong type, since they could name a file or a URL.
+fn leave_out_unknown_fields(fields: &mut Value, job: &mut KustomizeJob) {
+    for UnknownField { path, sample } in allowed::take_unknown_fields(fields) {
+        job.reject(&format!("`{path}`"), "the field is unknown or has the wrong type");
+        job.note_mistake(
+            format!("kustomize refuses `{path}`"),
+            &format!("{}:", field_name(&path)),
+            Some(sample),
+        );
+    }
+    if !items_at(fields, "/helmChartInflationGenerator").is_empty() {
+        job.reject(
+            "`helmChartInflationGenerator`",
+            "its charts aren't rendered; use `helmCharts`",
+        );
+    }
+}
+
+/// Whether `document` is a Gateway, Route or policy, or may deploy one.
+pub(super) fn affects_routing(document: &Document) -> bool {
+    document.is_of_gateway() || document.group().ends_with("fluxcd.io") || document.group() == "argoproj.io"
+}
+
+/// Whether only kustomize can report on `document`, which is no valid object.
+fn is_for_kustomize_to_judge(document: &Document) -> bool {
+    let is_for_decoder = document.is_named || document.known_kind().is_some() || affects_routing(document);
+    let text = document.source_text();
+    !is_for_decoder && !document.is_template() && !text.contains("ENC[") && !text.contains("${")
 }
 
 /// The kustomization for a directory that has none.
@@ -378,21 +490,12 @@ fn is_kustomize_object(document: &Document) -> bool {
             || document.kind.ends_with("List"))
 }
 
-/// The items of `document` if it is a list, or else its one object.
-fn objects_in(document: &Document) -> Vec<Value> {
-    let value = document.read_value();
-    match value.get("items") {
-        Some(Value::Array(items)) if document.kind.ends_with("List") => items.clone(),
-        _ => vec![value.into_owned()],
-    }
-}
-
-/// Copies the files of `configurations`, and returns their new names.
-fn copy_configurations(original: &Original<'_>, job: &mut KustomizeJob) -> std::io::Result<Vec<String>> {
+/// Copies the files in the list `field`, and returns their new names.
+fn copy_listed_files(original: &Original<'_>, field: &str, job: &mut KustomizeJob) -> std::io::Result<Vec<String>> {
     let mut names = Vec::new();
-    for reference in strings_at(original.fields, "/configurations") {
+    for reference in strings_at(original.fields, &format!("/{field}")) {
         if let Some(file) = original.read_file(reference, job) {
-            names.push(job.add_file(&file.text)?);
+            names.push(job.add_file(reference, &file.text)?);
         }
     }
     Ok(names)

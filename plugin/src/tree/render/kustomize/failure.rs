@@ -1,0 +1,133 @@
+//! Decides whether the original of a kustomization fails: by the failure of its copy, or by what the copy lacks.
+
+use gateway_shared::reports::report::{Finding, Severity};
+use serde_json::{Value, json};
+
+use super::job::{KustomizeJob, build};
+use super::stage::{Stage, affects_routing};
+use crate::tree::document::Document;
+use crate::tree::render::sandbox::NetworkAccess;
+use crate::tree::render::tool::ToolError;
+
+/// The API group of a Flux Kustomization.
+const FLUX: &str = "kustomize.toolkit.fluxcd.io";
+
+fn is_about_routing(job: &KustomizeJob) -> bool {
+    let mut documents = job.content.unchecked.iter().chain(&job.content.documents);
+    job.names_unbuilt_routing || documents.any(affects_routing)
+}
+
+/// Whether kustomize prints `message` for a kustomization that it can't decode.
+fn is_decoding_error(message: &str) -> bool {
+    message.contains("unknown field") || message.contains("cannot unmarshal")
+}
+
+impl Stage<'_> {
+    /// The findings about what makes the original of `job` fail, and not its copy. `declaration` deploys it.
+    pub(super) fn findings_of_original(&self, job: &mut KustomizeJob, declaration: Option<&Document>) -> Vec<Finding> {
+        let mut findings = Vec::new();
+        if !is_about_routing(job) {
+            return findings;
+        }
+        let is_of_flux = declaration.is_some_and(|declaration| declaration.group() == FLUX);
+        for (number, mistake) in &job.mistakes {
+            let mut finding = mistake.finding.clone();
+            if let Some(sample) = &mistake.sample {
+                let message = self.failure_of(sample).unwrap_or_default();
+                if !is_decoding_error(&message) {
+                    continue;
+                }
+                finding.cause = format!("{}: {message}", finding.cause);
+                // Flux writes the kustomization at its path again, without the fields that it doesn't know.
+                if is_of_flux && *number == job.number {
+                    finding.severity = Severity::Warning;
+                }
+            }
+            findings.push(finding);
+        }
+
+        if let Some(finding) = &job.file_above
+            && !is_of_flux
+            && !self.may_lift_load_restrictor()
+        {
+            findings.push(Finding::clone(finding));
+            job.content.has_unread_parts = true;
+        }
+        findings
+    }
+
+    /// Whether the tree mentions the flag that lets kustomize read any file, or Flux, which always sets it.
+    fn may_lift_load_restrictor(&self) -> bool {
+        *self.lifts_load_restrictor.get_or_init(|| {
+            let paths = self.files.manifests_below(&self.files.root);
+            let mut files = paths.iter().filter_map(|path| self.files.read(path).ok());
+            files.any(|file| file.source.text.contains("LoadRestrictionsNone") || file.source.text.contains(FLUX))
+        })
+    }
+
+    /// The message with which kustomize fails for `kustomization`, which names no file; `None` if it has none.
+    fn failure_of(&self, kustomization: &Value) -> Option<String> {
+        let directory = self.root.join("sample");
+        std::fs::create_dir_all(&directory).ok()?;
+        std::fs::write(directory.join("kustomization.yaml"), kustomization.to_string()).ok()?;
+        match build(&directory, NetworkAccess::Blocked, &self.files.budget) {
+            Err(ToolError::Failed(message)) => Some(message),
+            Ok(_) | Err(ToolError::NotInstalled) => None,
+        }
+    }
+
+    /// Whether kustomize is older than 5.0, which has added `sortOptions`.
+    fn is_outdated(&self) -> bool {
+        let failure = self.failure_of(&json!({"resources": [], "sortOptions": {"order": "fifo"}}));
+        failure.is_some_and(|message| is_decoding_error(&message))
+    }
+
+    /// Notes that kustomize can't build `job`. Its objects stay unchecked.
+    pub(super) fn note_failure(&self, job: &mut KustomizeJob, error: ToolError) {
+        let name = job.file.as_ref().map(|file| file.name.clone()).unwrap_or_default();
+        let why = match error {
+            ToolError::NotInstalled => "neither kubectl nor kustomize is in the PATH".to_owned(),
+            ToolError::Failed(_) if self.is_outdated() => {
+                job.is_partial = true;
+                "kustomize is too old; install kubectl 1.27 or newer, which has kustomize 5".to_owned()
+            }
+            // The copy has only fields that some version knows.
+            ToolError::Failed(message) if message.contains("invalid Kustomization: json: unknown field") => {
+                job.is_partial = true;
+                format!("it needs a newer kustomize: {}", self.with_tree_paths(message, job))
+            }
+            ToolError::Failed(message) => format!("kustomize fails: {}", self.with_tree_paths(message, job)),
+        };
+
+        // If the copy lacks objects, the original may well build. So it may if the copy needs the network.
+        let has_all_inputs = !job.is_partial && job.network == NetworkAccess::Blocked;
+        if has_all_inputs && is_about_routing(job) {
+            job.report(Severity::Error, why, "");
+            job.content.leave_unchecked(name, "kustomize fails");
+        } else {
+            job.content.leave_unchecked(name, why);
+        }
+    }
+
+    /// `message` with the name of each temporary file and directory replaced by that of its original.
+    fn with_tree_paths(&self, mut message: String, job: &KustomizeJob) -> String {
+        for (index, (document, number)) in self.origins.iter().enumerate() {
+            let name = format!("object-{index}.yaml");
+            if message.contains(&name)
+                && let Some((copy, _)) = self.copies.get(*number)
+            {
+                let absolute = copy.join(&name).display().to_string();
+                message = message.replace(&absolute, &name).replace(&name, &document.file.name);
+            }
+        }
+        for (name, reference) in &job.added_files {
+            message = message.replace(name, reference);
+        }
+        for (copy, name) in &self.copies {
+            let absolute = copy.display().to_string();
+            let relative = format!("../{}", copy.file_name().unwrap_or_default().display());
+            message = message.replace(&absolute, name).replace(&relative, name);
+        }
+        message
+    }
+}
