@@ -88,6 +88,15 @@ verdicts: ## Compare the traffic verdict with what real clients get, for generat
 	@SEEDS=$(or $(SEEDS),500) TREND_SEEDS=$(or $(TREND_SEEDS),$(SEEDS),40) FIRST_SEED=$(FIRST_SEED) \
 	hack/nextest.sh --test verdicts --filterset 'test(/^$(if $(CASE),cases::.*$(CASE),(generated|trends)::)/)'
 
+.PHONY: flux-trees
+flux-trees: ## Compare the reading of generated Flux trees and variables with the Flux CLI ([SEEDS=200])
+	@FLUX_SEEDS=$(or $(SEEDS),200) hack/nextest.sh --test integration trees::flux::real_tool::generated
+
+.PHONY: trees
+trees: ## Compare the plugin's reading of generated trees with the real kustomize and Helm ([TREES=200] [FIRST_SEED=1])
+	@TREES=$(or $(TREES),200) FIRST_SEED=$(or $(FIRST_SEED),1) \
+	hack/nextest.sh --test integration --filterset 'test(/^trees::.*generated/)'
+
 values: ## Compare our validation of unusual values with Envoy's ([VALUES="--count 2000 --seed 1 --only formats"])
 	@envoy=$$(hack/get-envoy.sh) && ENVOY_BINARY="$$envoy" $(TOOLS) values $(VALUES)
 

@@ -125,9 +125,10 @@ fn transformer_with_known_fields_applies() {
 
 #[test]
 fn unknown_field_of_a_kustomization_is_reported() {
-    shop("patchez: []\n")
-        .analyze()
-        .is_clean(&["not checked: `patchez` of kustomization.yaml"]);
+    shop("patchez: []\n").analyze().is(
+        Exit::Problem,
+        &["EGX-9105", "not checked: `patchez` of kustomization.yaml"],
+    );
     shop("images: [{name: a, file: b}]\n")
         .analyze()
         .is(Exit::Problem, &["EGX-9105", "`images[0].file`"]);
@@ -365,7 +366,9 @@ fn translate_with_k_refuses_what_a_tree_leaves_out() {
             "secretGenerator: [{name: git, files: [.git/HEAD]}]\n",
             "outside the tree",
         ),
-        ("Bases: []\n", "the field is unknown"),
+        ("Resources: []\n", "the field is unknown"),
+        ("ba\u{17f}es: []\n", "the field is unknown"),
+        ("resources: []\n", "a repeated key"),
         ("images: [{name: a, file: b}]\n", "`images[0].file`"),
         ("validators: [validator.yaml]\n", "validators aren't run"),
     ] {
