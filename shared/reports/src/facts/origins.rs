@@ -4,6 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::live::KindAndKey;
+use gateway_findings::catalogue::FindingType;
+use gateway_findings::report::{Fact, Finding, ReportedObject, Severity};
 use gateway_resources::decode::ManifestFinding as Remark;
 
 use crate::direct::reading::ClusterRead;
@@ -32,8 +34,86 @@ pub struct Unknowns {
     pub fields: BTreeMap<KindAndKey, Vec<(String, String)>>,
     /// The texts that stand for variables without a value.
     pub placeholders: BTreeSet<String>,
+    /// By object: the findings that rest on a partial result or an assumption.
+    pub doubts: BTreeMap<KindAndKey, Vec<Doubt>>,
+    /// The hostnames that depend on a variable without a value. A `*` stands for any text.
+    pub hostnames: BTreeSet<String>,
     /// Why the cluster may have more Routes than the files.
     pub routes: Option<String>,
+    /// The Routes that were made from the values of a chart, without the chart.
+    pub approximate: BTreeMap<KindAndKey, ApproximateRoute>,
+}
+
+/// What is assumed of a Route that was made from the values of a chart.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ApproximateRoute {
+    /// That it is approximate, worded to follow "because".
+    pub reason: String,
+    /// The fields that the values don't show.
+    pub assumed_fields: Vec<String>,
+    /// Whether its hostnames and matches can be compared with those of other Routes.
+    pub has_known_matches: bool,
+}
+
+/// Some findings of an object rest on a partial result or an assumption. They are warnings that name the reason.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Doubt {
+    /// The field whose findings are meant; empty for all.
+    pub field: String,
+    /// The types of findings that are meant; empty for all.
+    pub types: &'static [FindingType],
+    /// The reason, worded to follow "because".
+    pub why: String,
+}
+
+/// The label of the evidence that marks a finding that rests on a partial result or an assumption.
+const UNCERTAIN: &str = "uncertain";
+
+/// Makes `finding` at most a warning that names the reason `why`, unless it has one.
+pub fn weaken(finding: &mut Finding, why: &str) {
+    if is_weakened(finding) || finding.severity == Severity::Info {
+        return;
+    }
+    finding.severity = Severity::Warning;
+    finding.cause = format!("{} (uncertain, because {why})", finding.cause);
+    let evidence = Fact::new(UNCERTAIN, "it rests on a partial result or an assumption");
+    finding.evidence.push(evidence);
+}
+
+/// Whether `finding` has passed through [`weaken`].
+pub(crate) fn is_weakened(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|fact| fact.label == UNCERTAIN)
+}
+
+impl Unknowns {
+    /// What is assumed of `object`, if it is an approximate Route.
+    pub fn approximation_of(&self, object: &ReportedObject) -> Option<&ApproximateRoute> {
+        self.approximate.get(&(object.kind.clone(), object.object_key()))
+    }
+    /// Notes that the findings of `types` at `field` of `object` are uncertain. An empty argument stands for all.
+    pub fn add_doubt(&mut self, object: &KindAndKey, field: &str, types: &'static [FindingType], why: &str) {
+        self.doubts.entry(object.clone()).or_default().push(Doubt {
+            field: field.to_owned(),
+            types,
+            why: why.to_owned(),
+        });
+    }
+
+    /// The doubts about the findings of `object`.
+    pub fn doubts_of(&self, object: &ReportedObject) -> &[Doubt] {
+        let id = (object.kind.clone(), object.object_key());
+        self.doubts.get(&id).map(Vec::as_slice).unwrap_or_default()
+    }
+
+    /// Why a request that `route` fails to serve may succeed in the cluster.
+    pub fn why_failure_is_uncertain(&self, route: &ReportedObject) -> Option<&str> {
+        if let Some(doubt) = self.doubts_of(route).iter().find(|doubt| doubt.types.is_empty()) {
+            return Some(&doubt.why);
+        }
+        let fields = self.fields.get(&(route.kind.clone(), route.object_key()))?;
+        let (_, why) = fields.iter().find(|(field, _)| field.contains("Ref"))?;
+        Some(why)
+    }
 }
 
 impl Sources {

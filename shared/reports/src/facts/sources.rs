@@ -14,7 +14,8 @@ use gateway_resources::schema::Suggestion;
 use serde_json::Value;
 
 use super::ExplainContext;
-pub use super::origins::{Sources, Unknowns};
+pub(crate) use super::origins::is_weakened;
+pub use super::origins::{ApproximateRoute, Doubt, Sources, Unknowns, weaken};
 
 /// The finding for a fault that keeps `subject` from being read.
 pub(crate) fn broken_file_finding(fault: &Remark, subject: &ReportedObject) -> Finding {

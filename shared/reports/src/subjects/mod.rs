@@ -1,5 +1,6 @@
 //! Builds the layers for each kind of object that can be explained.
 
+mod approximate;
 pub(crate) mod effective_policies;
 mod extension;
 pub(crate) mod gateway;
@@ -55,7 +56,8 @@ pub(crate) fn with_source_findings(
     layers: Vec<Layer>,
 ) -> Vec<Layer> {
     let layers = reconcile::object_layers(context, subject, layers);
-    let layers = unknowns::apply(&context.sources.unknowns, layers);
+    let layers = unknowns::apply(&context.sources.unknowns, subject, layers);
+    let layers = approximate::apply(&context.sources.unknowns, subject, layers);
     let layers = sources::with_file_findings(context, subject, layers);
     let mut layers = sources::with_dependency_file_findings(context, subject, layers);
 

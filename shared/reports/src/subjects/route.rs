@@ -1,12 +1,13 @@
 //! A Route, layer by layer.
 
-use gateway_findings::report::{Layer, LayerName, Verdict};
+use gateway_findings::report::{Layer, LayerName, ReportedObject, Severity, Verdict};
 use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteFragment};
 
+use super::unknowns;
 use crate::direct::reconcile;
 use crate::facts::{ExplainContext, provenance, suppression};
 use crate::layers::parent_fault::other_controller;
-use crate::layers::{attachment, delivery, intermediate, snapshot, traffic};
+use crate::layers::{attachment, delivery, intermediate, reference_fault, snapshot, traffic};
 
 /// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
 pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
@@ -48,17 +49,37 @@ pub(crate) fn served_elsewhere(
     }
 }
 
+/// The IR layer of a Route that no listener accepts. If that is uncertain, the faults of its rules are still reported.
+fn unattached_ir_layer(
+    context: &ExplainContext<'_>,
+    route: &RouteFragment,
+    parents: &[&ParentDecision],
+    subject: &ReportedObject,
+    attachment: &Layer,
+) -> Layer {
+    let mut findings = Vec::new();
+    let mut refusals = attachment.findings.iter();
+    if refusals.any(|finding| unknowns::is_uncertain(&context.sources.unknowns, subject, finding)) {
+        for parent in parents {
+            findings.extend(reference_fault::others(context, route, parent));
+        }
+    }
+    match findings.iter().find(|finding| finding.severity == Severity::Error) {
+        Some(error) => Layer::no(LayerName::Ir, error.cause.clone(), findings),
+        None => Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated"),
+    }
+}
+
 /// The five layers of `route`, considering only `parents`.
 pub(crate) fn layers(context: &ExplainContext<'_>, route: &RouteFragment, parents: &[&ParentDecision]) -> Vec<Layer> {
     let attachment = attachment::layer(context, route, parents);
     let is_attached = parents.iter().any(|parent| parent.attachments().next().is_some());
+    let subject = context.subject(route.kind.kind(), &route.key);
     let ir = if attachment.verdict == Verdict::No && !is_attached {
-        Layer::unknown(LayerName::Ir, "no listener accepts it, so it wasn't translated")
+        unattached_ir_layer(context, route, parents, &subject, &attachment)
     } else {
         intermediate::layer(context, route, parents)
     };
-
-    let subject = context.subject(route.kind.kind(), &route.key);
     let provenance = provenance::of_route(context, parents);
     let layers = vec![
         attachment,

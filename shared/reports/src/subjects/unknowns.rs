@@ -1,9 +1,13 @@
-//! Withdraws the findings that may only be the effect of something that files don't show.
+//! Withdraws the findings that may only be the effect of something that files don't show, and makes warnings of those
+//! that rest on a partial result or an assumption.
 
 use gateway_findings::catalogue::{self, FindingType, has_code};
-use gateway_findings::report::{Finding, Layer, Severity, Verdict};
+use gateway_findings::report::{Finding, Layer, ReportedObject, Severity, Verdict};
 
-use crate::facts::sources::Unknowns;
+use crate::facts::sources::{Doubt, Unknowns, weaken};
+
+/// The findings about a Gateway that hold only for the Route that it refuses.
+const OF_REFUSED_ROUTE: [FindingType; 2] = [catalogue::NAMESPACE_NOT_ALLOWED, catalogue::KIND_NOT_ALLOWED];
 
 /// The findings that hold whatever the object or the value is.
 const CERTAIN: [FindingType; 4] = [
@@ -35,19 +39,33 @@ fn is_within(inner: &str, outer: &str) -> bool {
         .is_some_and(|rest| rest.is_empty() || rest.starts_with(['.', '[']))
 }
 
-/// Why `finding` may be untrue.
-fn doubt(unknowns: &Unknowns, finding: &Finding) -> Option<String> {
-    let Unknowns {
-        fields,
-        placeholders,
-        routes,
-    } = unknowns;
+/// Whether `finding`, in the layers of `subject`, is withdrawn or is at most a warning.
+pub(super) fn is_uncertain(unknowns: &Unknowns, subject: &ReportedObject, finding: &Finding) -> bool {
+    why_withdrawn(unknowns, finding).is_some() || doubt(unknowns, subject, finding).is_some()
+}
+
+/// The partial result or assumption that `finding`, in the layers of `subject`, rests on.
+fn doubt<'u>(unknowns: &'u Unknowns, subject: &ReportedObject, finding: &Finding) -> Option<&'u Doubt> {
+    let has_type = |doubt: &&Doubt| doubt.types.is_empty() || has_code(finding, doubt.types);
+    let mut own = unknowns.doubts_of(&finding.object).iter().filter(has_type);
+    if let Some(doubt) = own.find(|doubt| doubt.field.is_empty() || depends_on_field(finding, &doubt.field)) {
+        return Some(doubt);
+    }
+    if !has_code(finding, &OF_REFUSED_ROUTE) {
+        return None;
+    }
+    let mut of_route = unknowns.doubts_of(subject).iter().filter(has_type);
+    of_route.find(|doubt| doubt.field.is_empty())
+}
+
+/// Why nothing is known about what `finding` says.
+fn why_withdrawn(unknowns: &Unknowns, finding: &Finding) -> Option<String> {
     if has_code(finding, &CERTAIN) {
         return None;
     }
 
     let object = (finding.object.kind.clone(), finding.object.object_key());
-    if let Some(unknown_fields) = fields.get(&object)
+    if let Some(unknown_fields) = unknowns.fields.get(&object)
         && let Some((_, why)) = unknown_fields
             .iter()
             .find(|(field, _)| depends_on_field(finding, field))
@@ -55,15 +73,16 @@ fn doubt(unknowns: &Unknowns, finding: &Finding) -> Option<String> {
         return Some(why.clone());
     }
 
-    let names_placeholder = placeholders
+    let names_placeholder = unknowns
+        .placeholders
         .iter()
         .any(|placeholder| finding.cause.contains(placeholder));
     if names_placeholder && has_code(finding, &OF_HOSTNAMES) {
         return Some("a hostname has a variable without a value".to_owned());
     }
 
-    if depends_on_other_routes(finding) {
-        routes.clone()
+    if has_code(finding, &OF_ALL_ROUTES) {
+        unknowns.routes.clone()
     } else {
         None
     }
@@ -80,24 +99,18 @@ fn depends_on_field(finding: &Finding, field: &str) -> bool {
     }
 }
 
-/// Whether a Route that isn't in the files can make `finding` untrue.
-fn depends_on_other_routes(finding: &Finding) -> bool {
-    let may_select_routes = finding
-        .path
-        .as_deref()
-        .is_none_or(|path| path.starts_with("spec.targetSelectors"));
-    has_code(finding, &OF_ALL_ROUTES) || (may_select_routes && has_code(finding, &[catalogue::ATTACHED_TO_NOTHING]))
-}
-
-/// `layers` without the findings that `unknowns` may explain. A layer that had no other error is unknown.
-pub(super) fn apply(unknowns: &Unknowns, mut layers: Vec<Layer>) -> Vec<Layer> {
+/// The `layers` of `subject` without the findings that `unknowns` may explain, and with warnings for those that are
+/// uncertain. A layer that had no other error is unknown.
+pub(super) fn apply(unknowns: &Unknowns, subject: &ReportedObject, mut layers: Vec<Layer>) -> Vec<Layer> {
     if *unknowns == Unknowns::default() {
         return layers;
     }
 
     let mut earlier_doubt: Option<String> = None;
     for layer in &mut layers {
-        let Some(why) = withdraw_doubtful_findings(unknowns, layer, earlier_doubt.as_deref()) else {
+        let withdrawn = withdraw_findings(unknowns, layer, earlier_doubt.as_deref());
+        let weakened = weaken_findings(unknowns, subject, layer);
+        let Some(why) = withdrawn.or(weakened) else {
             continue;
         };
         if layer.verdict != Verdict::No {
@@ -121,12 +134,30 @@ pub(super) fn apply(unknowns: &Unknowns, mut layers: Vec<Layer>) -> Vec<Layer> {
     layers
 }
 
+/// Makes warnings of the uncertain findings of `layer`, and returns the reason for the first error among them.
+fn weaken_findings(unknowns: &Unknowns, subject: &ReportedObject, layer: &mut Layer) -> Option<String> {
+    let mut first_reason = None;
+    for finding in &mut layer.findings {
+        let Some(Doubt { why, .. }) = doubt(unknowns, subject, finding) else {
+            continue;
+        };
+        if finding.severity == Severity::Error && first_reason.is_none() {
+            first_reason = Some(why.clone());
+        }
+        weaken(finding, why);
+    }
+    if first_reason.is_some() {
+        layer.findings.sort_by_key(|finding| finding.severity);
+    }
+    first_reason
+}
+
 /// Removes the findings of `layer` that may be untrue, and returns the reason for the first error among them.
 /// `earlier_doubt` is that reason for an earlier layer.
-fn withdraw_doubtful_findings(unknowns: &Unknowns, layer: &mut Layer, earlier_doubt: Option<&str>) -> Option<String> {
+fn withdraw_findings(unknowns: &Unknowns, layer: &mut Layer, earlier_doubt: Option<&str>) -> Option<String> {
     let mut first_reason = None;
     for finding in std::mem::take(&mut layer.findings) {
-        let mut reason = doubt(unknowns, &finding);
+        let mut reason = why_withdrawn(unknowns, &finding);
         // That nothing is programmed follows from the earlier error.
         if reason.is_none() && has_code(&finding, &[catalogue::NO_ROUTES]) {
             reason = earlier_doubt.map(str::to_owned);
