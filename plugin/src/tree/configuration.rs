@@ -45,10 +45,17 @@ pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
     if let Some(release) = content.releases.iter().find(|release| is_control_plane(release)) {
         return Ok(from_release(release));
     }
-    if content.is_gitops {
+    if content.is_gitops || content.documents.iter().any(needs_unknown_setting) {
         return Ok(with_all_apis("the files have no EnvoyGateway configuration"));
     }
     Ok(FoundConfiguration::default())
+}
+
+/// Whether `document` is in a directory, and works only if the configuration enables its API.
+fn needs_unknown_setting(document: &Document) -> bool {
+    let has_lua = || document.kind == "EnvoyExtensionPolicy" && document.value().pointer("/spec/lua").is_some();
+    let needs_setting = || matches!(document.kind.as_str(), "Backend" | "EnvoyPatchPolicy") || has_lua();
+    !document.is_named && document.is_of_gateway() && needs_setting()
 }
 
 /// The EnvoyGateway object in `content`. It is an error if there are several.
@@ -56,7 +63,7 @@ fn only_envoy_gateway(content: &Content) -> Result<Option<&Document>, Failure> {
     let mut objects: Vec<&Document> = content
         .documents
         .iter()
-        .filter(|document| document.is(ENVOY_GATEWAY, "EnvoyGateway"))
+        .filter(|document| document.is(ENVOY_GATEWAY, "EnvoyGateway") && document.partial.is_none())
         .collect();
     // One file can be deployed twice.
     objects.dedup_by_key(|document| document.location(""));
@@ -69,7 +76,8 @@ fn only_envoy_gateway(content: &Content) -> Result<Option<&Document>, Failure> {
 
 /// Whether `document` is the control plane's ConfigMap, and can be read.
 fn is_config_map(document: &Document) -> bool {
-    document.is("", "ConfigMap") && document.name() == CONFIG_MAP && !document.is_encrypted()
+    let is_known = || !document.is_encrypted() && document.partial.is_none();
+    document.is("", "ConfigMap") && document.name() == CONFIG_MAP && is_known()
 }
 
 fn from_object(document: &Document) -> Result<FoundConfiguration, Failure> {
@@ -90,8 +98,8 @@ fn from_object(document: &Document) -> Result<FoundConfiguration, Failure> {
 fn from_release(release: &Release) -> FoundConfiguration {
     let mut settings = match release.values.pointer("/config/envoyGateway") {
         Some(Value::Object(settings)) => settings.clone(),
-        // The chart is itself an entry point, so nothing in the tree has the values that it is installed with.
-        _ if release.declaration.kind.is_empty() => {
+        // The chart is itself an entry point, or some of the values that it is installed with can't be read.
+        _ if release.declaration.kind.is_empty() || !release.partial.is_empty() => {
             return with_all_apis(&format!("the values of chart {} are unknown", release.name));
         }
         _ => Map::new(),

@@ -98,12 +98,11 @@ fn route_with_a_repeated_key_from_a_chart_is_listed_as_not_checked() {
 }
 
 #[test]
-fn remote_chart_with_parent_refs_is_not_checked_until_a_copy_is_named() {
+fn route_of_a_remote_chart_is_approximate_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
     let parts = [
-        "no Route",
-        "not checked: the Routes of HelmRelease shop/shop",
+        "HTTPRoute shop/shop-app: approximate",
         "--download",
     ];
     repository.analyze().is(Exit::Success, &parts);
@@ -125,7 +124,7 @@ fn parent_in_the_values_of_a_remote_chart_must_exist() {
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
     repository
         .analyze()
-        .is(Exit::Success, &["there is no Gateway infra/egde", "shop.yaml:6"]);
+        .is(Exit::Problem, &["there is no Gateway infra/egde", "shop.yaml:6"]);
 }
 
 #[test]
@@ -134,7 +133,8 @@ fn service_of_a_remote_chart_is_assumed_if_its_name_fits_the_release() {
     repository.analyze().is_clean(&["assumed: Service shop/cart"]);
     repository.write("shop.yaml", &joined(&[ROUTE, &release("search", "shop", "{}")]));
     repository.analyze().is(Exit::Success, &["EGX-2223", "release search"]);
-    repository.write("shop.yaml", &joined(&[ROUTE, &release("cart", "other", "{}")]));
+    let till = SERVICE.replace("name: cart", "name: till");
+    repository.write("shop.yaml", &joined(&[ROUTE, &till, &release("cart", "other", "{}")]));
     repository.analyze().is(Exit::Problem, &["EGX-2201"]);
 }
 

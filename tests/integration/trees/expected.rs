@@ -86,7 +86,8 @@ fn names_of_a_certificate_are_compared_with_the_hostnames() {
 #[test]
 fn file_that_is_encrypted_whole_has_the_object_that_it_is_named_after() {
     let encrypted = "apiVersion: ENC[AES256_GCM,data:a]\nkind: ENC[AES256_GCM,data:b]\nsops: {version: 3.9.0}\n";
-    let with = |name| Repository::with_gateway(&[("route.yaml", ROUTE), (name, encrypted)]).analyze();
+    let shop = joined(&[ROUTE, &SERVICE.replace("name: cart", "name: till")]);
+    let with = |name| Repository::with_gateway(&[("shop.yaml", &shop), (name, encrypted)]).analyze();
     with("service-cart.sops.yaml").is_clean(&["assumed: Service shop/cart"]);
     with("service-search.sops.yaml").is(Exit::Problem, &["EGX-2201"]);
 }

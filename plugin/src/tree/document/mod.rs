@@ -2,6 +2,9 @@
 
 mod fields;
 mod location;
+mod used_fields;
+mod values_origin;
+mod written_type;
 
 use std::borrow::Cow;
 use std::ops::Range;
@@ -15,11 +18,14 @@ pub(crate) use self::fields::{
     child_path, field_name, field_or_null, first_non_empty, items_at, parse, parse_within, string_at, strings_at,
     unquoted, walk,
 };
+pub(crate) use self::used_fields::unused_fields;
+pub(crate) use self::values_origin::ValuesOrigin;
 use super::budget::{RenderBudget, parsed_bytes, value_bytes};
 use crate::input::SourceFile;
 
 /// One document. Clones share their content.
 #[derive(Clone, Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
 pub(crate) struct Document {
     /// The file that it is written in. For the output of a remote chart, that is the file of the release.
     pub(crate) file: Arc<SourceFile>,
@@ -41,6 +47,18 @@ pub(crate) struct Document {
     pub(crate) unknown_fields: Vec<(String, String)>,
     /// Whether its file was named on the command line, so that it has to be a manifest.
     pub(crate) is_named: bool,
+    /// Why the real tool may make another object of it, worded to follow "because".
+    pub(crate) partial: Option<Arc<str>>,
+    /// Whether it was made from the values of a chart, without the chart.
+    pub(crate) is_approximate: bool,
+    /// Where its fields are in those values.
+    pub(crate) values_origin: Option<Arc<ValuesOrigin>>,
+    /// Whether it is known that nothing fills in its `${…}` or `{{…}}`.
+    pub(crate) is_final: bool,
+    /// Whether the plugin chose its namespace.
+    pub(crate) has_assumed_namespace: bool,
+    /// The line on which its file isn't valid text, and why. Its text then lacks the invalid bytes.
+    pub(crate) encoding_error: Option<Arc<(usize, String)>>,
 }
 
 /// What is kept of parsing a document's text. Each part is filled on first use, with `None` if the text isn't YAML.
@@ -89,6 +107,24 @@ fn has_template_action(line: &str) -> bool {
     actions.any(|(before, _)| !before.contains(['"', '\'', '#']))
 }
 
+/// `text` with a word for each `${…}`. A line with nothing else stands for any number of lines, and is left out.
+fn without_variables(text: &str) -> String {
+    let mut result = String::new();
+    for line in text.lines().filter(|line| !line.trim_start().starts_with("${")) {
+        let mut rest = line;
+        while let Some((before, after)) = rest.split_once("${")
+            && let Some((_, tail)) = after.split_once('}')
+        {
+            result.push_str(before);
+            result.push_str("variable");
+            rest = tail;
+        }
+        result.push_str(rest);
+        result.push('\n');
+    }
+    result
+}
+
 /// Whether `group` is an API group of the Gateway API or of Envoy Gateway.
 fn is_gateway_group(group: &str) -> bool {
     group.starts_with("gateway.networking.") || group == "gateway.envoyproxy.io"
@@ -121,7 +157,11 @@ impl Document {
         }
         match self.read_source() {
             Some(value) => [string_at(&value, "/apiVersion"), string_at(&value, "/kind")].map(str::to_owned),
-            None => [api_version.unwrap_or_default(), kind.unwrap_or_default()].map(str::to_owned),
+            None => {
+                let api_version = api_version.or_else(|| written_type::in_broken_text(text, "apiVersion"));
+                let kind = kind.or_else(|| written_type::in_broken_text(text, "kind"));
+                [api_version.unwrap_or_default(), kind.unwrap_or_default()].map(str::to_owned)
+            }
         }
     }
 
@@ -149,6 +189,12 @@ impl Document {
             inputs: Arc::default(),
             unknown_fields: Vec::new(),
             is_named: false,
+            partial: None,
+            is_approximate: false,
+            values_origin: None,
+            is_final: false,
+            has_assumed_namespace: false,
+            encoding_error: None,
         }
     }
 
@@ -305,9 +351,35 @@ impl Document {
         (self.rendered.is_some() || self.source_text().contains("sops")) && self.value().get("sops").is_some()
     }
 
-    /// Whether its text has Go or Jinja template actions, and isn't an object as it is.
+    /// Whether it is applied as it is written, and that isn't YAML.
+    pub(crate) fn is_unparsable(&self) -> bool {
+        self.rendered.is_none() && self.written_identity().is_none()
+    }
+
+    /// Whether its text has Go or Jinja template actions, or variables that make it no YAML, and isn't an object as it is.
     pub(crate) fn is_template(&self) -> bool {
-        self.rendered.is_none() && self.source_text().lines().any(has_template_action)
+        if self.rendered.is_some() {
+            return false;
+        }
+        let text = self.source_text();
+        let needs_variables = || self.is_unparsable() && parse(&without_variables(text)).is_some();
+        text.lines().any(has_template_action) || (!self.is_final && text.contains("${") && needs_variables())
+    }
+
+    /// Whether it is of Flux or Argo CD.
+    pub(crate) fn is_of_gitops(&self) -> bool {
+        self.group().ends_with(".fluxcd.io") || self.group() == "argoproj.io"
+    }
+
+    /// Whether its namespace may be another one.
+    pub(crate) fn has_uncertain_namespace(&self) -> bool {
+        self.has_assumed_namespace || self.is_unknown_field("metadata.namespace")
+    }
+
+    /// The same object, in `namespace` unless it has one. That is a guess, and so is the `default` that a chart gets.
+    pub(crate) fn with_assumed_namespace(mut self, namespace: &str, budget: &RenderBudget) -> Self {
+        self.has_assumed_namespace = matches!(self.namespace(), "" | "default");
+        self.with_default_namespace(namespace, budget)
     }
 
     /// The same object, in `namespace` unless it has one.

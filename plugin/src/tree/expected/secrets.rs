@@ -162,6 +162,12 @@ fn generate_certificate(names: &[String]) -> Result<CertifiedKey, rcgen::Error> 
     })
 }
 
+/// The manifest of a Secret with a certificate whose names are unknown, without name and namespace.
+pub(super) fn certificate_manifest() -> Value {
+    let CertifiedKey { certificate, key } = placeholder_certificate(&[]);
+    json!({"type": "kubernetes.io/tls", "stringData": {"tls.crt": certificate, "tls.key": key}})
+}
+
 /// Entries that satisfy all of `references` to one Secret or ConfigMap. `names` are those of its certificate.
 pub(super) fn entries(references: &[&Reference], names: &[String]) -> Map<String, Value> {
     let mut entries = Map::new();
