@@ -50,6 +50,13 @@ impl Document {
 
     /// Where the field at `path` is set. That is a patch or a values file if one has the value and the source hasn't.
     pub(crate) fn file_and_line(&self, path: &str) -> (&str, usize) {
+        if let Some(origin) = &self.values_origin
+            && !path.is_empty()
+        {
+            let scalar = value_at(self.value(), path).filter(|value| value.is_string() || value.is_number());
+            let (file, line) = origin.locate(path, &scalar.map(unquoted).unwrap_or_default());
+            return (&file.name, line);
+        }
         if let Some(found) = self.line_in_inputs(path) {
             return found;
         }

@@ -4,6 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
@@ -20,14 +21,15 @@ use gateway_translate::engine::overlaps::overlap_key;
 use gateway_translate::routes::rules::rule_of;
 
 use crate::facts::ExplainContext;
+use crate::facts::sources::{ApproximateRoute, weaken};
 
 /// The rule or Route that takes precedence for a match.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Winner {
     /// An earlier rule of the same Route.
     Rule(usize),
-    /// Another Route.
-    Route(String),
+    /// Another Route, by its kind and key.
+    Route(String, ObjectKey),
 }
 
 /// How many matches a Route has, and which of them are shadowed.
@@ -48,7 +50,7 @@ impl ShadowedMatches {
     /// Records that the Route that sends to `destination` takes `what`.
     fn record_taken_by(&mut self, destination: Option<&RouteDestination>, what: &str) {
         if let Some(route) = destination.and_then(|destination| destination.metadata.as_ref()) {
-            let winner = Winner::Route(format!("{} {}/{}", route.kind, route.namespace, route.name));
+            let winner = Winner::Route(route.kind.to_string(), ObjectKey::new(&route.namespace, &route.name));
             self.record(winner, what.to_owned());
         }
     }
@@ -70,10 +72,30 @@ pub(crate) fn findings(
     let mut findings = Vec::new();
     for (winner, shadowed) in &matches.by_winner {
         let subject = context.subject(route.kind.kind(), &route.key);
-        let finding = shadowed_finding(subject, route.kind.is_http(), winner, shadowed);
-        findings.push(Finding { severity, ..finding });
+        let mut finding = Finding {
+            severity,
+            ..shadowed_finding(subject, route.kind.is_http(), winner, shadowed)
+        };
+        if let Winner::Route(kind, key) = winner
+            && let Some(other) = approximation(context, kind, key)
+        {
+            weaken(&mut finding, &other.reason);
+        }
+        if has_known_matches(context, route.kind.kind(), &route.key) {
+            findings.push(finding);
+        }
     }
     findings
+}
+
+fn approximation<'c>(context: &'c ExplainContext<'_>, kind: &str, key: &ObjectKey) -> Option<&'c ApproximateRoute> {
+    let approximate = &context.sources.unknowns.approximate;
+    approximate.get(&(kind.to_owned(), key.clone()))
+}
+
+/// Whether the Route's matches are known. Those of an approximate Route may not be.
+fn has_known_matches(context: &ExplainContext<'_>, kind: &str, key: &ObjectKey) -> bool {
+    approximation(context, kind, key).is_none_or(|route| route.has_known_matches)
 }
 
 /// Examines the matches of `route` at each listener of `parents`.
@@ -113,7 +135,8 @@ fn shadowed_finding(subject: ReportedObject, is_http: bool, winner: &Winner, sha
             let fix = Fix::remove(&subject, &first).with("if it isn't needed");
             catalogue::SHADOWED.found(subject, cause).at(first).fix(fix)
         }
-        Winner::Route(other) if is_http => {
+        Winner::Route(kind, key) if is_http => {
+            let other = format!("{kind} {key}");
             let cause =
                 format!("{other} has the same match and takes precedence: it gets every request for {shadowed}");
             catalogue::SHADOWED
@@ -121,7 +144,8 @@ fn shadowed_finding(subject: ReportedObject, is_http: bool, winner: &Winner, sha
                 .at(first)
                 .fix(catalogue::SHADOWED.fix)
         }
-        Winner::Route(other) => {
+        Winner::Route(kind, key) => {
+            let other = format!("{kind} {key}");
             let cause = format!("{other} already uses {shadowed}, which can serve only one Route");
             let fix = format!("give {subject} its own listener, or remove {other}");
             catalogue::SHADOWED.found(subject, cause).at("spec.parentRefs").fix(fix)
@@ -151,9 +175,11 @@ fn record_http(
         let Some(rule) = rule_of(&ir_route.name) else { continue };
         let first_rule = *first_rule_by_match.entry(overlap_key(ir_route)).or_insert(rule);
 
-        let rivals = summary.conflicts(&id, ir_route);
+        let rivals = summary
+            .conflicts(&id, ir_route)
+            .filter(|rival| has_known_matches(context, rival.kind.kind(), &rival.key));
         let winner = match preceding_route(context, &id, rivals, &ir_route.hostname) {
-            Some(other) => Winner::Route(format!("{} {}", other.kind.kind(), other.key)),
+            Some(other) => Winner::Route(other.kind.kind().to_owned(), other.key.clone()),
             None if first_rule < rule => Winner::Rule(first_rule),
             None => continue,
         };
