@@ -201,10 +201,19 @@ pub(crate) struct DirectoryEntry {
 
 /// The entries of `directory`, in any order. Hidden ones are skipped, since editors create them.
 pub(crate) fn visible_entries(directory: &Path) -> Result<Vec<DirectoryEntry>, ReadError> {
+    entries_where(directory, |name| !name.starts_with(b"."))
+}
+
+/// Like [`visible_entries`], and with all hidden entries but `.git`.
+pub(crate) fn entries_without_git(directory: &Path) -> Result<Vec<DirectoryEntry>, ReadError> {
+    entries_where(directory, |name| !name.eq_ignore_ascii_case(b".git"))
+}
+
+fn entries_where(directory: &Path, is_wanted: fn(&[u8]) -> bool) -> Result<Vec<DirectoryEntry>, ReadError> {
     let mut entries = Vec::new();
     for entry in directory.read_dir()? {
         let entry = entry?;
-        if !entry.file_name().as_encoded_bytes().starts_with(b".") {
+        if is_wanted(entry.file_name().as_encoded_bytes()) {
             entries.push(DirectoryEntry {
                 path: entry.path(),
                 is_directory: entry.file_type()?.is_dir(),

@@ -8,12 +8,12 @@ use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};
-use super::content::{Content, Unrendered};
+use super::content::Content;
 use super::document::Document;
-use super::files::Files;
+use super::gitops::flux::{PostBuild, Reconciliation};
 use super::gitops::source::{Repository, Source, Target, Unfollowed};
 use super::gitops::{argo, flux};
-use super::render::helm::{Charts, HelmJob, TemplatedObject};
+use super::render::helm::{Charts, HelmJob, HelmOutput};
 use super::render::kustomize::{KustomizeJob, Stage};
 use super::render::tool::{ToolError, in_parallel};
 use super::variables::Variables;
@@ -37,8 +37,8 @@ pub(super) type Deployed = BTreeMap<String, Content>;
 
 /// What has to run to render one source.
 enum Job {
-    Done(Content),
-    Kustomize(KustomizeJob),
+    Done(Box<Content>),
+    Kustomize(Box<KustomizeJob>),
     Helm(Box<HelmJob>),
 }
 
@@ -46,7 +46,7 @@ enum Job {
 enum Output {
     None,
     Kustomize(Result<Vec<Value>, ToolError>),
-    Helm(Result<Vec<TemplatedObject>, Unrendered>),
+    Helm(HelmOutput),
 }
 
 impl Job {
@@ -82,11 +82,8 @@ impl Deployer<'_> {
     pub(super) fn deploy(&mut self, first: Source) -> Deployed {
         let repository = self.repository;
         let budget = &*repository.files.budget;
-        let mut progress = Progress {
-            queue: vec![first],
-            ..Progress::default()
-        };
-        for _ in 0..MAX_DEPTH {
+        let mut progress = Progress::starting_at(first.clone(), BTreeMap::new());
+        while progress.depth < MAX_DEPTH {
             // A HelmRelease comes last, because its source and its values may be deployed by any Kustomization.
             if progress.queue.is_empty() {
                 progress.queue_releases(repository);
@@ -95,6 +92,12 @@ impl Deployer<'_> {
                 break;
             }
             self.deploy_level(&mut progress);
+            progress.depth += 1;
+
+            // Flux deploys its first Kustomizations again, with patches. All that follows depends on that version.
+            if progress.replacements.is_empty() && !progress.redefined.is_empty() {
+                progress = Progress::starting_at(first.clone(), progress.redefined);
+            }
         }
 
         // A spent budget refuses the whole tree.
@@ -108,12 +111,12 @@ impl Deployer<'_> {
     fn deploy_level(&mut self, progress: &mut Progress) {
         let sources = std::mem::take(&mut progress.queue);
         let rendered = self.render(&sources);
-        let variables: Vec<Variables> = sources
+        let post_builds: Vec<PostBuild> = sources
             .iter()
-            .map(|source| self.variables_for(source, &progress.deployed, &rendered))
+            .map(|source| self.post_build_of(source, &progress.deployed, &rendered))
             .collect();
-        for ((source, content), variables) in sources.into_iter().zip(rendered).zip(variables) {
-            progress.add(source, content, &variables, self.repository);
+        for ((source, content), post_build) in sources.into_iter().zip(rendered).zip(post_builds) {
+            progress.add(source, content, post_build, self.repository);
         }
     }
 
@@ -133,7 +136,7 @@ impl Deployer<'_> {
     fn prepare(&mut self, target: &Target) -> Job {
         let budget = &*self.repository.files.budget;
         if budget.is_spent() {
-            return Job::Done(Content::default());
+            return Job::Done(Box::default());
         }
         match target {
             Target::Documents(documents) => as_written(documents.clone(), budget),
@@ -146,7 +149,7 @@ impl Deployer<'_> {
         let files = self.repository.files;
         if let Some(content) = self.built.get(&(path.to_path_buf(), added.to_string())) {
             content.spend_copy(&files.budget);
-            return Job::Done(content.clone());
+            return Job::Done(Box::new(content.clone()));
         }
 
         let has_added_fields = added.as_object().is_some_and(|fields| !fields.is_empty());
@@ -160,16 +163,16 @@ impl Deployer<'_> {
 
         let mut resources = resources.to_vec();
         resources.retain(|resource| resource.is_dir() || files.documents(resource).iter().any(Document::is_applicable));
-        Job::Kustomize(self.stage.prepare(path, &resources, added))
+        Job::Kustomize(Box::new(self.stage.prepare(path, &resources, added)))
     }
 
     /// The content that `job` has rendered for `source`.
     fn finish(&mut self, job: Job, output: Output, source: &Source) -> Content {
         match (job, output) {
-            (Job::Done(content), _) => content,
+            (Job::Done(content), _) => *content,
             (Job::Helm(job), Output::Helm(output)) => self.charts.finish(*job, output),
             (Job::Kustomize(job), Output::Kustomize(output)) => {
-                let content = self.stage.finish(job, output, source.declaration.as_ref());
+                let content = self.stage.finish(*job, output, source.declaration.as_ref());
                 if let Target::Directory { path, added, .. } = &source.target {
                     self.built.insert((path.clone(), added.to_string()), content.clone());
                 }
@@ -181,33 +184,24 @@ impl Deployer<'_> {
     }
 
     /// The variables for `source`. Their ConfigMap may be `deployed` already, `rendered` beside it, or only be in the tree.
-    fn variables_for(&self, source: &Source, deployed: &Deployed, rendered: &[Content]) -> Variables {
-        let files = self.repository.files;
-        if files.budget.is_spent() {
-            return Variables::default();
-        }
+    fn post_build_of(&self, source: &Source, deployed: &Deployed, rendered: &[Content]) -> PostBuild {
+        let budget = &self.repository.files.budget;
+        let mut post_build = match &source.declaration {
+            Some(declaration) if flux::is_kustomization(declaration) && !budget.is_spent() => PostBuild::read(
+                declaration,
+                deployed.get(&source.destination),
+                rendered,
+                self.repository,
+            ),
+            _ => PostBuild::default(),
+        };
 
-        let mut variables = Variables::default();
-        if let Some(declaration) = &source.declaration {
-            let find_object = |kind: &str, namespace: &str, name: &str| {
-                if files.budget.is_spent() {
-                    return None;
-                }
-                let mut contents = deployed.get(&source.destination).into_iter().chain(rendered);
-                match contents.find_map(|content| content.find(kind, namespace, name)) {
-                    Some(document) => Some(document.clone()),
-                    None => nearest(written_objects(files, kind, name), declaration),
-                }
-            };
-            variables = flux::variables(declaration, find_object);
-        }
-
-        for (name, value) in &variables.values {
+        for (name, value) in &post_build.variables.values {
             let value_bytes = value.as_ref().map_or(0, String::len);
-            files.budget.spend_bytes(VALUE_BYTES + name.len() + value_bytes);
+            budget.spend_bytes(VALUE_BYTES + name.len() + value_bytes);
         }
-        variables.values.extend(self.variables.values.clone());
-        variables
+        post_build.variables.values.extend(self.variables.values.clone());
+        post_build
     }
 }
 
@@ -220,6 +214,20 @@ struct DeclarationId {
     location: String,
 }
 
+impl DeclarationId {
+    fn of(document: &Document, destination: &str) -> Self {
+        Self {
+            destination: destination.to_owned(),
+            kind: document.kind.clone(),
+            key: document.reported().key(),
+            location: document.location(""),
+        }
+    }
+}
+
+/// Flux Kustomizations by their identity.
+type Kustomizations = BTreeMap<DeclarationId, Document>;
+
 /// How far the deployment of one entry point has come.
 #[derive(Default)]
 struct Progress {
@@ -229,47 +237,99 @@ struct Progress {
     queue: Vec<Source>,
     /// The HelmReleases that aren't queued yet, each with its destination.
     releases: Vec<(String, Document)>,
+    /// The level that is being rendered. That of the entry point is 0.
+    depth: usize,
+    /// The Kustomizations of the entry point.
+    first_kustomizations: Kustomizations,
+    /// Those of them that a later level deploys with other settings.
+    redefined: Kustomizations,
+    /// What is used in place of the Kustomizations of the entry point.
+    replacements: Kustomizations,
 }
 
 impl Progress {
+    fn starting_at(first: Source, replacements: Kustomizations) -> Self {
+        Self {
+            queue: vec![first],
+            replacements,
+            ..Self::default()
+        }
+    }
+
     fn queue_releases(&mut self, repository: &Repository<'_>) {
         for (destination, document) in std::mem::take(&mut self.releases) {
-            if let Some(content) = self.deployed.get(&destination) {
-                let source = flux::release(&document, content, repository);
+            if let Some(content) = self.deployed.get_mut(&destination) {
+                let (source, findings) = flux::release(&document, content, repository);
+                content.findings.extend(findings);
                 self.queue.push(Source { destination, ..source });
             }
         }
     }
 
     /// Adds the rendered `content` of `source`, with its variables and namespace, and follows its Flux and Argo CD objects.
-    fn add(&mut self, source: Source, mut content: Content, variables: &Variables, repository: &Repository<'_>) {
+    fn add(&mut self, source: Source, mut content: Content, mut post_build: PostBuild, repository: &Repository<'_>) {
         let budget = &*repository.files.budget;
-        let namespace = source.namespace.unwrap_or_else(|| likely_namespace(&content));
+        let mut reconciliation = Reconciliation::new(&source, self.depth == 1, repository);
+        if let Some(reconciliation) = &mut reconciliation {
+            reconciliation.check_post_build(&mut post_build);
+            reconciliation.check_files(&source.target, &content);
+        }
+        mark_partial(&source, &post_build.partial, &mut content);
+
+        let variables = &post_build.variables;
+        let guessed_namespace = likely_namespace(&content);
         for document in std::mem::take(&mut content.documents) {
             if budget.is_spent() {
                 return;
             }
-            let document = variables.substitute(document, &mut content, budget);
-            let document = document.with_default_namespace(&namespace, budget);
-            if is_declaration(&document) || flux::is_release(&document) {
+            let (mut document, problems) = variables.substitute_and_check(document, &mut content, budget);
+            document = match &source.namespace {
+                Some(namespace) => document.with_default_namespace(namespace, budget),
+                None => document.with_assumed_namespace(&guessed_namespace, budget),
+            };
+            if let Some(declaration) = &source.declaration {
+                document = flux::with_common_metadata(document, declaration, budget);
+            }
+            if let Some(reconciliation) = &mut reconciliation {
+                reconciliation.check_object(&mut document, &problems, variables);
+            }
+
+            if (is_declaration(&document) || flux::is_release(&document)) && !document.is_unparsable() {
+                document = self.latest_definition(document, &source.destination);
                 self.follow(&document, &source.destination, &mut content, repository);
             }
             content.documents.push(document);
+        }
+        if let Some(reconciliation) = reconciliation {
+            reconciliation.finish(&mut content);
         }
 
         content.is_gitops = source.declaration.as_ref().is_some_and(is_declaration);
         self.deployed.entry(source.destination).or_default().extend(content);
     }
 
+    /// `document`, or its replacement if it is a Kustomization of the entry point. A new definition of one is noted.
+    fn latest_definition(&mut self, document: Document, destination: &str) -> Document {
+        if !flux::is_kustomization(&document) {
+            return document;
+        }
+        let id = DeclarationId::of(&document, destination);
+        if self.depth == 0 {
+            let document = self.replacements.get(&id).cloned().unwrap_or(document);
+            self.first_kustomizations.insert(id, document.clone());
+            return document;
+        }
+        if let Some(first) = self.first_kustomizations.get(&id)
+            && first.value().get("spec") != document.value().get("spec")
+        {
+            self.redefined.insert(id, document.clone());
+        }
+        document
+    }
+
     /// Queues what `document` deploys, unless it was followed before. What can't be followed is noted in `content`.
     fn follow(&mut self, document: &Document, destination: &str, content: &mut Content, repository: &Repository<'_>) {
-        let is_new = self.followed.insert(DeclarationId {
-            destination: destination.to_owned(),
-            kind: document.kind.clone(),
-            key: document.reported().key(),
-            location: document.location(""),
-        });
-        if !is_new {
+        if !self.followed.insert(DeclarationId::of(document, destination)) {
             return;
         }
 
@@ -314,7 +374,7 @@ fn as_written(documents: Vec<Document>, budget: &RenderBudget) -> Job {
         ..Content::default()
     };
     content.spend_copy(budget);
-    Job::Done(content)
+    Job::Done(Box::new(content))
 }
 
 /// The namespace that most objects of `content` name.
@@ -331,39 +391,26 @@ fn likely_namespace(content: &Content) -> String {
     }
 }
 
-/// The objects of this kind and name in the listed files. A file that can't be read is listed as skipped.
-fn written_objects(files: &Files, kind: &str, name: &str) -> Vec<Document> {
-    let mut found = Vec::new();
-    for path in &files.listed {
-        let Ok(file) = files.read(path) else { continue };
-        for document in &file.documents {
-            if document.kind == kind && document.name() == name {
-                found.push(document.clone());
-            }
-        }
-    }
-    found
-}
-
-/// The one of `candidates` whose file shares the longest path with that of `referrer`; `None` if two are as near.
-fn nearest(mut candidates: Vec<Document>, referrer: &Document) -> Option<Document> {
-    candidates.sort_by_key(|candidate| shared_steps(candidate, referrer));
-    let best = candidates.pop()?;
-    if let Some(second_best) = candidates.last()
-        && shared_steps(second_best, referrer) == shared_steps(&best, referrer)
-    {
-        return None;
-    }
-    Some(best)
-}
-
-/// How many leading steps the paths of the two documents' files have in common.
-fn shared_steps(first: &Document, second: &Document) -> usize {
-    let (Some(first), Some(second)) = (&first.file.path, &second.file.path) else {
-        return 0;
+/// Marks the `content` of `source` as partial: for the source's reasons, for `more_reasons`, and if its declaration is.
+fn mark_partial(source: &Source, more_reasons: &[String], content: &mut Content) {
+    let what = match (&source.declaration, &source.target) {
+        (Some(declaration), _) => declaration.reported().to_string(),
+        (None, _) => content
+            .documents
+            .first()
+            .map(|document| document.file.name.clone())
+            .unwrap_or_default(),
     };
-    let pairs = first.components().zip(second.components());
-    pairs.take_while(|(a, b)| a == b).count()
+    for why in source.partial.iter().chain(more_reasons) {
+        content.mark_partial(&what, why);
+    }
+    if let Some(why) = source
+        .declaration
+        .as_ref()
+        .and_then(|declaration| declaration.partial.as_deref())
+    {
+        content.mark_partial(&what, why);
+    }
 }
 
 /// Notes in `content` why a source of `document` isn't rendered.

@@ -1,11 +1,14 @@
 //! What a deployment tool is told to deploy, and how its paths are found in the tree.
 
 use std::cell::OnceCell;
-use std::collections::BTreeSet;
+
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
+use super::flux_sources::catalog::FluxCatalog;
+pub(crate) use super::ownership::DeclaredPath;
+use super::ownership::{Ownership, Sources, is_top};
 use crate::tree::content::Release;
 use crate::tree::document::Document;
 use crate::tree::files::{Files, Unreadable};
@@ -20,6 +23,8 @@ pub(crate) struct Source {
     pub(crate) declaration: Option<Document>,
     /// The cluster that Argo CD deploys it to; empty for its own.
     pub(crate) destination: String,
+    /// Why the real tool may make other objects of it.
+    pub(crate) partial: Vec<String>,
 }
 
 /// What is rendered.
@@ -58,6 +63,7 @@ impl Source {
             namespace: Some(String::new()),
             declaration: None,
             destination: String::new(),
+            partial: Vec::new(),
         }
     }
 }
@@ -80,20 +86,13 @@ impl From<globset::Error> for Unfollowed {
     }
 }
 
-/// A path that a Flux or Argo CD object names.
-pub(crate) struct DeclaredPath {
-    /// The name or URL of the repository that it is in.
-    pub(crate) source: String,
-    pub(crate) path: String,
-}
-
 /// The Git repository that the tree is.
 pub(crate) struct Repository<'t> {
     pub(crate) files: &'t Files,
     /// The directory that paths begin at.
     pub(crate) base: PathBuf,
-    /// The names or URLs of the sources that are this repository.
-    own_sources: BTreeSet<String>,
+    pub(super) flux: FluxCatalog,
+    sources: Sources,
     manifests: OnceCell<Vec<PathBuf>>,
 }
 
@@ -103,51 +102,16 @@ pub(super) fn last_step(path: &str) -> &str {
     path.rsplit_once('/').map_or(path, |(_, step)| step)
 }
 
-/// Whether `path` names the top of a repository, which exists in every repository.
-fn is_top(path: &str) -> bool {
-    path.trim_matches(['.', '/']).is_empty()
-}
-
-/// The part of a repository's URL that is the same for HTTPS and SSH.
-fn identity(source: &str) -> String {
-    let parts: Vec<&str> = source
-        .trim_end_matches('/')
-        .trim_end_matches(".git")
-        .rsplit(['/', ':'])
-        .take(2)
-        .collect();
-    parts.join("/").to_lowercase()
-}
-
-/// Those of `paths` that exist below `base`.
-fn existing_paths<'p>(files: &Files, base: &Path, paths: &'p [DeclaredPath]) -> Vec<&'p DeclaredPath> {
-    let exists = |path: &str| !is_top(path) && files.resolve(base, path.trim_start_matches('/')).is_ok();
-    paths.iter().filter(|declared| exists(&declared.path)).collect()
-}
-
 impl<'t> Repository<'t> {
-    /// Finds the repository's top from the `paths` that the tree's objects name. It is the directory at or above the
-    /// named one in which most of them exist.
+    /// Finds the repository's top and its sources, from Flux's objects and the `paths` that those of Argo CD name.
     pub(crate) fn new(files: &'t Files, paths: &[DeclaredPath]) -> Self {
-        let mut base = files.directory.as_path();
-        let mut found_at_base = Vec::new();
-        let ancestors = files.directory.ancestors();
-        for candidate in ancestors.take_while(|ancestor| ancestor.starts_with(&files.root)) {
-            let found = existing_paths(files, candidate, paths);
-            // In a tie, the higher directory wins.
-            if !found.is_empty() && found.len() >= found_at_base.len() {
-                base = candidate;
-                found_at_base = found;
-            }
-        }
-
+        let flux = FluxCatalog::read(files);
+        let sources = Sources::new(files, paths, &flux.named);
         Self {
             files,
-            base: base.to_path_buf(),
-            own_sources: found_at_base
-                .iter()
-                .map(|declared| identity(&declared.source))
-                .collect(),
+            base: sources.base.clone(),
+            flux,
+            sources,
             manifests: OnceCell::new(),
         }
     }
@@ -160,38 +124,28 @@ impl<'t> Repository<'t> {
 
     /// The place of `path` of `source` in the tree.
     pub(crate) fn find(&self, source: &str, path: &str) -> Result<PathBuf, Unfollowed> {
-        let is_this_repository = self.own_sources.contains(&identity(source));
-        let may_be_this_repository = is_this_repository || self.own_sources.is_empty();
-        match self.files.resolve(&self.base, path.trim_start_matches('/')) {
-            Ok(found) if may_be_this_repository || !is_top(path) => Ok(found),
+        let ownership = self.sources.ownership(source);
+        let may_be_this_repository = matches!(ownership, Ownership::Own | Ownership::Undecided);
+        match self.files.resolve(self.base_of(source), path.trim_start_matches('/')) {
+            Ok(found) if may_be_this_repository || (ownership == Ownership::Guessed && !is_top(path)) => Ok(found),
             _ if path.contains("${") || path.contains("{{") => {
                 Err(Unfollowed::Unknown(format!("the path {path} has a variable")))
             }
-            Err(Unreadable::Missing) if is_this_repository => Err(Unfollowed::Missing(path.to_owned())),
+            Err(Unreadable::Missing) if ownership == Ownership::Own => Err(Unfollowed::Missing(path.to_owned())),
             Err(why) if may_be_this_repository => Err(Unfollowed::Unknown(format!("{path} isn't read, because {why}"))),
             _ if path.is_empty() => Err(Unfollowed::Remote(source.to_owned())),
             _ => Err(Unfollowed::Remote(format!("{path} of {source}"))),
         }
     }
 
-    /// The manifests below `directory`, as Flux lists them: a kustomization stands for its files, and charts are left out.
-    pub(crate) fn resources_below(&self, directory: &Path) -> Vec<PathBuf> {
-        if self.files.kustomization_in(directory).is_some() {
-            return Vec::new();
-        }
+    /// The directory that the paths of `source` begin at.
+    pub(super) fn base_of(&self, source: &str) -> &Path {
+        self.sources.base_of(source)
+    }
 
-        let mut resources = BTreeSet::new();
-        for path in self.files.manifests_below(directory) {
-            let ancestors = path.ancestors().skip(1);
-            let parents: Vec<&Path> = ancestors.take_while(|parent| parent.starts_with(directory)).collect();
-            if parents.iter().any(|parent| Files::is_chart(parent)) {
-                continue;
-            }
-            let outermost_kustomization = parents
-                .into_iter()
-                .rfind(|parent| self.files.kustomization_in(parent).is_some());
-            resources.insert(outermost_kustomization.unwrap_or(&path).to_path_buf());
-        }
-        resources.into_iter().collect()
+    /// Why what is [found](Self::find) for `source` is partial, if it is.
+    pub(crate) fn doubt(&self, source: &str) -> Option<String> {
+        let is_guessed = self.sources.ownership(source) == Ownership::Guessed;
+        is_guessed.then(|| format!("{source} may be another repository"))
     }
 }

@@ -1,0 +1,107 @@
+//! What a Flux Kustomization tells kustomize to build.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use serde_json::{Map, Value};
+
+use super::fields::{KUSTOMIZATION_FIELDS, unused_field_reasons};
+use super::place::Place;
+use crate::tree::document::{Document, field_or_null};
+use crate::tree::files::{Files, Unreadable};
+use crate::tree::gitops::source::{Repository, Source, Target, Unfollowed};
+
+/// The fields of a Kustomization's `spec` that Flux adds to the kustomization, each with its name there.
+const KUSTOMIZE_FIELDS: [(&str, &str); 5] = [
+    ("targetNamespace", "namespace"),
+    ("namePrefix", "namePrefix"),
+    ("nameSuffix", "nameSuffix"),
+    ("components", "components"),
+    ("patches", "patches"),
+];
+
+/// Whether `document` is a Flux Kustomization.
+pub(crate) fn is_kustomization(document: &Document) -> bool {
+    document.is("kustomize.toolkit.fluxcd.io", "Kustomization")
+}
+
+/// The directory that the Kustomization `document` builds.
+pub(super) fn place(document: &Document, repository: &Repository<'_>) -> Result<Place, Unfollowed> {
+    let Some(reference) = document.value().pointer("/spec/sourceRef") else {
+        return Err(Unfollowed::Unknown("it has no `spec.sourceRef`".to_owned()));
+    };
+    Place::find(reference, document.string_at("/spec/path"), document, repository)
+}
+
+/// What a Kustomization deploys.
+pub(crate) fn source(document: &Document, repository: &Repository<'_>) -> Result<Source, Unfollowed> {
+    let place = place(document, repository)?;
+    let target = Target::Directory {
+        resources: resources_below(&place, repository),
+        added: added_fields(
+            field_or_null(document.value(), "spec"),
+            &place.directory,
+            repository.files,
+        ),
+        path: place.directory,
+    };
+
+    let mut partial = place.partial;
+    partial.extend(unused_field_reasons(document, KUSTOMIZATION_FIELDS));
+    for (path, variable) in &document.unknown_fields {
+        if matches!(
+            path.as_str(),
+            "spec.targetNamespace" | "spec.namePrefix" | "spec.nameSuffix"
+        ) {
+            partial.push(format!("the variable {variable} in `{path}` has no value"));
+        }
+    }
+    Ok(Source {
+        declaration: Some(document.clone()),
+        partial,
+        ..Source::plain(target)
+    })
+}
+
+/// The fields that a Kustomization with `spec` adds to the kustomization in `directory`.
+fn added_fields(spec: &Value, directory: &Path, files: &Files) -> Value {
+    let mut added = Map::new();
+    for (flux_name, kustomize_name) in KUSTOMIZE_FIELDS {
+        if let Some(value) = spec.get(flux_name).filter(|value| !value.is_null()) {
+            added.insert(kustomize_name.to_owned(), value.clone());
+        }
+    }
+    if spec.get("ignoreMissingComponents") == Some(&Value::Bool(true))
+        && let Some(Value::Array(components)) = added.get_mut("components")
+    {
+        let is_missing = |path: &str| files.resolve(directory, path) == Err(Unreadable::Missing);
+        components.retain(|component| !component.as_str().is_some_and(is_missing));
+    }
+    Value::Object(added)
+}
+
+/// What Flux lists for a directory without a kustomization: its YAML files, also hidden ones. A kustomization further
+/// down stands for its files, and `Chart.yaml` for those of its chart.
+fn resources_below(place: &Place, repository: &Repository<'_>) -> Vec<PathBuf> {
+    let files = repository.files;
+    let directory = &place.directory;
+    if files.kustomization_in(directory).is_some() {
+        return Vec::new();
+    }
+
+    let mut resources = BTreeSet::new();
+    for path in files.manifests_with_hidden_below(directory) {
+        if path.extension().is_some_and(|extension| extension == "json") || place.is_ignored(&path, repository) {
+            continue;
+        }
+        let ancestors = path.ancestors().skip(1);
+        let parents: Vec<&Path> = ancestors.take_while(|parent| parent.starts_with(directory)).collect();
+        let outermost_kustomization = parents.iter().rfind(|parent| files.kustomization_in(parent).is_some());
+        if let Some(kustomization) = outermost_kustomization {
+            resources.insert(kustomization.to_path_buf());
+        } else if path.ends_with("Chart.yaml") || !parents.iter().any(|parent| Files::is_chart(parent)) {
+            resources.insert(path.clone());
+        }
+    }
+    resources.into_iter().collect()
+}

@@ -1,0 +1,15 @@
+//! Flux Kustomizations and HelmReleases.
+
+mod data;
+mod failures;
+mod fields;
+mod kustomization;
+mod place;
+mod post_build;
+mod release;
+
+pub(crate) use self::failures::Reconciliation;
+pub(crate) use self::fields::with_common_metadata;
+pub(crate) use self::kustomization::{is_kustomization, source};
+pub(crate) use self::post_build::PostBuild;
+pub(crate) use self::release::{is_release, release, unrendered_release};
