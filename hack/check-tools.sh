@@ -56,6 +56,8 @@ if [ "$target" = test ]; then
   require nginx nginx "tests of the Ingress conversion"
   require openssl openssl "tests of the JWT example"
   on_path kubectl kustomize || report kubectl kubernetes-client "tests of kustomizations"
+  [ -n "${FLUX_BINARY:-}" ] || [ -x .envoy/flux/bin/flux ] || on_path flux micromamba ||
+    report flux "" "tests of Flux repositories; 2.8 or newer (https://fluxcd.io/flux/installation/), or micromamba"
   require ip iproute2 "tests that run Envoy in a network namespace"
   require git git "tests of diff between revisions"
 fi
@@ -73,7 +75,9 @@ fi
 {
   echo "error: make $target needs these programs, which are not on PATH:"
   printf '%s\n' "${missing[@]}"
-  echo "On Debian or Ubuntu, this command installs them. On other systems, use your package manager."
-  echo "  ${commands[0]}${commands[1]:+ && ${commands[1]}}"
+  if [ "${#commands[@]}" != 0 ]; then
+    echo "On Debian or Ubuntu, this command installs them. On other systems, use your package manager."
+    echo "  ${commands[0]}${commands[1]:+ && ${commands[1]}}"
+  fi
 } >&2
 exit 1

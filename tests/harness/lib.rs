@@ -17,6 +17,7 @@ pub mod conversion;
 pub mod envoy;
 pub mod envoy_validator;
 pub mod extension_server;
+pub mod flux;
 pub mod grpc;
 pub mod helm;
 pub mod host;

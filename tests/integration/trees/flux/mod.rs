@@ -1,5 +1,9 @@
 //! Flux Kustomizations and their variables.
 
+mod failures;
+mod real_tool;
+mod sources;
+
 use kubectl_gateway::exit::Exit;
 
 use super::{ROUTE, Repository, SERVICE, joined, without_namespace, wrong_port};
