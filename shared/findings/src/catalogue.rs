@@ -572,7 +572,8 @@ catalogue! {
         "Correct the file. `kubectl kustomize` with its directory shows the whole error.";
     UNDEFINED_VARIABLE = 9106, Warning, "A Flux variable has no value",
         "Only reported for files. An object uses a variable that neither `postBuild.substitute` nor the ConfigMaps and \
-         Secrets of `postBuild.substituteFrom` define. The object is checked with a placeholder.",
+         Secrets of `postBuild.substituteFrom` define. The object is checked with a placeholder. It is an error if all \
+         variables can be read and Flux would fail, as Flux 2.9 and newer do by default.",
         "Define the variable, or give it a default: `${NAME:=VALUE}`.";
 }
 
