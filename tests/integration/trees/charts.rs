@@ -77,10 +77,14 @@ fn template_that_links_outside_the_tree_is_listed_as_not_checked() {
 }
 
 #[test]
-fn missing_values_file_is_listed_as_not_checked_unless_it_is_optional() {
-    with_local_chart("{valueFiles: [production.yaml]}")
-        .analyze()
-        .is_clean(&["not checked: the values file production.yaml of release shop: it doesn't exist"]);
+fn missing_values_file_is_reported_unless_it_is_optional() {
+    with_local_chart("{valueFiles: [production.yaml]}").analyze().is(
+        Exit::Success,
+        &[
+            "EGX-9105",
+            "not checked: the values file production.yaml of release shop: it doesn't exist",
+        ],
+    );
     with_local_chart("{valueFiles: [production.yaml], ignoreMissingValueFiles: true}")
         .analyze()
         .is_clean(&[])

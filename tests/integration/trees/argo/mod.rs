@@ -78,7 +78,8 @@ fn application_set(generator: &str, path: &str, namespace: &str) -> String {
 fn application_set_applies_lower_and_normalize_to_a_parameter() {
     for (team, function, namespace) in [("Shop", "lower", "shop"), ("_My Shop.", "normalize", "my-shop")] {
         let generator = format!("{{list: {{elements: [{{team: '{team}'}}]}}}}");
-        let set = application_set(&generator, "shop", &format!("{{{{ .team | {function} }}}}"));
+        let set =
+            application_set(&generator, "shop", &format!("{{{{ .team | {function} }}}}")) + "  goTemplate: true\n";
         let repository = Repository::with_gateway(&[
             ("argo/apps.yaml", &joined(&[&infra(), &set])),
             ("shop/app.yaml", &without_namespace(&joined(&[&wrong_port(), SERVICE]))),

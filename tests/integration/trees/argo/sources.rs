@@ -1,6 +1,7 @@
 //! The settings of Argo CD sources and generators: each is applied as Argo CD does, or makes the result partial.
 
 use kubectl_gateway::exit::Exit;
+use serde_json::json;
 
 use super::{URL, application, infra};
 use crate::trees::charts::write_chart;
@@ -138,6 +139,7 @@ fn setting_that_the_plugin_does_not_apply_makes_an_error_a_warning() {
             "an Argo CD plugin renders it",
         ),
         (shop("path: shop, directory: {deep: true}"), "`directory.deep`"),
+        (shop("path: shop, targetRevision: v1.4.0"), "deploys revision v1.4.0"),
         (
             set(one, "path: shop") + "  templatePatch: \"spec:\\n  source: {path: other}\"\n",
             "`spec.templatePatch`",
@@ -157,6 +159,14 @@ fn setting_that_the_plugin_does_not_apply_makes_an_error_a_warning() {
         let output = deployed_by(&declaration, &[("shop/app.yaml", &broken_app())]).analyze();
         assert_only_warns(&output, reason);
     }
+}
+
+#[test]
+fn application_with_a_huge_pattern_is_listed_as_not_checked() {
+    let source = format!("path: shop, directory: {{include: '{}'}}", "?".repeat(400_000));
+    deployed_by(&shop(&source), &[("shop/app.yaml", &joined(&[ROUTE, SERVICE]))])
+        .analyze()
+        .is_clean(&["a pattern is longer than the limit"]);
 }
 
 #[test]
@@ -196,6 +206,38 @@ fn git_generator_gives_the_file_name_below_its_prefix() {
     deployed_by(&set(&generator, source), &files)
         .analyze()
         .is(Exit::Problem, &["shop.json/app.yaml:12"]);
+}
+
+/// Helm has the same template engine and functions as Argo CD. The chart fails if a result differs.
+#[test]
+fn template_functions_give_the_results_of_the_real_engine() {
+    let parameters =
+        json!({"team": "My_Shop", "empty": "", "flag": false, "port": 80, "list": ["a", "b"], "map": {"k": "v"}});
+    let templates = [
+        "{{ .team | lower }}-{{lower $.team}}",
+        "{{ .empty | default \"a | b\" }}",
+        "{{ default .team .missing|lower }}",
+        "{{ .flag | default true }} {{ .port | default 1 }}",
+        "{{ or .flag 81 }} {{ or .team \"x\" }}",
+        "{{ index .list 1 }} {{ index .map \"k\" }} {{ .map.k }}",
+        "{{ .list | toJson }} {{ toJson .map }}",
+        "a \n {{- .flag -}} \n b",
+    ];
+    let source = format!("path: chart, helm: {}", json!({"valuesObject": {"results": templates}}));
+    let repository = chart_deployed_by(&set(&json!({"list": {"elements": [parameters]}}).to_string(), &source));
+    let values = json!({"port": 80, "templates": templates, "parameters": parameters});
+    repository.write("chart/values.yaml", &values.to_string());
+    repository.write(
+        "chart/templates/compare.yaml",
+        "{{ range $index, $template := .Values.templates }}\
+         {{ if ne (tpl $template $.Values.parameters) (index $.Values.results $index) }}{{ fail $template }}{{ end }}\
+         {{ end }}",
+    );
+    repository
+        .analyze()
+        .is_clean(&[])
+        .lacks("may differ")
+        .lacks("not checked");
 }
 
 #[test]

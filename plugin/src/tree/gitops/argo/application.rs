@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use globset::{Glob, GlobMatcher};
+use globset::GlobSet;
 use serde_json::{Map, Value};
 
 use super::helm::HelmSource;
@@ -271,6 +271,7 @@ impl<'a> Application<'a> {
         let no_kustomization = lacks("kustomization.yaml");
         let url = string_at(&reading.source, "/repoURL");
         reading.partial.extend(self.repository.doubt(url));
+        reading.partial.extend(paths::pinned_revision(&reading.source));
         self.apply_overrides(reading, &directory);
 
         let mut tools = vec!["helm", "kustomize", "directory"];
@@ -439,7 +440,6 @@ fn plain_directory_target(reading: &mut Reading, path: PathBuf, files: &Files) -
         .any(|file| is_jsonnet(file) && is_selected(file))
     {
         let why = "the plugin doesn't evaluate its Jsonnet files";
-        reading.partial.push(why.to_owned());
         reading.unfollowed.push(Unfollowed::Unknown(why.to_owned()));
     }
     Ok(Target::Directory {
@@ -450,10 +450,10 @@ fn plain_directory_target(reading: &mut Reading, path: PathBuf, files: &Files) -
 }
 
 /// The pattern at `pointer` in `source`, if it has one.
-fn file_pattern(source: &Value, pointer: &str) -> Result<Option<GlobMatcher>, Unfollowed> {
+fn file_pattern(source: &Value, pointer: &str) -> Result<Option<GlobSet>, Unfollowed> {
     let pattern = string_at(source, pointer);
     if pattern.is_empty() {
         return Ok(None);
     }
-    Ok(Some(Glob::new(pattern)?.compile_matcher()))
+    paths::compile_pattern(pattern, false).map(Some)
 }

@@ -72,6 +72,7 @@ pub(super) fn for_applications(
             repository,
             budget,
             syntax: if is_go { Syntax::Go } else { Syntax::Plain },
+            requires_fields: strings_at(set, "/spec/goTemplateOptions").any(|option| option == "missingkey=error"),
             partial: BTreeSet::new(),
         };
         let generated = match expansion.generate(generator, &json!({}), 0) {
@@ -81,7 +82,7 @@ pub(super) fn for_applications(
                 continue;
             }
         };
-        expansion.note_unused(set_fields_that_matter(set));
+        expansion.note_unused(unused_fields(set, &SET_FIELDS));
 
         let template = template_for(set, generator);
         for parameters in &generated {
@@ -93,19 +94,6 @@ pub(super) fn for_applications(
             visit(Ok((manifest, expansion.partial.iter().cloned().collect())));
         }
     }
-}
-
-/// The unused fields of `set`. A `templatePatch` counts only if it may change a source or the destination.
-fn set_fields_that_matter(set: &Value) -> Vec<String> {
-    let patch = string_at(set, "/spec/templatePatch");
-    let mut keys = patch.lines().map(str::trim_start);
-    let changes_objects = keys.any(|key| key.starts_with("source") || key.starts_with("destination"))
-        || patch.contains("\"source")
-        || patch.contains("\"destination");
-
-    let mut fields = unused_fields(set, &SET_FIELDS);
-    fields.retain(|field| field != "spec.templatePatch" || changes_objects);
-    fields
 }
 
 /// The template of `set`, with the fields that the template of `generator` overrides.
@@ -171,6 +159,8 @@ struct Expansion<'a> {
     repository: &'a Repository<'a>,
     budget: &'a RenderBudget,
     syntax: Syntax,
+    /// Whether it has the option `missingkey=error`.
+    requires_fields: bool,
     /// Why Argo CD may make other Applications.
     partial: BTreeSet<String>,
 }
@@ -179,6 +169,7 @@ impl Expansion<'_> {
     const fn template<'p>(&'p self, parameters: &'p Value) -> Template<'p> {
         Template {
             syntax: self.syntax,
+            requires_fields: self.requires_fields,
             parameters,
             budget: self.budget,
         }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use globset::{GlobBuilder, GlobMatcher};
+use globset::GlobSet;
 use serde_json::{Map, Value, json};
 
 use super::paths;
@@ -34,13 +34,13 @@ struct GitGenerator<'a> {
 /// The patterns of a generator.
 #[derive(Default)]
 struct Patterns {
-    included: Vec<GlobMatcher>,
-    excluded: Vec<GlobMatcher>,
+    included: Vec<GlobSet>,
+    excluded: Vec<GlobSet>,
 }
 
 impl Patterns {
     fn select(&self, path: &Path) -> bool {
-        let matches = |pattern: &GlobMatcher| pattern.is_match(path);
+        let matches = |pattern: &GlobSet| pattern.is_match(path);
         self.included.iter().any(matches) && !self.excluded.iter().any(matches)
     }
 }
@@ -107,15 +107,13 @@ impl GitGenerator<'_> {
                 // Go matches these with `path.Match`, where `**` is two wildcards within one step.
                 pattern = pattern.replace("**", "*");
             }
-            let glob = GlobBuilder::new(&pattern)
-                .literal_separator(is_for_directories)
-                .build()?;
+            let glob = paths::compile_pattern(&pattern, is_for_directories)?;
             if entry.get("exclude") == Some(&Value::Bool(true)) {
-                patterns.excluded.push(glob.compile_matcher());
+                patterns.excluded.push(glob);
                 continue;
             }
             match paths::find(self.repository, self.git, &paths::literal_prefix(written)) {
-                Ok(_) | Err(Unfollowed::Missing(_)) => patterns.included.push(glob.compile_matcher()),
+                Ok(_) | Err(Unfollowed::Missing(_)) => patterns.included.push(glob),
                 Err(Unfollowed::Remote(place)) => {
                     return Err(Unfollowed::Unknown(format!(
                         "its generator reads another repository: {place}"

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use globset::{GlobBuilder, GlobSet, GlobSetBuilder};
 use serde_json::Value;
 
 use super::template::is_unknown;
@@ -34,11 +35,34 @@ pub(super) fn missing(source: &Value, path: String) -> Unfollowed {
     }
 }
 
+/// Why Argo CD may deploy other files than the tree has: `source` names a commit, a version or a range of versions.
+pub(super) fn pinned_revision(source: &Value) -> Option<String> {
+    const SHORTEST_COMMIT: usize = 7;
+    let revision = string_at(source, "/targetRevision");
+    let is_commit = revision.len() >= SHORTEST_COMMIT && revision.chars().all(|digit| digit.is_ascii_hexdigit());
+    let is_version = revision
+        .trim_start_matches('v')
+        .starts_with(|first: char| first.is_ascii_digit() || "<>=^~*".contains(first));
+    (is_commit || is_version).then(|| format!("Argo CD deploys revision {revision}, and not these files"))
+}
+
 /// For a values file `$NAME/PATH`: the one of `sources` with that `ref`, and the path.
 pub(super) fn referenced_source<'v>(reference: &'v str, sources: &'v [Value]) -> Option<(&'v Value, &'v str)> {
     let (name, path) = reference.strip_prefix('$')?.split_once('/')?;
     let source = sources.iter().find(|source| string_at(source, "/ref") == name)?;
     Some((source, path))
+}
+
+/// Compiles `pattern`. `*` also matches `/`, unless the pattern `is_for_steps`.
+pub(super) fn compile_pattern(pattern: &str, is_for_steps: bool) -> Result<GlobSet, Unfollowed> {
+    const LONGEST_PATTERN: usize = 4096;
+    if pattern.len() > LONGEST_PATTERN {
+        return Err(Unfollowed::Unknown(format!(
+            "a pattern is longer than the limit of {LONGEST_PATTERN} bytes"
+        )));
+    }
+    let glob = GlobBuilder::new(pattern).literal_separator(is_for_steps).build()?;
+    Ok(GlobSetBuilder::new().add(glob).build()?)
 }
 
 /// `apps` for `apps/*/base` or `apps/{{name}}`.

@@ -90,6 +90,8 @@ pub(super) enum Syntax {
 #[derive(Clone, Copy)]
 pub(super) struct Template<'a> {
     pub(super) syntax: Syntax,
+    /// Whether Argo CD fails on a field that the parameters lack.
+    pub(super) requires_fields: bool,
     pub(super) parameters: &'a Value,
     pub(super) budget: &'a RenderBudget,
 }
@@ -215,7 +217,9 @@ impl Template<'_> {
     /// The value of a string, a number, a boolean or a field.
     fn operand(&self, word: &str) -> Option<Value> {
         match field_steps(word) {
-            Some(steps) => self.parameter(&steps),
+            Some(steps) => self
+                .parameter(&steps)
+                .filter(|value| !(self.requires_fields && value.is_null())),
             None => serde_json::from_str(word).ok(),
         }
     }
@@ -281,6 +285,7 @@ mod tests {
         }
         let template = Template {
             syntax,
+            requires_fields: false,
             parameters: &parameters,
             budget: &budget,
         };
