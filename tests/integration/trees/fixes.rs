@@ -539,7 +539,8 @@ fn gateway_does_not_get_the_only_class_or_leave_its_controller() {
             .replace("name: eg", "name: vpn")
             .replace("gateway.envoyproxy.io/gatewayclass-controller", controller)
     };
-    only_described("gatewayClassName: eg", &[&class("example.net/vpn"), &edge, &shop]);
+    not_fixed("httproute/shop -n shop", &[&class("example.net/vpn"), &edge, &shop])
+        .is(Exit::Success, &["example.net/vpn", "nothing needs to be fixed"]);
     only_described(
         "spec.controllerName",
         &[&class("gateway.envoyproxy.io/internal-controller"), &edge, &shop],

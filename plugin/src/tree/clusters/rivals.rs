@@ -34,8 +34,6 @@ pub(super) struct Selection<'r> {
     /// The directory that identifies the cluster; empty if the tree has no rivals.
     pub(super) directory: &'r Path,
     chosen: BTreeSet<&'r Path>,
-    /// Their last steps.
-    names: BTreeSet<String>,
 }
 
 /// One definition of an object.
@@ -233,11 +231,19 @@ impl Rivals {
         let mut seeds: Vec<&Path> = self.by_directory.keys().map(PathBuf::as_path).collect();
         seeds.sort_by_key(|seed| (outer.contains(seed), !with_gateway.contains(seed)));
 
+        let mut spare = self.guessed_directories(parts);
         let mut selections = Vec::new();
         let mut covered = BTreeSet::new();
         for seed in seeds {
             if !covered.contains(seed) && !budget.is_spent() {
-                let selection = self.select(seed);
+                let mut selection = self.select(seed);
+                // Guesses that don't conflict share a cluster, so that there are few.
+                if spare.contains(seed) {
+                    for directory in &spare {
+                        self.add_unless_excluded(directory, &mut selection.chosen);
+                    }
+                }
+                spare.retain(|directory| !selection.chosen.contains(directory));
                 covered.extend(selection.chosen.iter().copied());
                 selections.push(selection);
             }
@@ -260,6 +266,31 @@ impl Rivals {
         selections
     }
 
+    /// The contested directories whose Gateways, Routes, policies and Services are all partial.
+    fn guessed_directories(&self, parts: &[Part]) -> BTreeSet<&Path> {
+        let is_certain = |document: &Document| {
+            document.partial.is_none() && (document.is_of_gateway() || document.is("", "Service"))
+        };
+        let mut guessed: BTreeSet<&Path> = self.by_directory.keys().map(PathBuf::as_path).collect();
+        for part in parts {
+            if part.content.is_gitops || part.content.documents.iter().any(is_certain) {
+                for directory in self.contested_by(part) {
+                    guessed.remove(directory);
+                }
+            }
+        }
+        guessed
+    }
+
+    /// Adds `directory` and the contested ones above it to `chosen`, unless one of these has a rival there.
+    fn add_unless_excluded<'r>(&'r self, directory: &Path, chosen: &mut BTreeSet<&'r Path>) {
+        let needed = self.contested(directory);
+        let is_excluded = |directory: &&Path| chosen.iter().any(|member| self.excludes(member, directory));
+        if !needed.iter().any(is_excluded) {
+            chosen.extend(needed);
+        }
+    }
+
     /// `seed`, and the directories elsewhere that are for the same environment: those with the same name, or else with
     /// a name such as `prod` for `prod-eu`.
     fn select<'r>(&'r self, seed: &'r Path) -> Selection<'r> {
@@ -280,15 +311,11 @@ impl Rivals {
             }
         }
         for candidate in equal.into_iter().chain(similar) {
-            let needed = self.contested(candidate);
-            let is_excluded = |directory: &&Path| chosen.iter().any(|member| self.excludes(member, directory));
-            if !needed.iter().any(is_excluded) {
-                chosen.extend(needed);
-            }
+            self.add_unless_excluded(candidate, &mut chosen);
         }
         Selection {
             directory: seed,
-            names: chosen.iter().map(|directory| last_step(directory)).collect(),
+
             chosen,
         }
     }
@@ -301,7 +328,8 @@ impl Rivals {
             return contested.iter().all(|directory| selection.chosen.contains(directory));
         }
         let steps = steps(&part.place());
-        if steps.iter().any(|step| selection.names.contains(step)) {
+        let is_chosen = |step: &String| selection.chosen.iter().any(|directory| directory.ends_with(step));
+        if steps.iter().any(is_chosen) {
             return true;
         }
         let mut environments = self.other_environments(selection);

@@ -58,6 +58,15 @@ fn is_environment(parent: &Path, name: &str) -> bool {
     parent.ends_with("clusters") || (matches!(name, "test" | "demo" | "e2e") && is_among_environments())
 }
 
+/// Whether two entry points are no charts, and their paths differ in one step, as those of two overlays do.
+pub(super) fn are_environments(first: &Path, second: &Path) -> bool {
+    let differences = first.iter().zip(second).filter(|(a, b)| a != b).count();
+    differences == 1
+        && first.iter().count() == second.iter().count()
+        && !Files::is_chart(first)
+        && !Files::is_chart(second)
+}
+
 /// Finds the documents that are meant to be merged into an object.
 pub(super) struct Patches<'t> {
     files: &'t Files,
@@ -80,7 +89,10 @@ impl<'t> Patches<'t> {
         }
         let Some(path) = &document.file.path else { return false };
         let relative = path.strip_prefix(&self.files.directory).unwrap_or(path);
-        let is_named_patch = relative.to_string_lossy().contains("patch") && document.kind != "EnvoyPatchPolicy";
+        let relative = relative.to_string_lossy();
+        let mut words = relative.split(|character: char| !character.is_alphabetic());
+        let is_named_patch =
+            words.any(|word| matches!(word, "patch" | "patches")) && document.kind != "EnvoyPatchPolicy";
         if is_named_patch || document.source_text().contains("$patch:") {
             return true;
         }

@@ -5,11 +5,11 @@
 mod graph;
 mod guesses;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use self::graph::Graph;
-use self::guesses::{Patches, is_example};
+use self::guesses::{Patches, are_environments, is_example};
 use super::clusters::Part;
 use super::clusters::references::{KindAndName, kind_and_name, references};
 use super::content::{Chart, Content, Release};
@@ -242,6 +242,7 @@ impl Rendered<'_> {
             self.parts.push((root, part));
         }
         self.set_aside_alternative_services();
+        self.set_aside_repeated_guesses();
     }
 
     /// The Gateways that the `declared` parts refer to and lack. Their files are applied in another way.
@@ -282,6 +283,35 @@ impl Rendered<'_> {
         for Part { content, .. } in guesses.iter_mut().map(|part| &mut **part) {
             let is_repeated = |document: &mut Document| is_service(document) && !defined.insert(object_id(document));
             content.unchecked.extend(content.documents.extract_if(.., is_repeated));
+        }
+    }
+
+    /// Lists a partial Route or policy as not checked if an earlier entry point has a partial one too, and the two
+    /// don't look like environments. Two guesses about an application are no reason for two clusters.
+    fn set_aside_repeated_guesses(&mut self) {
+        let files = self.graph.files;
+        let mut first_roots: BTreeMap<ObjectId, &Path> = BTreeMap::new();
+        for (root, Part { content, .. }) in &mut self.parts {
+            if content.is_gitops || content.has_gateway() {
+                continue;
+            }
+            let root: &Path = root;
+            for document in std::mem::take(&mut content.documents) {
+                if document.partial.is_none() || !(document.is_of_gateway() || document.is("", "Service")) {
+                    content.documents.push(document);
+                    continue;
+                }
+                let first = *first_roots.entry(object_id(&document)).or_insert(root);
+                if first == root || are_environments(first, root) {
+                    content.documents.push(document);
+                    continue;
+                }
+                if document.is_of_gateway() {
+                    let why = format!("{} defines the same object", files.name(first));
+                    content.leave_unchecked(document.name_and_location(), why);
+                }
+                content.unchecked.push(document);
+            }
         }
     }
 

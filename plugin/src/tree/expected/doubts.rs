@@ -9,14 +9,14 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns};
 use gateway_shared::reports::findings::{
     CERTIFICATE_NOT_PERMITTED, FindingType, KIND_NOT_ALLOWED, NAMESPACE_NOT_ALLOWED, NO_COMMON_HOSTNAME, POLICY_UNFIT,
-    REFERENCE_NOT_PERMITTED,
+    REFERENCE_NOT_PERMITTED, SHADOWED,
 };
 use serde_json::Value;
 
 use super::absent::{is_in, why_it_may_differ};
 use super::references::Reference;
 use crate::tree::content::Content;
-use crate::tree::document::{Document, field_name, field_or_null, items_at, string_at, walk};
+use crate::tree::document::{Document, field_name, field_or_null, items_at, string_at, strings_at, walk};
 
 /// The findings that a ReferenceGrant is missing.
 pub(super) const OF_GRANTS: &[FindingType] = &[REFERENCE_NOT_PERMITTED, CERTIFICATE_NOT_PERMITTED];
@@ -130,6 +130,47 @@ impl Doubts<'_> {
             }
         }
         self.add_of_rival_policies(references);
+        self.add_of_rival_routes();
+    }
+
+    /// A Route may be shadowed only by a partial one that has the same hostname. Without hostnames, a Route has any.
+    fn add_of_rival_routes(&mut self) {
+        let routes = self.documents.iter().filter(|(_, document)| is_route(document));
+        let hostnames = |route: &Document| -> Vec<String> {
+            strings_at(&route.read_value(), "/spec/hostnames")
+                .map(str::to_owned)
+                .collect()
+        };
+        let mut reasons: BTreeMap<Option<String>, String> = BTreeMap::new();
+        for (_, route) in routes.clone() {
+            let Some(why) = &route.partial else { continue };
+            let names = hostnames(route);
+            if names.is_empty() {
+                reasons.insert(None, why_it_may_differ(route, why));
+            }
+            for name in names {
+                reasons.insert(Some(name), why_it_may_differ(route, why));
+            }
+        }
+        if reasons.is_empty() {
+            return;
+        }
+
+        for (id, route) in routes {
+            let names = hostnames(route);
+            let why = if names.is_empty() {
+                reasons.values().next()
+            } else {
+                names
+                    .into_iter()
+                    .map(Some)
+                    .chain([None])
+                    .find_map(|name| reasons.get(&name))
+            };
+            if let Some(why) = why {
+                self.unknowns.add_doubt(id, "", &[SHADOWED], why);
+            }
+        }
     }
 
     fn add_own(&mut self, id: &KindAndKey, document: &Document) {

@@ -117,6 +117,18 @@ fn mistake_in_an_example_is_an_error_only_if_its_directory_is_named() {
 }
 
 #[test]
+fn two_guesses_about_one_route_make_no_clusters() {
+    let app = joined(&[ROUTE, SERVICE]);
+    Repository::with_gateway(&[
+        ("examples/cart/app.yaml", &app),
+        ("examples/shop/full/all.yaml", &wrong_port()),
+    ])
+    .analyze()
+    .is_clean(&["examples/cart/app.yaml defines the same object"])
+    .lacks("in cluster");
+}
+
+#[test]
 fn directory_test_beside_production_is_an_environment() {
     let repository = Repository::with(&[
         ("production/all.yaml", &all_with(ROUTE)),
