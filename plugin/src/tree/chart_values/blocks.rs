@@ -1,5 +1,7 @@
 //! Finds the blocks of a chart's values that describe a Route, a Gateway or a whole object. It goes by their shape.
 
+use std::sync::Arc;
+
 use gateway_shared::resources::decode;
 use serde_json::{Value, json};
 
@@ -7,11 +9,16 @@ use super::templates::resolve_text;
 use crate::tree::content::Release;
 use crate::tree::document::{child_path, field_name, field_or_null, first_non_empty, parse, string_at, walk};
 
+pub(super) const KINDS: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
+
 /// The keys under which charts take the hostnames of a Route.
 pub(super) const HOST_KEYS: [&str; 5] = ["hostnames", "hosts", "hostname", "host", "hostName"];
 
 /// The keys below which a chart passes values on to another release.
 const OTHER_RELEASE_KEYS: [&str; 3] = ["valuesObject", "helm", "helmRelease"];
+
+/// One more than the parentRefs that a Route may have.
+const MAX_PARENTS: usize = 33;
 
 /// One block of values.
 pub(crate) struct Block {
@@ -26,7 +33,7 @@ pub(crate) struct Block {
 /// What a block describes.
 pub(crate) enum Shape {
     /// The settings of a Route, with its parents.
-    Route(Vec<Parent>),
+    Route(Parents),
     /// The manifest of an object of the Gateway API or of Envoy Gateway.
     Manifest,
     /// The settings of a Gateway that the chart creates.
@@ -35,8 +42,10 @@ pub(crate) enum Shape {
     UnreadRoute(&'static str),
 }
 
+/// The parents of a Route. Several Routes may share them.
+type Parents = Arc<[Parent]>;
+
 /// A parent of a Route in the values.
-#[derive(Clone)]
 pub(crate) struct Parent {
     /// The parentRef.
     pub(super) reference: Value,
@@ -63,7 +72,7 @@ pub(crate) fn blocks_of(release: &Release) -> Vec<Block> {
         release,
         found: Vec::new(),
     };
-    search.visit(&release.values, "", 1, &[]);
+    search.visit(&release.values, "", 1, &Parents::default());
     search.found
 }
 
@@ -117,7 +126,7 @@ pub(super) fn parent_refs(block: &Value, path: &str) -> Vec<Parent> {
 fn parents_at(block: &Value, path: &str, key: &str) -> Vec<Parent> {
     let mut parents = Vec::new();
     for (path, reference) in entries(field_or_null(block, key), &child_path(path, key)) {
-        if !string_at(reference, "/name").is_empty() {
+        if !string_at(reference, "/name").is_empty() && parents.len() < MAX_PARENTS {
             parents.push(Parent {
                 reference: reference.clone(),
                 path,
@@ -210,6 +219,13 @@ fn describes_route(block: &Value, path: &str) -> bool {
     has_hostnames || (is_named_so && has_hosts(block))
 }
 
+/// Whether `block` switches a Route on, such as `httpRoute` or `route.main`, whatever else it has.
+fn enables_route(block: &Value, path: &str) -> bool {
+    let key = field_name(path).to_lowercase();
+    let is_named_so = matches!(key.as_str(), "httproute" | "grpcroute" | "tlsroute");
+    is_enabled(block) && (is_named_so || path.rsplit('.').take(2).eq(["main", "route"]))
+}
+
 fn is_of_gateway(manifest: &Value) -> bool {
     let api_version = string_at(manifest, "/apiVersion");
     api_version.starts_with("gateway.networking.") || api_version.starts_with("gateway.envoyproxy.io/")
@@ -241,7 +257,7 @@ impl Search<'_> {
     }
 
     /// Searches `value`. A Route in it that names no parents has the `inherited` ones.
-    fn visit(&mut self, value: &Value, path: &str, siblings: usize, inherited: &[Parent]) {
+    fn visit(&mut self, value: &Value, path: &str, siblings: usize, inherited: &Parents) {
         match value {
             Value::String(text) => self.visit_text(text, path),
             Value::Array(items) => {
@@ -260,7 +276,7 @@ impl Search<'_> {
         }
     }
 
-    fn visit_mapping(&mut self, block: &Value, path: &str, siblings: usize, inherited: &[Parent]) {
+    fn visit_mapping(&mut self, block: &Value, path: &str, siblings: usize, inherited: &Parents) {
         let key = field_name(path);
         let has_type = block.get("apiVersion").is_some() && block.get("kind").is_some();
         let is_manifest = has_type && block.get("spec").is_some();
@@ -293,35 +309,37 @@ impl Search<'_> {
         }
         // With listeners, a `parentRef` is that of a ListenerSet.
         let is_listener_set = block.get("listeners").is_some() && block.get("parentRefs").is_none();
-        let parents = if is_listener_set {
+        let own_parents = if is_listener_set {
             Vec::new()
         } else {
             parents_of(block, path)
         };
-
-        if parents.is_empty() && !is_gateway && describes_route(block, path) {
-            let shape = if inherited.is_empty() {
-                Shape::UnreadRoute("the values don't name its Gateway")
-            } else {
-                Shape::Route(inherited.to_vec())
-            };
-            self.add(path, block, shape, siblings);
-        } else if parents.is_empty() {
-            if block.get("parentRefs").is_some_and(is_set) {
-                self.add(path, block, Shape::UnreadRoute("its parentRefs have no name"), siblings);
-            }
-            self.visit_fields(block, path, inherited);
+        let has_own_parents = !own_parents.is_empty();
+        let parents = if has_own_parents {
+            own_parents.into()
         } else {
-            let found_before = self.found.len();
-            self.visit_fields(block, path, &parents);
-            // Without hostnames of its own, the block only has the parents of the Routes in it.
-            if has_hosts(block) || self.found.len() == found_before {
-                self.add(path, block, Shape::Route(parents), siblings);
-            }
+            Arc::clone(inherited)
+        };
+
+        let found_before = self.found.len();
+        self.visit_fields(block, path, &parents);
+        // Without hostnames of its own, a block only has the settings of the Routes in it.
+        let is_innermost = self.found.len() == found_before;
+        let has_parent_key = block.get("parentRefs").is_some_and(is_set);
+        let is_route = if has_own_parents || has_parent_key {
+            is_innermost || has_hosts(block)
+        } else {
+            !is_gateway && (describes_route(block, path) || (is_innermost && enables_route(block, path)))
+        };
+        if is_route && parents.is_empty() {
+            let shape = Shape::UnreadRoute("the values don't show its Gateway");
+            self.add(path, block, shape, siblings);
+        } else if is_route {
+            self.add(path, block, Shape::Route(parents), siblings);
         }
     }
 
-    fn visit_fields(&mut self, block: &Value, path: &str, inherited: &[Parent]) {
+    fn visit_fields(&mut self, block: &Value, path: &str, inherited: &Parents) {
         let Value::Object(fields) = block else { return };
         let enabled = fields.values().filter(|field| field.is_object() && !is_disabled(field));
         let siblings = enabled.count();
@@ -334,18 +352,22 @@ impl Search<'_> {
 
     /// Searches a string with manifests, which the chart treats as a template.
     fn visit_text(&mut self, text: &str, path: &str) {
-        let has_group = text.contains("apiVersion: gateway.networking.") || text.contains("apiVersion: gateway.envoy");
-        if !has_group || field_name(path) == "patch" {
+        let has_route_kind = |line: &str| {
+            let kind = line.strip_prefix("kind: ").unwrap_or_default();
+            KINDS.contains(&kind.trim().trim_matches(['"', '\'']))
+        };
+        let has_group = text.contains("gateway.networking.") || text.contains("gateway.envoyproxy.io");
+        let may_have_manifest = (has_group && text.contains("apiVersion")) || text.lines().any(has_route_kind);
+        if !may_have_manifest || field_name(path) == "patch" {
             return;
         }
         let text = resolve_text(text, self.release);
         for document in decode::documents(&text) {
-            let has_route_kind = |line: &str| line.starts_with("kind: ") && line.trim_end().ends_with("Route");
             match parse(document.text) {
                 Some(manifest) if is_of_gateway(&manifest) && manifest.get("spec").is_some() => {
                     self.add(path, &manifest, Shape::Manifest, 1);
                 }
-                None if document.text.lines().any(has_route_kind) => {
+                _ if document.text.lines().any(has_route_kind) => {
                     self.add(path, &document.text.into(), Shape::UnreadRoute("it is a template"), 1);
                 }
                 _ => {}

@@ -21,6 +21,28 @@ const NAMES_AND_PORTS: [&str; 5] = [
     "/global/fullnameOverride",
 ];
 
+/// Words in the keys of a block that matter for routing. Its other values aren't shown, since they may be credentials.
+const ROUTING_WORDS: [&str; 18] = [
+    "backend",
+    "class",
+    "enabled",
+    "filter",
+    "gatewayref",
+    "host",
+    "kind",
+    "label",
+    "listener",
+    "match",
+    "name",
+    "parent",
+    "path",
+    "redirect",
+    "rule",
+    "spec",
+    "suffix",
+    "timeout",
+];
+
 /// What the values of the unrendered releases of one cluster have for routing.
 #[derive(Default)]
 pub(crate) struct ChartValues {
@@ -39,14 +61,31 @@ struct ReleaseValues {
     object: ReportedObject,
     /// Each string, number and boolean, by its path.
     values: BTreeMap<String, String>,
+    /// The other settings of its Routes, by their paths. They are compared, but not shown.
+    hidden: BTreeMap<String, Value>,
 }
 
 impl ChartValues {
     /// Records the `blocks` of `release`, and what else its Routes depend on.
     pub(super) fn record(&mut self, release: &Release, blocks: &[Block]) {
         let mut values = BTreeMap::new();
+        let mut hidden = BTreeMap::new();
         for block in blocks {
-            add_scalars(&block.fields, &child_path("values", &block.path), &mut values);
+            let path = child_path("values", &block.path);
+            let Value::Object(fields) = &block.fields else {
+                add_scalars(&block.fields, &path, &mut values);
+                continue;
+            };
+            for (name, field) in fields {
+                let key = name.to_lowercase();
+                if ROUTING_WORDS.iter().any(|word| key.contains(word))
+                    || matches!(name.as_str(), "gateway" | "metadata")
+                {
+                    add_scalars(field, &child_path(&path, name), &mut values);
+                } else if block.is_route() && name != "annotations" {
+                    hidden.insert(child_path(&path, name), field.clone());
+                }
+            }
         }
         for pointer in NAMES_AND_PORTS {
             let Some(value) = release.values.pointer(pointer) else {
@@ -67,7 +106,7 @@ impl ChartValues {
             object.name.clone_from(&release.name);
         }
         let id = [&release.namespace, &release.name, &release.chart.name].map(String::clone);
-        self.releases.insert(id, ReleaseValues { object, values });
+        self.releases.insert(id, ReleaseValues { object, values, hidden });
     }
 }
 
@@ -122,6 +161,17 @@ fn changed_fields(before: Option<&ReleaseValues>, after: Option<&ReleaseValues>)
                 path: path.clone(),
                 before: before.values.get(path).cloned(),
                 after: after.values.get(path).cloned(),
+            });
+        }
+    }
+
+    let paths: BTreeSet<&String> = before.hidden.keys().chain(after.hidden.keys()).collect();
+    for path in paths {
+        if before.hidden.get(path) != after.hidden.get(path) {
+            fields.push(FieldChange {
+                path: path.clone(),
+                before: before.hidden.get(path).map(|_| "a value".to_owned()),
+                after: after.hidden.get(path).map(|_| "another value".to_owned()),
             });
         }
     }

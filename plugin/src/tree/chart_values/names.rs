@@ -95,7 +95,12 @@ pub(crate) fn likely_names(release: &Release, path: &str, block: &Value, sibling
 
     let (component, identifier) = component_and_identifier(path);
     let full_name = full_name(release);
-    let mut base = with_suffix(&full_name, &component);
+    let mut base = full_name.clone();
+    for word in component.split('-') {
+        if !is_named_after(&base, word) {
+            base = with_suffix(&base, word);
+        }
+    }
     if !setting("prefix").is_empty() && is_generic(release) && setting("prefix") != base {
         base = format!("{}-{base}", setting("prefix"));
     }
@@ -109,7 +114,12 @@ pub(crate) fn likely_names(release: &Release, path: &str, block: &Value, sibling
 
     let mut names = vec![with_suffix(&likely, setting("suffix"))];
     if !has_known_names(release) {
-        for start in [&base, &with_suffix(&release.name, &component), &full_name] {
+        for start in [
+            &base,
+            &with_suffix(&full_name, &component),
+            &with_suffix(&release.name, &component),
+            &full_name,
+        ] {
             for suffix in [
                 "",
                 &identifier,

@@ -52,6 +52,11 @@ pub(crate) fn add_approximate(content: &mut Content, namespace: Option<&str>, bu
     for (release, block) in &blocks {
         budget.spend_objects(1);
         budget.spend_value(&block.fields);
+        if let Shape::Route(parents) = &block.shape {
+            for parent in parents.iter() {
+                budget.spend_value(&parent.reference);
+            }
+        }
         if budget.is_spent() {
             break;
         }
@@ -150,11 +155,6 @@ impl Approximation<'_> {
                     continue;
                 }
                 resolve(&mut block.fields, release);
-                if let Shape::Route(parents) = &mut block.shape {
-                    for parent in parents {
-                        resolve(&mut parent.reference, release);
-                    }
-                }
                 found.push((release, block));
             }
         }

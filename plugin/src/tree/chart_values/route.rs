@@ -4,11 +4,11 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::preview::report::SUPPRESS;
 use serde_json::{Map, Value, json};
 
-use super::blocks::{Block, HOST_KEYS, Parent, entries, is_set};
+use super::blocks::{Block, HOST_KEYS, KINDS, Parent, entries, is_set};
 use super::names::{full_name, is_generic, likely_names, with_suffix};
 use super::neighbors::Neighbors;
 use super::services::{port_number, shown_services};
-use super::templates::has_template;
+use super::templates::{has_template, resolve};
 use crate::tree::content::Release;
 use crate::tree::document::{child_path, field_or_null, first_non_empty, items_at, string_at};
 
@@ -17,8 +17,6 @@ const UNKNOWN_HOST: &str = "unknown-host";
 
 /// The port of a backend that the values don't show.
 const ASSUMED_PORT: u64 = 80;
-
-const KINDS: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
 
 /// The fields of a rule that charts copy.
 const RULE_FIELDS: [&str; 3] = ["matches", "filters", "timeouts"];
@@ -169,19 +167,21 @@ impl<'a> RouteDraft<'a> {
     /// Adds those `parents` that need no template. Returns whether there is one.
     pub(super) fn add_parents(&mut self, parents: &[Parent]) -> bool {
         for parent in parents {
-            if has_template(&parent.reference.to_string()) {
+            let mut written = parent.reference.clone();
+            resolve(&mut written, self.release);
+            if has_template(&written.to_string()) {
                 continue;
             }
             let mut reference = Map::new();
             for key in ["group", "kind", "name", "namespace", "sectionName"] {
                 // The group of a Service, which is the parent in a mesh, is empty.
-                if let Some(value) = parent.reference.get(key)
-                    && (is_set(value) || (key == "group" && string_at(&parent.reference, "/kind") == "Service"))
+                if let Some(value) = written.get(key)
+                    && (is_set(value) || (key == "group" && string_at(&written, "/kind") == "Service"))
                 {
                     reference.insert(key.to_owned(), value.clone());
                 }
             }
-            if let Some(port) = parent.reference.get("port").and_then(port_number) {
+            if let Some(port) = written.get("port").and_then(port_number) {
                 reference.insert("port".to_owned(), port.into());
             }
             if !parent.is_verbatim {

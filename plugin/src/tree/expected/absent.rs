@@ -32,7 +32,13 @@ pub(super) fn possible_source(
     if kind == ObjectKind::Secret && content.is_gitops {
         return Some("Secrets are often created outside the repository".to_owned());
     }
-    unread_in_namespace(content, &key.namespace).or_else(|| unread_anywhere(content))
+    if let Some(why) = unread_in_namespace(content, kind, key).or_else(|| unread_anywhere(content)) {
+        return Some(why);
+    }
+
+    // Nearly every README installs something, so that doesn't excuse a near name.
+    let page = content.instructions.as_ref()?;
+    (!has_near_name).then(|| format!("{page} installs objects by hand"))
 }
 
 /// Why `document` may be the object `key` in the cluster.
@@ -62,9 +68,15 @@ pub(super) fn is_in(document: &Document, namespace: &str) -> bool {
     document.namespace() == namespace || document.namespace().is_empty() || document.has_uncertain_namespace()
 }
 
-/// What may create more objects in `namespace`.
-fn unread_in_namespace(content: &Content, namespace: &str) -> Option<String> {
-    let mut releases = content.releases.iter();
+/// What may create the object `key`, or more objects in its namespace.
+fn unread_in_namespace(content: &Content, kind: ObjectKind, key: &ObjectKey) -> Option<String> {
+    let namespace = &*key.namespace;
+    // A chart whose values show no Gateway can only have one by default, and names that after itself.
+    let mut releases = content.releases.iter().filter(|release| {
+        kind != ObjectKind::Gateway
+            || is_named_after(&key.name, &release.name)
+            || is_named_after(&key.name, &release.chart.name)
+    });
     if let Some(release) = releases.find(|release| release.is_unrendered_in(namespace)) {
         return Some(format!("the chart of release {} wasn't rendered", release.name));
     }

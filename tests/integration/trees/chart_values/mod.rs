@@ -103,6 +103,7 @@ fn values_that_are_disabled_or_describe_no_route_give_none() {
 fn route_whose_gateway_the_values_do_not_show_is_listed() {
     for values in [
         "{httpRoute: {enabled: true, hostnames: [a.example.com]}}",
+        "{httpRoute: {enabled: true}}",
         "{httpRoute: {parentRefs: [{name: '{{ include \"gateway\" . }}'}]}}",
     ] {
         let repository = with_values(values);
@@ -141,8 +142,10 @@ fn attachment_mistake_is_an_error_at_the_line_of_its_value() {
 
 #[test]
 fn finding_points_into_the_values_file_of_an_application() {
-    let source = "chart: shop, helm: {valueFiles: [/shop/values.yaml]}";
-    let apps = joined(&[&infra(), &application("shop", source, "namespace: shop")]);
+    let chart = "{repoURL: 'https://charts.example.invalid', chart: shop, helm: {valueFiles: [$own/shop/values.yaml]}}";
+    let shop = application("shop", "ref: own", "namespace: shop")
+        .replace("source: {", &format!("sources:\n  - {chart}\n  - {{"));
+    let apps = joined(&[&infra(), &shop]);
     let values = "replicas: 2\nhttpRoute:\n  parentRefs:\n  - name: edge\n    namespace: infra\n  - name: egde\n";
     Repository::with_gateway(&[("argo/apps.yaml", &apps), ("shop/values.yaml", values)])
         .analyze()
@@ -239,7 +242,24 @@ fn gateway_that_a_chart_makes_from_its_values_is_expected() {
     };
     analyze("{providers: {kubernetesGateway: {enabled: true}}}").lacks("EGX-1103");
     analyze("{gateway: {listeners: {web: {port: 80}}}}").lacks("EGX-1103");
-    analyze("{gateway: {enabled: false, listeners: {web: {port: 80}}}}").is(Exit::Problem, &["EGX-1103"]);
+    analyze("{gateway: {enabled: false, listeners: {web: {port: 80}}}}").is(Exit::Success, &["warning EGX-1103"]);
+}
+
+#[test]
+fn missing_parent_is_an_error_although_its_namespace_has_a_remote_chart() {
+    with_values("{route: {parentRefs: [{name: internal}], hostnames: [shop.example.com]}}")
+        .analyze()
+        .is(Exit::Problem, &["there is no Gateway shop/internal"]);
+}
+
+#[test]
+fn diff_names_an_unknown_setting_of_a_route_without_its_value() {
+    let with_password = |password| with_values(&format!("{{route: {{{PARENTS}, auth: {{password: {password}}}}}}}"));
+    let before = with_password("first-secret");
+    with_password("second-secret")
+        .run(&format!("diff TREE --against {}", before.0.path().display()))
+        .is(Exit::Success, &["values.route.auth"])
+        .lacks("-secret");
 }
 
 #[test]
