@@ -46,9 +46,19 @@ pub(super) fn find(content: &Content) -> Result<FoundConfiguration, Failure> {
         return Ok(from_release(release));
     }
     if content.is_gitops || content.documents.iter().any(needs_unknown_setting) {
-        return Ok(with_all_apis("the files have no EnvoyGateway configuration"));
+        let mut found = with_all_apis("the files have no EnvoyGateway configuration");
+        if !content.documents.iter().any(is_for_envoy_gateway) {
+            found.assumed = None;
+        }
+        return Ok(found);
     }
     Ok(FoundConfiguration::default())
+}
+
+/// Whether `document` is of one of Envoy Gateway's kinds, or is a class of its controller.
+fn is_for_envoy_gateway(document: &Document) -> bool {
+    document.group() == ENVOY_GATEWAY
+        || (document.kind == "GatewayClass" && document.string_at("/spec/controllerName").starts_with(ENVOY_GATEWAY))
 }
 
 /// Whether `document` is in a directory, and works only if the configuration enables its API.
@@ -56,6 +66,20 @@ fn needs_unknown_setting(document: &Document) -> bool {
     let has_lua = || document.kind == "EnvoyExtensionPolicy" && document.value().pointer("/spec/lua").is_some();
     let needs_setting = || matches!(document.kind.as_str(), "Backend" | "EnvoyPatchPolicy") || has_lua();
     !document.is_named && document.is_of_gateway() && needs_setting()
+}
+
+/// Why Lua may be enabled although the configuration in `content` doesn't enable it.
+pub(super) fn why_lua_may_be_enabled(content: &Content) -> Option<String> {
+    let release = content.releases.iter().find(|release| is_control_plane(release))?;
+    let apis = release.values.pointer("/config/envoyGateway/extensionApis");
+    let is_set = apis.is_some_and(|apis| apis.get("enableLua").is_some() || apis.get("disableLua").is_some());
+    if is_set || release.chart.name == "gateway-agent" {
+        return None;
+    }
+    Some(format!(
+        "the default of `enableLua` depends on the version of release {}",
+        release.name
+    ))
 }
 
 /// The EnvoyGateway object in `content`. It is an error if there are several.

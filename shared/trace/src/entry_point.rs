@@ -469,7 +469,7 @@ fn accepts_name(listener: &Listener, request: &Request) -> bool {
 }
 
 /// How specific a listener's hostname match is: its length, with `*` lowest; `None` if it doesn't match.
-fn hostname_specificity(hostname: &str, host: &str) -> Option<usize> {
+pub(crate) fn hostname_specificity(hostname: &str, host: &str) -> Option<usize> {
     let hostname = hostname.to_ascii_lowercase();
     let host = host.to_ascii_lowercase();
     if hostname == host {

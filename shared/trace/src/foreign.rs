@@ -7,7 +7,7 @@ use gateway_evidence::assumed::ASSUMED_ADDRESS;
 use gateway_findings::catalogue::{self, FindingType, has_code};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity, Verdict};
-use gateway_reports::facts::{ExplainContext, value_at};
+use gateway_reports::facts::{ExplainContext, items_at, value_at};
 use gateway_reports::foreign::layers::{
     adopted_route, at_parent, gateway_of, has_unknown_filter, of_listener, owner_of,
 };
@@ -16,6 +16,7 @@ use gateway_translate::decision::{FaultCondition, ParentOutcome, RouteFragment};
 use gateway_translate::engine::assembly::RouteId;
 
 use crate::cause::{is_about_rule, with_cause};
+use crate::entry_point::hostname_specificity;
 use crate::report::{ExpectedResponse, RouteCandidate, Trace};
 
 /// The findings that make no request fail that reaches their rule.
@@ -122,7 +123,13 @@ fn findings(layers: &[Layer], trace: &Trace) -> Vec<Finding> {
     if let Some(winner) = trace.winner()
         && let Some(route) = &winner.object
     {
-        findings.retain(|finding| is_about_rule(finding, &route.kind, winner.rule.unwrap_or_default()));
+        findings.retain(|finding| {
+            if finding.object.kind == route.kind {
+                return is_about_rule(finding, &route.kind, winner.rule.unwrap_or_default());
+            }
+            // This listener works, so what breaks a listener is about another one of the Route.
+            trace.request.secure && has_code(finding, &HARMLESS)
+        });
     }
     findings
 }
@@ -193,12 +200,21 @@ fn why_match_is_unknown(
     }
 
     let mut routes = context.adopted()?.outcome.translation.routes.values();
-    let untranslated = routes.find(|route| has_untranslated_rule(route, gateway))?;
+    let untranslated = routes
+        .find(|route| has_untranslated_rule(route, gateway) && may_serve(context, route, trace.request.host()))?;
     Some(format!(
         "{} {} has a rule that only {label} can evaluate",
         untranslated.kind.kind(),
         untranslated.key
     ))
+}
+
+/// Whether the hostnames of `route` admit `host`.
+fn may_serve(context: &ExplainContext<'_>, route: &RouteFragment, host: &str) -> bool {
+    let manifest = context.route_manifest(route.kind, &route.key);
+    let hostnames = items_at(&manifest, "spec.hostnames");
+    let mut names = hostnames.iter().filter_map(|hostname| hostname.as_str());
+    hostnames.is_empty() || names.any(|name| hostname_specificity(name, host).is_some())
 }
 
 fn has_regular_expression(context: &ExplainContext<'_>, route: &RouteFragment, rule: usize) -> bool {

@@ -24,23 +24,24 @@ fn with_istio(routes: &str) -> Repository {
 
 #[test]
 fn mistakes_at_another_controller_are_warnings_unless_its_class_is_named() {
-    let elsewhere = ROUTE.replace("port: 80", "port: 80\n          namespace: infra");
-    let no_section = ROUTE.replace("- name: edge", "- name: edge\n      sectionName: tls");
-    for (route, code) in [
-        (wrong_port(), "EGX-2201"),
-        (no_section, "EGX-1201"),
-        (elsewhere, "EGX-1301"),
-    ] {
-        let repository = with_istio(&route);
-        for command in ["analyze TREE", "status -f TREE", "explain httproute/shop -f TREE"] {
-            repository
-                .run(command)
-                .is(Exit::Success, &[code, "--gateway-class istio"])
-                .lacks("controllerName");
-            repository
-                .run(&format!("{command} --gateway-class istio"))
-                .is(Exit::Problem, &[code]);
-        }
+    let elsewhere = ROUTE
+        .replace("{name: shop, namespace: shop}", "{name: login, namespace: infra}")
+        .replace("shop.example", "login.example")
+        .replace("port: 80", "port: 80\n          namespace: shop");
+    let no_section = ROUTE
+        .replace("{name: shop,", "{name: blog,")
+        .replace("- name: edge", "- name: edge\n      sectionName: tls");
+    let repository = with_istio(&joined(&[&wrong_port(), &no_section, &elsewhere]));
+    let codes = ["EGX-2201", "EGX-1201", "EGX-1301"];
+    for command in ["analyze TREE", "status -f TREE", "explain httproutes -A -f TREE"] {
+        repository
+            .run(command)
+            .is(Exit::Success, &codes)
+            .is(Exit::Success, &["--gateway-class istio"])
+            .lacks("controllerName");
+        repository
+            .run(&format!("{command} --gateway-class istio"))
+            .is(Exit::Problem, &codes);
     }
 }
 
@@ -88,6 +89,7 @@ fn what_gateway_api_leaves_to_the_implementation_is_no_finding_and_hides_none() 
     - matches: [{path: {value: /model}}]
       backendRefs: [{group: inference.networking.k8s.io, kind: InferencePool, name: llama}]
     - matches: [{path: {value: /partner}}]
+      filters: [{type: RequestHeaderModifier, requestHeaderModifier: {set: [{name: Host, value: partner.example.net}]}}]
       backendRefs: [{name: partner, port: 443}]
     - matches: [{path: {type: RegularExpression, value: '/(?!admin).*'}}]
       backendRefs: [{name: cart, port: 80}]
@@ -113,10 +115,22 @@ spec: {type: ExternalName, externalName: partner.example.net}
             &["the rule has a filter that only the controller of class gke-l7"],
         );
 
+    repository
+        .run("trace https://shop.example.com/partner -f TREE")
+        .is(Exit::Undetermined, &["the response of Service shop/partner:443"]);
+
     repository.write("route.yaml", &route.replacen("port: 80", "port: 81", 1));
     repository
         .run(&format!("analyze TREE {flag}"))
         .is(Exit::Problem, &["1 finding:", "EGX-2201"]);
+}
+
+#[test]
+fn filter_of_a_custom_kind_is_no_finding_if_the_files_lack_the_gateway() {
+    let filter =
+        "      filters: [{type: ExtensionRef, extensionRef: {group: traefik.io, kind: Middleware, name: login}}]\n";
+    let repository = Repository::with(&[("all.yaml", &joined(&[&format!("{ROUTE}{filter}"), SERVICE]))]);
+    repository.analyze().is(Exit::Success, &["no findings"]);
 }
 
 #[test]

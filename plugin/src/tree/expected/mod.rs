@@ -6,7 +6,7 @@
 mod absent;
 mod classes;
 mod doubts;
-mod gateways;
+pub(super) mod gateways;
 mod references;
 pub(super) mod releases;
 mod secrets;
@@ -50,8 +50,9 @@ const FROM_UNRENDERED_CHART: &str = "created by a chart in that namespace that w
 pub(crate) struct Expected {
     /// The objects that stand in for expected ones.
     pub(crate) stand_ins: Vec<AnyObject>,
-    /// The stand-ins that are assumed only because the files have nothing of their kind.
-    pub(crate) guessed: BTreeSet<KindAndKey>,
+    /// The missing objects that may exist although nothing in the files creates them, each with the references to it:
+    /// the referring object and its field.
+    pub(crate) guessed: BTreeMap<KindAndKey, Vec<(KindAndKey, String)>>,
     /// The references that can't be judged.
     pub(crate) unknowns: Unknowns,
     /// The references to objects that have an error in their file: the referring object and its field.
@@ -454,7 +455,7 @@ impl<'c> Search<'c> {
         let has_namesake = self.present_keys(kind).any(|other| other.name == key.name);
         let has_near_name = has_namesake || self.has_near_name(kind, key);
         let mut source = absent::possible_source(self.content, kind, key, has_near_name);
-        if source.is_none() && kind == ObjectKind::Service && !self.has_service_in(&key.namespace) {
+        if source.is_none() && kind == ObjectKind::Service && !self.has_services_of(&key.namespace, references) {
             source = Some(format!("the files have no Service in namespace {}", key.namespace));
         }
 
@@ -470,6 +471,7 @@ impl<'c> Search<'c> {
             self.expected
                 .unknowns
                 .add_doubt(&reference.from, &reference.path, &[], why);
+            self.note_guess(kind, key, &[*reference]);
             if kind == ObjectKind::Secret && reference.path.starts_with("spec.listeners") {
                 self.assume_certificate(reference, why);
             }
@@ -510,16 +512,26 @@ impl<'c> Search<'c> {
             || unchecked.any(|document| document.known_kind() == Some(kind) && is_typo(&key.name, document.name()))
     }
 
-    fn has_service_in(&self, namespace: &str) -> bool {
+    /// Whether the files should have the Services in `namespace`, since they have one there. Files that are named directly
+    /// should have all if they have any.
+    fn has_services_of(&self, namespace: &str, references: &[&Reference]) -> bool {
+        let mut referrers = references
+            .iter()
+            .filter_map(|reference| self.documents.get(&reference.from));
+        let is_named = referrers.all(|document| document.is_named);
         self.present_keys(ObjectKind::Service)
-            .any(|key| *key.namespace == *namespace)
+            .any(|key| is_named || *key.namespace == *namespace)
     }
 
-    /// Notes that the stand-in for `key` is assumed only because the files have nothing of its kind.
-    fn note_guess(&mut self, kind: ObjectKind, key: &ObjectKey) {
-        self.expected
-            .guessed
-            .insert((kind.names().kind.to_owned(), key.clone()));
+    /// Notes that the object `key` may exist for `references`, although nothing in the files creates it.
+    fn note_guess(&mut self, kind: ObjectKind, key: &ObjectKey, references: &[&Reference]) {
+        let id = (kind.names().kind.to_owned(), key.clone());
+        let places = self.expected.guessed.entry(id).or_default();
+        places.extend(
+            references
+                .iter()
+                .map(|reference| (reference.from.clone(), reference.path.clone())),
+        );
     }
 
     /// Whether a Gateway is expected. Files without any Gateway get each that they name.
@@ -530,7 +542,7 @@ impl<'c> Search<'c> {
             None if self.present_keys(kind).next().is_some() || self.has_near_name(kind, key) => return None,
             None if absent::is_deleted(self.content, kind, key) => return None,
             None => {
-                self.note_guess(kind, key);
+                self.note_guess(kind, key, references);
                 "created elsewhere with listeners that admit the Routes, since the files have no Gateway".to_owned()
             }
         };
@@ -579,10 +591,18 @@ impl<'c> Search<'c> {
             field_or_null(&document.read_value(), "spec"),
             "spec",
             &mut |path, value| {
-                if !matches!(
-                    string_at(value, "/group"),
-                    "" | "gateway.networking.k8s.io" | "gateway.envoyproxy.io"
-                ) {
+                let group = string_at(value, "/group");
+                if matches!(group, "" | "gateway.networking.k8s.io" | "gateway.envoyproxy.io") {
+                    return;
+                }
+                if group.contains('.') && path.starts_with("spec.rules") {
+                    // A filter or backend of a custom kind shows that the Gateway is another controller's.
+                    let fields = unknowns.fields.entry(from.clone()).or_default();
+                    fields.push((
+                        path.to_owned(),
+                        format!("only the Gateway's controller knows the group {group}"),
+                    ));
+                } else {
                     unknowns.add_doubt(from, path, &[FILTER_NOT_RESOLVED, BACKEND_INVALID, RULE_NOT_USED], why);
                 }
             },
@@ -592,14 +612,14 @@ impl<'c> Search<'c> {
     /// Why the Service `key` is assumed although nothing in the files creates it: they leave its namespace to another tool.
     fn guess_service(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
         let kind = ObjectKind::Service;
-        let is_likely_mistake = self.has_service_in(&key.namespace)
+        let is_likely_mistake = self.has_services_of(&key.namespace, references)
             || self.has_similar_service(key)
             || absent::has_workload(self.content, key)
             || absent::is_deleted(self.content, kind, key);
         if is_likely_mistake {
             return None;
         }
-        self.note_guess(kind, key);
+        self.note_guess(kind, key, references);
         let why = format!("the files have no Service in namespace {}", key.namespace);
         for Reference { from, path, .. } in references {
             self.expected.unknowns.add_doubt(from, path, OF_GRANTS, &why);
@@ -739,7 +759,9 @@ impl<'c> Search<'c> {
     /// Why the Service `key` may exist although its name fits nothing: its namespace has an unrendered chart. Unless
     /// several objects agree on the name, each of the `references` gets a warning.
     fn possible_service_source(&mut self, key: &ObjectKey, references: &[&Reference]) -> Option<&'static str> {
-        let releases = self.unrendered_releases(&key.namespace);
+        let mut releases = self.unrendered_releases(&key.namespace);
+        // A chart whose namespace is unknown says nothing about this one.
+        releases.retain(|release| !release.namespace.is_empty());
         if releases.is_empty() || self.has_similar_service(key) {
             return None;
         }

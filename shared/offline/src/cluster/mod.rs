@@ -1,7 +1,7 @@
 //! Translates, previews and traces with the objects that the caller may read in a cluster.
 
 pub mod preview;
-mod stand_ins;
+pub(crate) mod stand_ins;
 #[cfg(test)]
 mod tests;
 pub mod trace;

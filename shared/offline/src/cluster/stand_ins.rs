@@ -130,6 +130,11 @@ fn proxy_and_class_specs(kind: ObjectKind, object: &Value, controller: &str) -> 
     specs
 }
 
+/// Whether `name` is that of the class of a placeholder Gateway.
+pub(crate) fn is_made_up_class(name: &str) -> bool {
+    name.starts_with(CLASS)
+}
+
 fn class_spec(controller: &str) -> Value {
     json!({"controllerName": controller})
 }

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use gateway_api::config::Config;
 use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
 use gateway_api::kinds::ObjectKind;
-use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::words::list;
 use gateway_pipeline::{self as pipeline, PipelineOutput};
 use gateway_reports::facts::ExplainContext;
@@ -18,7 +18,7 @@ use gateway_translate::decision::ParentOutcome;
 use serde_json::Value;
 
 use self::portable::PortableCopy;
-use crate::cluster::translation::key_of;
+use crate::cluster::stand_ins::{is_made_up_class, key_of};
 
 /// The `controllerName` for a class that the files lack, and that is assumed to be another controller's.
 pub const UNKNOWN_CONTROLLER: &str = "unknown.invalid/controller";
@@ -66,9 +66,13 @@ fn owners(context: &ExplainContext<'_>, named: &[String]) -> BTreeMap<String, Ow
         };
         // Either our configuration has the wrong name, or it may have this one.
         let may_be_ours = controller == CONTROLLER_NAME || (is_configuration_unread && controller.contains("envoy"));
-        if !may_be_ours {
-            owners.insert(name.clone(), owner(name, controller, named));
+        if may_be_ours {
+            continue;
         }
+        let mut owner = owner(name, controller, named);
+        // A Gateway that can't be read may have any of the named classes.
+        owner.is_named |= is_made_up_class(name) && !named.is_empty();
+        owners.insert(name.clone(), owner);
     }
     owners
 }
@@ -127,8 +131,7 @@ fn not_checked(context: &ExplainContext<'_>, owners: &BTreeMap<String, Owner>, n
         used.insert(class);
         let Some(owner) = owners.get(class) else { continue };
         labels.insert(&owner.label);
-        // The class of a placeholder is made up.
-        if !owner.is_named && !context.is_stand_in(ObjectKind::Gateway, &gateway.key()) {
+        if !owner.is_named && !is_made_up_class(class) {
             flags.insert(class.as_str());
         }
     }
@@ -143,6 +146,10 @@ fn not_checked(context: &ExplainContext<'_>, owners: &BTreeMap<String, Owner>, n
             ));
         }
         sentences.push(sentence);
+    }
+    let reading = context.cluster_read();
+    if reading.is_some_and(|reading| reading.unread.list(ObjectKind::Gateway, "").is_some()) {
+        return sentences;
     }
     for class in named.iter().filter(|class| !used.contains(class)) {
         sentences.push(format!("--gateway-class {class}: no Gateway has this class"));

@@ -12,7 +12,7 @@ use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::kubernetes::secret::TLS_SECRET_TYPE;
 use gateway_evidence::assumed;
 use gateway_findings::fix::candidates;
-use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::{ExplainContext, items_at};
 use gateway_reports::foreign::layers::gateway_of;
 use gateway_reports::foreign::owners::Owner;
 use gateway_resources::{Resources, decode};
@@ -222,7 +222,9 @@ impl Copier<'_> {
 
     /// Edits the filters of a rule or of a backendRef.
     fn edit_filters(&mut self, holder: &mut Value, namespace: &str) {
-        retain_items(holder, "filters", |filter| FILTERS.contains(&text(filter, "type")));
+        retain_items(holder, "filters", |filter| {
+            FILTERS.contains(&text(filter, "type")) && !changes_host(filter)
+        });
         for filter in items(holder, "filters") {
             if let Some(backend) = filter.pointer_mut("/requestMirror/backendRef") {
                 self.edit_backend(backend, namespace, "TCP");
@@ -274,6 +276,13 @@ fn placeholder(kind: ObjectKind, key: &ObjectKey, mut manifest: Value) -> Option
         json!({"name": &*key.name, "namespace": namespace}),
     );
     decode::object(kind, &manifest).ok()
+}
+
+/// Whether `filter` modifies the Host header, which only some controllers allow.
+fn changes_host(filter: &Value) -> bool {
+    let set = items_at(filter, "requestHeaderModifier.set");
+    let mut headers = set.iter().chain(items_at(filter, "requestHeaderModifier.add"));
+    headers.any(|header| text(header, "name").eq_ignore_ascii_case("host"))
 }
 
 /// Whether `protocol` is an implementation's own, such as HBONE, rather than a standard one or a misspelling of it.
