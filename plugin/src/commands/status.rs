@@ -6,7 +6,7 @@ use gateway_shared::proto::v1::{self as proto, StatusRequest};
 use gateway_shared::reports::extension_kind::{EXTENSION, as_typed, query_matches};
 use gateway_shared::reports::filter::{Filter, LabelTerm};
 use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::ReportedObject;
+use gateway_shared::reports::report::{LayerName, ReportedObject};
 use gateway_shared::reports::status::{self, ObjectState, StatusList, StatusRow};
 
 use super::watch::watch;
@@ -19,6 +19,7 @@ use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
 use crate::render::status::{changed_rows, early_rows, remaining_rows, table};
+use crate::tree::cluster::ASSUMED;
 use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// Lists the requested objects.
@@ -68,7 +69,8 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         printer,
         |cluster, printer| {
             let filter = filter_for_cluster(&filter, cluster)?;
-            let list = status::status(&cluster.context(), &filter);
+            let mut list = status::status(&cluster.context(), &filter);
+            mark_assumed_rows(&mut list, cluster);
             if is_text {
                 show(None, &list, &filter, *output, printer)?;
             }
@@ -85,6 +87,22 @@ fn list_files(args: &Status, reader: &mut Reader<'_>, printer: &mut Printer<'_>)
         show(None, list, &filter, *output, printer)?;
     }
     Ok(exit)
+}
+
+/// Nothing is known about a Gateway that only stands in for one that isn't in the files.
+fn mark_assumed_rows(list: &mut StatusList, translated: &TranslatedCluster) {
+    let origins = &translated.cluster.sources.origins;
+    let is_assumed = |row: &StatusRow| !origins.contains_key(&(row.object.kind.clone(), row.object.object_key()));
+    list.items
+        .retain(|row| !(row.object.kind == "GatewayClass" && row.object.name == ASSUMED && is_assumed(row)));
+    for row in &mut list.items {
+        if row.object.kind == "Gateway" && is_assumed(row) {
+            row.state = ObjectState::Unknown;
+            row.layer = Some(LayerName::Attachment);
+            "it is assumed, and isn't in the files".clone_into(&mut row.why);
+        }
+    }
+    list.items.sort_by_key(|row| (row.state, row.layer));
 }
 
 /// Adds those `rows` to `list` that it lacks, and keeps the worst first.

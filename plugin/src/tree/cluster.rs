@@ -4,12 +4,13 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
 use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::preview::revisions::Revision;
 use gateway_shared::reports::facts::sources::{KindAndKey, Sources, file_findings, weaken};
-use gateway_shared::reports::report::{Finding, ReportedObject};
+use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode::{self, DecodedFile, DecodedObject, ManifestFinding};
 use serde_json::Value;
@@ -21,6 +22,7 @@ use super::clusters::ClusterContent;
 use super::configuration::{self, FoundConfiguration};
 use super::content::{Content, MissingVariable};
 use super::document::{Document, walk};
+pub(crate) use super::expected::gateways::ASSUMED;
 use super::expected::templates::{Templates, unknown_hostnames};
 use super::expected::{self, Expected};
 use super::gitops::argo::{UNKNOWN_PARAMETER, has_unknown_parameter};
@@ -369,6 +371,9 @@ impl TreeCluster {
                 settings,
             );
         }
+        if named.is_none() {
+            cluster.doubt_disabled_lua(&content);
+        }
         let errors = cluster.about_referenced_objects(decoding.incidental_errors);
         cluster.sources.faults.extend(errors);
         let warnings = cluster.about_referenced_objects(decoding.incidental_warnings);
@@ -515,6 +520,18 @@ impl TreeCluster {
         self.objects.push(decoded);
     }
 
+    /// Makes warnings of the findings that Lua is disabled, if that rests on the default of a chart.
+    fn doubt_disabled_lua(&mut self, content: &Content) {
+        let Some(why) = configuration::why_lua_may_be_enabled(content) else {
+            return;
+        };
+        for (id, document) in &self.documents {
+            if document.kind == "EnvoyExtensionPolicy" && document.value().pointer("/spec/lua").is_some() {
+                self.expected.unknowns.add_doubt(id, "spec.lua", &[], &why);
+            }
+        }
+    }
+
     /// Those of `findings` whose object a Gateway, Route or policy refers to.
     fn about_referenced_objects(&self, mut findings: Vec<ManifestFinding>) -> Vec<ManifestFinding> {
         let referenced = &self.expected.referenced;
@@ -626,12 +643,36 @@ impl TreeCluster {
         }
     }
 
-    /// Removes from its `revision` the stand-ins that are only guessed, for objects that the files had `earlier`.
-    pub(crate) fn drop_guesses_about_deleted(&self, earlier: &Self, revision: &mut Revision) {
-        revision.stand_ins.retain(|object| {
-            let id = (object.kind().to_owned(), object.key());
-            !self.expected.guessed.contains(&id) || !earlier.documents.contains_key(&id)
-        });
+    /// Removes from its `revision` and its `findings` what was guessed about the objects that the files had `earlier`.
+    /// Those are known to be deleted.
+    pub(crate) fn drop_guesses_about_deleted(
+        &self,
+        earlier: &Self,
+        revision: &mut Revision,
+        findings: &mut Vec<Finding>,
+    ) {
+        for (id, references) in &self.expected.guessed {
+            let (kind, key) = id;
+            let is_object = |object: &AnyObject| object.kind() == kind && object.key() == *key;
+            let was_expected =
+                !earlier.expected.guessed.contains_key(id) && earlier.expected.stand_ins.iter().any(is_object);
+            if !was_expected && !earlier.documents.contains_key(id) {
+                continue;
+            }
+            revision.stand_ins.retain(|object| !is_object(object));
+            for (referrer, path) in references {
+                if let Some(doubts) = revision.unknowns.doubts.get_mut(referrer) {
+                    doubts.retain(|doubt| doubt.field != *path);
+                }
+                let (_, referrer_key) = referrer;
+                let name_path = format!("{path}.name");
+                findings.retain(|finding| {
+                    finding.severity == Severity::Error
+                        || finding.object.object_key() != *referrer_key
+                        || finding.path.as_ref() != Some(&name_path)
+                });
+            }
+        }
     }
 
     /// Points `finding` at the line of its field.

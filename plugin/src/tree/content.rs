@@ -30,6 +30,8 @@ pub(crate) struct Content {
     pub(crate) partial: BTreeSet<(String, String)>,
     /// The script or other file that installs objects that the manifests don't show.
     pub(crate) installer: Option<String>,
+    /// The page that tells its reader to install such objects.
+    pub(crate) instructions: Option<String>,
     /// The objects of the files that the next commit deletes.
     pub(crate) deleted: Vec<Document>,
     /// Whether files that can't be read have Routes.
@@ -63,6 +65,7 @@ impl Content {
             not_checked,
             partial,
             installer,
+            instructions,
             deleted,
             has_unread_routes,
             findings,
@@ -81,6 +84,7 @@ impl Content {
         self.not_checked.extend(not_checked);
         self.partial.extend(partial);
         self.installer = self.installer.take().or(installer);
+        self.instructions = self.instructions.take().or(instructions);
         self.deleted.extend(deleted);
         self.has_unread_routes |= has_unread_routes;
         self.findings.extend(findings);

@@ -97,9 +97,15 @@ fn why_failure_is_uncertain(
     if after.good {
         return None;
     }
-    let route = after.route.as_ref().or(before.route.as_ref())?;
-    let why = proposed.sources.unknowns.why_failure_is_uncertain(route)?;
-    Some(why.to_owned())
+    let unknowns = &proposed.sources.unknowns;
+    if let Some(route) = &after.route {
+        return unknowns.why_failure_is_uncertain(route).map(str::to_owned);
+    }
+    // Only the Route itself and its parents decide whether it matches.
+    let mut doubts = unknowns.doubts_of(before.route.as_ref()?).iter();
+    let doubt =
+        doubts.find(|doubt| doubt.types.is_empty() && (doubt.field.is_empty() || doubt.field.contains("parentRef")))?;
+    Some(doubt.why.clone())
 }
 
 /// Why another controller may not make a request fail that succeeds in `older`.

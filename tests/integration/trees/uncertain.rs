@@ -88,6 +88,10 @@ fn files_without_a_gateway_get_one_that_admits_their_routes() {
         .analyze()
         .is(Exit::Success, &["no findings", "assumed: Gateway infra/edge"]);
     with(ROUTE)
+        .run("status gateways -A -f TREE")
+        .is(Exit::Success, &["it is assumed"])
+        .lacks("valid");
+    with(ROUTE)
         .run("trace https://shop.example.com/ -f TREE")
         .is(Exit::Success, &["shop/cart"]);
     with(&wrong_port()).analyze().is(Exit::Problem, &["error EGX-2201"]);
@@ -151,6 +155,16 @@ fn deleting_the_last_service_of_a_namespace_is_an_error_in_a_diff_and_before_the
 }
 
 #[test]
+fn renaming_a_service_is_an_error_in_a_diff_although_a_script_may_install_more() {
+    let with = |service: &str| Repository::with_gateway(&[("shop.yaml", &joined(&[ROUTE, service])), INSTALLER]);
+    let earlier = with(SERVICE);
+    with(&SERVICE.replace("name: cart", "name: till"))
+        .run(&format!("diff TREE --against {}", earlier.path("").display()))
+        .is(Exit::Problem, &["EGX-2201"])
+        .lacks("uncertain");
+}
+
+#[test]
 fn certificate_that_a_script_may_create_is_a_warning_and_its_listener_serves() {
     let gateway = GATEWAY.replace(
         "HTTP, port: 80",
@@ -170,10 +184,38 @@ fn patch_that_matches_nothing_is_an_error_only_if_all_routes_were_checked() {
     let spec = "  targetRef: {group: gateway.networking.k8s.io, kind: Gateway, name: edge}\n  type: JSONPatch\n  \
         jsonPatches:\n    - type: type.googleapis.com/envoy.config.cluster.v3.Cluster\n      \
         name: httproute/wiki/other/rule/0\n      operation: {op: add, path: /connect_timeout, value: 1s}\n";
-    let repository = Repository::with_gateway(&[("patch.yaml", &policy("EnvoyPatchPolicy", "infra", spec))]);
+    let patch = policy("EnvoyPatchPolicy", "infra", spec);
+    let repository = Repository::with_gateway(&[("all.yaml", &joined(&[&patch, ROUTE, SERVICE]))]);
     repository.analyze().is(Exit::Problem, &["error EGX-2211"]);
     repository.write("wiki.yaml", &release_with_routes("wiki"));
     repository.analyze().is(Exit::Success, &["warning EGX-2211"]);
+}
+
+#[test]
+fn disabled_lua_is_an_error_only_if_the_values_of_the_control_plane_say_so() {
+    let spec = "  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop}]\n  \
+        lua: [{type: Inline, inline: 'function envoy_on_request(handle) end'}]\n";
+    let with = |apis: &str| {
+        let values = format!("{{config: {{envoyGateway: {{extensionApis: {apis}}}}}}}");
+        let control_plane = release("eg", "infra", &values).replace("chart: app", "chart: gateway-helm");
+        let all = joined(&[
+            ROUTE,
+            SERVICE,
+            &policy("EnvoyExtensionPolicy", "shop", spec),
+            &control_plane,
+        ]);
+        Repository::with_gateway(&[("all.yaml", &all)])
+    };
+    with("{enableLua: false}")
+        .analyze()
+        .is(Exit::Problem, &["Lua is disabled"]);
+    let repository = with("{enableBackend: true}");
+    repository
+        .analyze()
+        .is(Exit::Success, &["Lua is disabled", "depends on the version"]);
+    repository
+        .run("trace http://shop.example.com/ -f TREE")
+        .is(Exit::Undetermined, &["depends on the version"]);
 }
 
 #[test]

@@ -5,7 +5,9 @@ use std::path::Path;
 
 use gateway_shared::api::any_object::AnyObject;
 use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding, SUPPRESS, Suppression};
+use gateway_shared::preview::report::{
+    CheckedCluster, Coverage, FindingState, Preview, PreviewFinding, SUPPRESS, Suppression,
+};
 use gateway_shared::preview::revisions::{Revision, compare};
 use gateway_shared::preview::same_mistake;
 use gateway_shared::reports::facts::sources::{Sources, file_findings};
@@ -232,12 +234,34 @@ pub(super) fn preview(tree: &Tree, earlier: Option<&EarlierTree>, files: &FileFl
     }
 
     let not_compared = earlier.map(|earlier| uncompared(&earlier.tree.ledger, &tree.ledger, &earlier.origin));
+    let merged = Preview::of_clusters(previews);
     Preview {
         skipped: tree.skipped.clone(),
-        coverage: Some(tree.coverage()),
+        coverage: Some(coverage_of_judged(tree, &merged.checked)),
         not_compared: not_compared.unwrap_or_default(),
-        ..Preview::of_clusters(previews)
+        ..merged
     }
+}
+
+/// The coverage of `tree`, without the Routes that were read, but whose Gateways weren't `checked`.
+fn coverage_of_judged(tree: &Tree, checked: &[CheckedCluster]) -> Coverage {
+    let mut unjudged = 0;
+    for (cluster, checked) in tree.clusters.iter().zip(checked) {
+        if checked.foreign_gateways > 0 {
+            let routes = cluster.documents.keys().filter(|(kind, _)| kind.ends_with("Route"));
+            unjudged = routes.count().saturating_sub(checked.routes).max(unjudged);
+        }
+    }
+
+    let mut coverage = tree.coverage();
+    if unjudged > 0 {
+        coverage.checked_routes = coverage.checked_routes.saturating_sub(unjudged);
+        coverage.is_undetermined = coverage.checked_routes == 0;
+        coverage
+            .next_step
+            .get_or_insert_with(|| "correct the controllerName of the GatewayClass".to_owned());
+    }
+    coverage
 }
 
 /// A tree's only cluster has no name, and is compared with every cluster of the other tree.
@@ -253,9 +277,9 @@ fn preview_cluster(
     now: Option<Timestamp>,
 ) -> Preview {
     let (mut before, old_findings) = old.map(revision).unwrap_or_default();
-    let (mut after, new_findings) = new.map(revision).unwrap_or_default();
+    let (mut after, mut new_findings) = new.map(revision).unwrap_or_default();
     if let (Some(old), Some(new)) = (old, new) {
-        new.drop_guesses_about_deleted(old, &mut after);
+        new.drop_guesses_about_deleted(old, &mut after, &mut new_findings);
         relevance::equalize_random_secrets(&mut before.objects, &after.objects, old, new);
     }
     let mut preview = compare(name, &before, &after, now);

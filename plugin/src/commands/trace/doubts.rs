@@ -50,7 +50,9 @@ pub(super) fn why_undetermined(context: &ExplainContext<'_>, trace: &Trace) -> O
         ));
     }
     if let Some(route) = route {
-        let why = unknowns.why_failure_is_uncertain(route)?;
+        let why = unknowns
+            .why_failure_is_uncertain(route)
+            .or_else(|| why_policy_may_differ(context, trace, route))?;
         return Some(format!("the request may succeed in the cluster, because {why}"));
     }
     for ((kind, key), doubts) in &unknowns.doubts {
@@ -61,6 +63,23 @@ pub(super) fn why_undetermined(context: &ExplainContext<'_>, trace: &Trace) -> O
             && let Some(doubt) = of_attachment.find(|doubt| doubt.types.is_empty())
         {
             return Some(format!("{kind} {key} may match this request, because {}", doubt.why));
+        }
+    }
+    None
+}
+
+/// Why a policy beside `route` or its Gateway may not fail closed in the cluster, if the request gets that response.
+fn why_policy_may_differ<'c>(context: &ExplainContext<'c>, trace: &Trace, route: &ReportedObject) -> Option<&'c str> {
+    if trace.answer.status != Some(500) {
+        return None;
+    }
+    for ((kind, key), doubts) in &context.sources.unknowns.doubts {
+        let mut targets = std::iter::once(route).chain(&trace.gateway);
+        if kind.ends_with("Policy")
+            && targets.any(|target| *target.namespace == *key.namespace)
+            && let Some(doubt) = doubts.iter().find(|doubt| doubt.types.is_empty())
+        {
+            return Some(&doubt.why);
         }
     }
     None

@@ -6,7 +6,7 @@ use super::references::Reference;
 use crate::tree::document::string_at;
 
 /// The name of the stand-ins for its GatewayClass and for the Secret of its listeners.
-pub(super) const ASSUMED: &str = "assumed";
+pub(crate) const ASSUMED: &str = "assumed";
 
 /// The first port for a listener whose usual one is taken.
 const FIRST_SPARE_PORT: u64 = 8000;

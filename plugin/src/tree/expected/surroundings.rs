@@ -33,11 +33,17 @@ const MAX_DELETED_FILES: usize = 100;
 
 /// Notes in `content` what installs more objects than `files` have, and what the next commit deletes.
 pub(crate) fn note(files: &Files, content: &mut Content) {
-    let installer = files
-        .below(&files.directory)
-        .into_iter()
-        .find(|path| installs_objects(files, path));
-    content.installer = installer.map(|path| files.name(&path));
+    for path in files.below(&files.directory) {
+        let is_page = path.extension().is_some_and(|extension| extension == "md");
+        let found = if is_page {
+            &mut content.instructions
+        } else {
+            &mut content.installer
+        };
+        if found.is_none() && installs_objects(files, &path) {
+            *found = Some(files.name(&path));
+        }
+    }
     if files.is_git_work_tree() {
         // Without Git or a commit, nothing is known to be deleted.
         content.deleted = deleted_objects(files).unwrap_or_default();
@@ -49,19 +55,20 @@ fn installs_objects(files: &Files, path: &Path) -> bool {
     let name = path.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
     let extension = name.rsplit_once('.').map_or("", |(_, extension)| extension);
     let is_named = |starts: &[&str]| starts.iter().any(|start| name.starts_with(start));
-    if is_named(&["helmfile", "pulumi.", "skaffold.", "tiltfile"]) || matches!(extension, "jsonnet" | "cue") {
+    if is_named(&["helmfile", "pulumi.", "skaffold.", "tiltfile"]) {
         return true;
     }
 
     let may_have_commands = is_named(&["makefile", "justfile", "taskfile", "playbook"])
         || matches!(extension, "sh" | "bash" | "ps1" | "mk" | "just" | "md" | "tf");
-    if !may_have_commands {
+    let may_have_objects = matches!(extension, "jsonnet" | "libsonnet" | "cue");
+    if !may_have_commands && !may_have_objects {
         return false;
     }
     // A file that can't be read shows nothing, so the findings stay errors.
     let bytes = files.bytes(path).unwrap_or_default();
     let text = String::from_utf8_lossy(&bytes);
-    INSTALLING.iter().any(|words| text.contains(words))
+    INSTALLING.iter().any(|words| text.contains(words)) || (may_have_objects && text.contains("apiVersion"))
 }
 
 /// The Services and Gateways in the files whose deletion is staged.

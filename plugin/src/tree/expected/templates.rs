@@ -7,6 +7,9 @@ use serde_json::Value;
 use crate::tree::document::{Document, child_path, field_name, walk};
 use crate::tree::variables::{fit_types, placeholder};
 
+/// A longer name or hostname isn't searched for more expressions. No valid one is as long.
+const LONGEST_COMPARED_TEXT: usize = 1000;
+
 /// The expressions that were replaced in the documents of one cluster.
 #[derive(Default)]
 pub(crate) struct Templates {
@@ -98,7 +101,7 @@ impl Templates {
             Value::String(text) => {
                 if let Some((_, expression, _)) = split_at_expression(text) {
                     fields.push((path.to_owned(), expression.to_owned()));
-                    if is_compared(path) {
+                    if is_compared(path) && text.len() <= LONGEST_COMPARED_TEXT {
                         *text = self.with_placeholders(text);
                     }
                 }
