@@ -94,7 +94,7 @@ impl Ignores {
         for step in below {
             self.enter(&current, &mut rules, budget);
             current.push(step);
-            if is_ignored(&rules, &current, current.is_dir()) {
+            if is_ignored(&rules, &current, current != path || current.is_dir()) {
                 return true;
             }
         }

@@ -150,14 +150,25 @@ pub(super) fn git(repository: &Path) -> Command {
         .arg("-C")
         .arg(repository)
         .args(["-c", "core.fsmonitor=false"])
-        .env("GIT_NO_LAZY_FETCH", "1");
+        .env("GIT_NO_LAZY_FETCH", "1")
+        // An older Git ignores the variable above.
+        .env("GIT_ALLOW_PROTOCOL", "");
+    command
+}
+
+/// Like [`git`], without the variables of a Git hook. They would name another repository for a submodule.
+fn git_outside_hook(repository: &Path) -> Command {
+    let mut command = git(repository);
+    for name in ["GIT_DIR", "GIT_INDEX_FILE", "GIT_WORK_TREE"] {
+        command.env_remove(name);
+    }
     command
 }
 
 /// The ID of the tree of `revision`; `None` if there is no such revision.
 fn find_tree(repository: &Path, revision: &str, budget: &RenderBudget) -> Result<Option<String>, Failure> {
     let name = format!("{revision}^{{tree}}");
-    let mut command = git(repository);
+    let mut command = git_outside_hook(repository);
     command.args(["rev-parse", "--verify", "--quiet", "--end-of-options", &name]);
     match tool::run(&mut command, budget) {
         Ok(id) => Ok(Some(String::from_utf8_lossy(&id).trim().to_owned())),
@@ -170,7 +181,7 @@ fn find_tree(repository: &Path, revision: &str, budget: &RenderBudget) -> Result
 
 /// The output of Git with `arguments`.
 fn git_output(repository: &Path, arguments: &[&str], budget: &RenderBudget) -> io::Result<String> {
-    match tool::run(git(repository).args(arguments), budget) {
+    match tool::run(git_outside_hook(repository).args(arguments), budget) {
         Ok(output) => Ok(String::from_utf8_lossy(&output).into_owned()),
         Err(ToolError::Failed(message)) => Err(io::Error::other(message)),
         Err(ToolError::NotInstalled) => Err(io::ErrorKind::NotFound.into()),
@@ -419,7 +430,7 @@ struct BlobReader {
 
 impl BlobReader {
     fn start(repository: &Path) -> io::Result<Self> {
-        let mut process = git(repository)
+        let mut process = git_outside_hook(repository)
             .args(["cat-file", "--batch"])
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())

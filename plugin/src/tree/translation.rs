@@ -20,7 +20,7 @@ use crate::args::source::{FileFlags, TreeFlags};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::offline::{self, Configuration};
-use crate::render::preview::coverage::{routes_checked, skipped, unchecked_sentences};
+use crate::render::preview::coverage::{has_gaps, routes_checked, skipped, unchecked_sentences};
 use crate::render::printer::Printer;
 use crate::render::style::Tone;
 
@@ -213,7 +213,7 @@ impl<'a> TreeInput<'a> {
 fn coverage_notes(tree: &Tree) -> Vec<String> {
     let coverage = tree.coverage();
     let mut notes = Vec::new();
-    if !coverage.is_exact {
+    if has_gaps(&coverage) {
         notes.push(routes_checked(&coverage));
         let said: Vec<String> = tree
             .clusters

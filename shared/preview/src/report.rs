@@ -77,9 +77,11 @@ pub struct Coverage {
     pub checked_routes: usize,
     /// How many of those were made from the values of a chart that wasn't rendered.
     pub approximate_routes: usize,
+    /// How many of them have no Gateway in the files, so that their attachment and hostnames weren't checked.
+    pub routes_without_gateway: usize,
     /// The number of Routes in the files.
     pub total_routes: usize,
-    /// Whether all files were understood. Otherwise `totalRoutes` is an estimate.
+    /// Whether `totalRoutes` is exact. It is an estimate if any file or source wasn't read.
     pub is_exact: bool,
     /// Whether the files have Routes, or may have, and none was checked.
     pub is_undetermined: bool,
@@ -94,8 +96,8 @@ impl Coverage {
     #[must_use]
     pub fn without_approximate_routes(mut self) -> Self {
         self.checked_routes = self.checked_routes.saturating_sub(self.approximate_routes);
+        self.is_undetermined |= self.checked_routes == 0 && self.approximate_routes > 0;
         self.approximate_routes = 0;
-        self.is_undetermined |= self.checked_routes == 0 && self.total_routes > 0;
         self
     }
 }

@@ -41,7 +41,7 @@ fn files_that_only_name_the_kind_leave_the_count_exact() {
         ("main.go", "if ref.Kind == \"HTTPRoute\" {}\n"),
     ])
     .analyze()
-    .is_clean(&["1 of 1 Routes checked no findings"])
+    .is_clean(&["1 of 1 Route checked no findings"])
     .lacks("not checked");
 }
 
@@ -58,7 +58,7 @@ fn route_that_the_loader_does_not_read_is_counted_and_listed_with_the_reason() {
         ("archive/route.yaml", ROUTE),
     ]);
     repository.run("analyze TREE --exclude archive").is_clean(&[
-        "1 of about 8 Routes checked; to check more, run `jsonnet",
+        "1 of about 7 Routes checked; to check more, run `jsonnet",
         "news.libsonnet and wiki.jsonnet (about 2 Routes): the plugin doesn't render Jsonnet",
         "blog.tf: the plugin doesn't read Terraform",
         "route.yaml.j2: a template",
@@ -66,7 +66,7 @@ fn route_that_the_loader_does_not_read_is_counted_and_listed_with_the_reason() {
         ".old/route.yaml: hidden",
         "archive/route.yaml: --exclude matches it",
     ]);
-    let json = ["\"checkedRoutes\": 1", "\"totalRoutes\": 8", "\"isExact\": false"];
+    let json = ["\"checkedRoutes\": 1", "\"totalRoutes\": 7", "\"isExact\": false"];
     for format in ["json", "sarif"] {
         repository
             .run(&format!("analyze TREE --exclude archive -o {format}"))
@@ -87,7 +87,7 @@ fn directory_with_only_jsonnet_routes_is_undetermined_for_each_command() {
     ] {
         repository
             .run(command)
-            .is(Exit::Undetermined, &["0 of about 1 Routes checked", "wiki.jsonnet"]);
+            .is(Exit::Undetermined, &["0 of about 1 Route checked", "wiki.jsonnet"]);
     }
 }
 
@@ -104,19 +104,19 @@ fn request_without_a_route_is_undetermined_only_if_an_unchecked_route_may_be_dep
 #[test]
 fn base_and_patch_that_two_clusters_deploy_are_one_checked_route() {
     let patch = "apiVersion: gateway.networking.k8s.io/v1\nkind: HTTPRoute\nmetadata: {name: shop, namespace: shop}\n\
-                 spec: {hostnames: [test.example.com]}\n";
+                 spec: {hostnames: [stage.example.com]}\n";
     Repository::with(&[
         ("base/kustomization.yaml", "resources: [all.yaml]\n"),
         ("base/all.yaml", &joined(&[CLASS, GATEWAY, ROUTE, SERVICE])),
         ("live/kustomization.yaml", "resources: [../base]\n"),
         (
-            "test/kustomization.yaml",
+            "stage/kustomization.yaml",
             "resources: [../base]\npatches: [{path: host.yaml}]\n",
         ),
-        ("test/host.yaml", patch),
+        ("stage/host.yaml", patch),
     ])
     .analyze()
-    .is_clean(&["1 of 1 Routes checked", "in cluster live", "in cluster test"]);
+    .is_clean(&["1 of 1 Route checked", "in cluster live", "in cluster stage"]);
 }
 
 #[test]
@@ -204,4 +204,22 @@ fn diff_leaves_out_a_secret_that_nothing_refers_to() {
     diff(&old, &new)
         .is(Exit::Success, &["nothing would change"])
         .lacks("shop/db");
+}
+
+#[test]
+fn summary_says_so_if_a_route_was_checked_without_its_gateway() {
+    Repository::with(&[("shop.yaml", &joined(&[ROUTE, SERVICE]))])
+        .analyze()
+        .is(
+            Exit::Success,
+            &["Route checked, 1 without a Gateway; to check more, add"],
+        );
+}
+
+#[test]
+fn route_of_a_class_with_a_misspelled_controller_does_not_count_as_checked() {
+    let class = CLASS.replace("-controller", "-controler");
+    Repository::with(&[("all.yaml", &joined(&[&class, GATEWAY, ROUTE, SERVICE]))])
+        .analyze()
+        .is(Exit::Undetermined, &["0 of 1 Route checked"]);
 }

@@ -64,7 +64,10 @@ fn partial_clone_is_undetermined_only_if_it_lacks_a_file_that_may_have_objects()
     commit(&origin);
     partial_clone(&origin, "blob:none")
         .run(diff)
-        .is(Exit::Undetermined, &["not compared: shop/route.yaml: Git lacks"])
+        .is(
+            Exit::Undetermined,
+            &["not compared: shop/route.yaml, which may", "Git lacks"],
+        )
         .lacks("nothing would change");
     partial_clone(&origin, "tree:0")
         .run(diff)
@@ -86,7 +89,7 @@ fn submodule_is_compared_if_it_is_checked_out_and_is_listed_otherwise() {
     let diff = "diff TREE --against HEAD";
     repository
         .run(diff)
-        .is(Exit::Success, &["1 of 1 Routes checked", "nothing would change"]);
+        .is(Exit::Success, &["1 of 1 Route checked", "nothing would change"]);
     repository.write("shop/route.yaml", &wrong_port());
     repository.run(diff).is(Exit::Problem, &["80 → 81"]);
 
@@ -136,7 +139,10 @@ fn revision_whose_file_git_lacks_is_undetermined() {
     std::fs::remove_file(repository.path("shop/route.yaml")).unwrap();
     repository
         .run("diff TREE --against HEAD")
-        .is(Exit::Undetermined, &["not compared: shop/route.yaml: Git lacks"])
+        .is(
+            Exit::Undetermined,
+            &["not compared: shop/route.yaml, which may", "Git lacks"],
+        )
         .lacks("nothing would change");
 }
 

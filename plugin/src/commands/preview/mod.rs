@@ -21,7 +21,7 @@ use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::installation::checks::{self, Differences};
 use crate::render::junit::junit_with_properties;
-use crate::render::preview::coverage::{coverage, routes_checked, unchecked_sentences};
+use crate::render::preview::coverage::{coverage, has_gaps, routes_checked, unchecked_sentences};
 use crate::render::preview::{changes, findings, full_cause};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
@@ -208,7 +208,7 @@ fn print(
     // A text result from files alone ends with what it covers. Otherwise that goes to stderr.
     let is_text = matches!(output, PreviewFormat::Table | PreviewFormat::Wide);
     let ends_with_coverage = is_text && !preview.checked.is_empty();
-    if !is_text && let Some(coverage) = preview.coverage.as_ref().filter(|coverage| !coverage.is_exact) {
+    if !is_text && let Some(coverage) = preview.coverage.as_ref().filter(|coverage| has_gaps(coverage)) {
         printer.note(&routes_checked(coverage));
     }
     if !ends_with_coverage {
@@ -314,7 +314,7 @@ fn against_agent(
     let mut coverage = None;
     let (mut cluster, skipped) = if !input.files.is_empty() {
         let tree = input.read(reader)?;
-        coverage = Some(tree.coverage().without_approximate_routes()).filter(|coverage| !coverage.is_exact);
+        coverage = Some(tree.coverage().without_approximate_routes()).filter(has_gaps);
         (only_cluster(tree.clusters)?, tree.skipped)
     } else if client.direct().is_some() {
         (TreeCluster::default(), Vec::new())

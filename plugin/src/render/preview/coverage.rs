@@ -17,10 +17,24 @@ pub fn coverage(preview: &Preview) -> Vec<String> {
     lines.extend(assumed.iter().map(|what| format!("assumed: {what}")));
     lines.extend(not_checked.iter().map(|what| format!("not checked: {what}")));
     for group in not_compared {
-        lines.push(format!("not compared: {}: {}", list(&group.files, "and"), group.reason));
+        let names = list(&group.files, "and");
+        let risk = if group.may_have_routes {
+            ", which may affect Routes or policies"
+        } else {
+            ""
+        };
+        lines.push(format!("not compared: {names}{risk}: {}", group.reason));
     }
     lines.extend(skipped(files));
     lines
+}
+
+/// Whether `coverage` says more than that all Routes were checked.
+pub fn has_gaps(coverage: &Coverage) -> bool {
+    !coverage.is_exact
+        || coverage.checked_routes < coverage.total_routes
+        || coverage.approximate_routes > 0
+        || !coverage.unchecked.is_empty()
 }
 
 /// `21 of about 32 Routes checked; to check more, pass --download`.
@@ -28,6 +42,7 @@ pub fn routes_checked(coverage: &Coverage) -> String {
     let Coverage {
         checked_routes,
         approximate_routes,
+        routes_without_gateway,
         total_routes,
         is_exact,
         is_undetermined: _,
@@ -35,9 +50,13 @@ pub fn routes_checked(coverage: &Coverage) -> String {
         unchecked: _,
     } = coverage;
     let about = if *is_exact { "" } else { "about " };
-    let mut line = format!("{checked_routes} of {about}{total_routes} Routes checked");
+    let noun = if *total_routes == 1 { "Route" } else { "Routes" };
+    let mut line = format!("{checked_routes} of {about}{total_routes} {noun} checked");
     if *approximate_routes > 0 {
         line.push_str(&format!(", {approximate_routes} of them approximately"));
+    }
+    if *routes_without_gateway > 0 {
+        line.push_str(&format!(", {routes_without_gateway} without a Gateway"));
     }
     if let Some(step) = next_step {
         line.push_str(&format!("; to check more, {step}"));

@@ -238,7 +238,12 @@ fn totals(preview: &Preview, groups: &[Group<'_>], compared: bool) -> String {
         parts.push(format!("{count} {word}{plural}"));
     }
 
+    let has_checked_nothing = preview
+        .coverage
+        .as_ref()
+        .is_some_and(|coverage| coverage.is_undetermined);
     match groups.len() {
+        0 if has_checked_nothing => "undetermined, because no Route was checked".to_owned(),
         0 if preview.objects.is_empty() && preview.source.is_some() => "no findings".to_owned(),
         0 => format!("no findings in {}", object_count(preview.objects.len())),
         1 => format!("1 finding: {}", parts.join(", ")),

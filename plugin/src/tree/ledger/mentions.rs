@@ -148,14 +148,17 @@ fn count_routes_without_kind(text: &str, lines: &[&str], format: Format) -> usiz
     if format == Format::Program && !text.contains("pulumi") && !text.contains("cdk8s") {
         return 0;
     }
+    // The solver of cert-manager has parentRefs for the Route that lasts as long as a challenge.
+    if text.contains("gatewayHTTPRoute") {
+        return 0;
+    }
     let mut count = 0;
     for (index, line) in lines.iter().enumerate() {
-        for field in fields_named(line, "parentRefs") {
-            let is_empty = field.value.starts_with("[]") || field.value.starts_with("{}");
-            let is_off = |(key, value): &(&str, &str)| *key == "enabled" && first_word(value) == "false";
-            if !is_empty && !siblings(lines, index).iter().any(is_off) {
-                count += 1;
-            }
+        let mut fields = fields_named(line, "parentRefs");
+        fields.retain(|field| !field.value.starts_with("[]") && !field.value.starts_with("{}"));
+        let is_off = |(key, value): &(&str, &str)| *key == "enabled" && first_word(value) == "false";
+        if !fields.is_empty() && !siblings(lines, index).iter().any(is_off) {
+            count += fields.len();
         }
     }
     if format == Format::Jsonnet {
@@ -287,14 +290,14 @@ fn siblings<'t>(lines: &[&'t str], index: usize) -> Vec<(&'t str, &'t str)> {
         return Vec::new();
     };
     let (own_column, begins_item) = key_column(own);
-    let has_key = |line: &&&str| {
+    let has_key = |line: &&str| {
         let text = line.trim_start();
         !text.is_empty() && !is_comment(text) && !text.starts_with("{{") && !text.starts_with("{%")
     };
 
     let mut found = Vec::new();
     let lines_above = if begins_item { 0 } else { NEARBY_LINES };
-    for line in above.iter().rev().take(lines_above).filter(has_key) {
+    for line in above.iter().copied().rev().take(lines_above).map(head).filter(has_key) {
         let (column, is_item) = key_column(line);
         if column == own_column {
             found.extend(key_and_value(line));
@@ -303,7 +306,7 @@ fn siblings<'t>(lines: &[&'t str], index: usize) -> Vec<(&'t str, &'t str)> {
             break;
         }
     }
-    for line in below.iter().take(NEARBY_LINES).filter(has_key) {
+    for line in below.iter().copied().take(NEARBY_LINES).map(head).filter(has_key) {
         let (column, is_item) = key_column(line);
         if column < own_column || (column == own_column && is_item) {
             break;
@@ -313,6 +316,14 @@ fn siblings<'t>(lines: &[&'t str], index: usize) -> Vec<(&'t str, &'t str)> {
         }
     }
     found
+}
+
+/// The start of `line`. It bounds the work for a line, which each of its neighbors may look at.
+fn head(line: &str) -> &str {
+    let mut starts = (0..=NEARBY_CHARACTERS)
+        .rev()
+        .filter_map(|end| line.get(..end.min(line.len())));
+    starts.next().unwrap_or_default()
 }
 
 fn key_and_value(line: &str) -> Option<(&str, &str)> {
@@ -383,6 +394,10 @@ mod tests {
             (
                 Format::Manifest,
                 "route:\n  enabled: false\n  parentRefs:\n  - name: a\n",
+            ),
+            (
+                Format::Manifest,
+                "kind: Issuer\ngatewayHTTPRoute:\n  parentRefs: [{name: a}]\n",
             ),
             (Format::Manifest, "a: 1\n# kind: HTTPRoute\n# metadata: {}\n"),
             (

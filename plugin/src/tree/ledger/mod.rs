@@ -94,40 +94,53 @@ impl Ledger {
             .collect();
         let approximate_routes = count_once(routes.iter().map(|routes| &routes.approximate));
         let checked_routes = count_once(routes.iter().map(|routes| &routes.exact)) + approximate_routes;
+        let routes_without_gateway = count_once(routes.iter().map(|routes| &routes.without_gateway));
         let unread_in_values = clusters.iter().map(|cluster| cluster.chart_values.unread_routes).max();
         let unread_in_values = unread_in_values.unwrap_or_default();
-        let unread_in_files: usize = self.entries.values().map(|entry| entry.routes).sum();
+        // Hidden directories are archives, unless nothing else has a Route.
+        let mut entries: Vec<&Entry> = self.entries.values().collect();
+        entries.retain(|entry| {
+            entry.reason != Reason::OffInReleases && (entry.reason != Reason::Hidden || checked_routes == 0)
+        });
+        let unread_in_files: usize = entries.iter().map(|entry| entry.routes).sum();
 
-        let is_exact = approximate_routes + unread_in_values == 0
-            && self.entries.values().all(|entry| entry.reason == Reason::OffInReleases)
-            && clusters.iter().all(|cluster| cluster.not_checked.is_empty())
-            && routes.iter().all(|routes| !routes.has_partial);
+        let is_exact = unread_in_values == 0
+            && entries.is_empty()
+            && clusters.iter().all(|cluster| cluster.not_checked.is_empty());
         let has_unreadable_manifest = self
             .unchecked()
             .any(|(file, entry)| file.is_unknown() && entry.may_route);
         let total_routes = checked_routes + unread_in_values + unread_in_files;
+        // With `--exclude`, the user says that Routes need no check.
+        let excluded = self.entries.values().filter(|entry| entry.reason == Reason::Excluded);
+        let excluded_routes: usize = excluded.map(|entry| entry.routes).sum();
         Coverage {
             checked_routes,
             approximate_routes,
+            routes_without_gateway,
             total_routes,
             is_exact,
-            is_undetermined: checked_routes == 0 && (total_routes > 0 || has_unreadable_manifest),
+            is_undetermined: checked_routes == 0 && (total_routes > excluded_routes || has_unreadable_manifest),
             next_step: self
-                .next_step(approximate_routes + unread_in_values)
+                .next_step(&entries, approximate_routes + unread_in_values, routes_without_gateway)
                 .map(|step| step.to_string()),
             unchecked: self.unchecked_by_reason(),
         }
     }
 
-    /// The step that would check the most Routes, of which `in_remote_charts` need their chart.
-    fn next_step(&self, in_remote_charts: usize) -> Option<Step> {
+    /// The step that would check the most Routes: those of `entries`, those `in_remote_charts`, or those
+    /// `without_gateway`.
+    fn next_step(&self, entries: &[&Entry], in_remote_charts: usize, without_gateway: usize) -> Option<Step> {
         let mut gains: BTreeMap<Step, usize> = BTreeMap::new();
         if !self.has_downloaded && in_remote_charts > 0 {
             gains.insert(Step::Download, in_remote_charts);
         } else if in_remote_charts > 0 {
             gains.insert(Step::ChartDirectory, in_remote_charts);
         }
-        for entry in self.entries.values() {
+        if without_gateway > 0 {
+            gains.insert(Step::NameGateway, without_gateway);
+        }
+        for entry in entries {
             if let Some(step) = entry.reason.step() {
                 *gains.entry(step).or_default() += entry.routes;
             }

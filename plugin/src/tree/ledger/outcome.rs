@@ -4,13 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use gateway_shared::api::any_object::AnyObject;
+
 use super::mentions::Subject;
 use super::reason::Reason;
 use super::search::{Inventory, canonical, key_of};
 use crate::input::SourceFile;
 use crate::tree::cluster::TreeCluster;
 use crate::tree::content::Content;
-use crate::tree::document::Document;
+use crate::tree::document::{Document, items_at, string_at};
 
 /// Where an object is defined. It is the same in every cluster that deploys the object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -35,7 +37,8 @@ pub(super) struct CheckedRoutes {
     /// How many each place defines.
     pub(super) exact: BTreeMap<Place, usize>,
     pub(super) approximate: BTreeMap<Place, usize>,
-    pub(super) has_partial: bool,
+    /// Those of both whose parents are all assumed, or belong to a service mesh.
+    pub(super) without_gateway: BTreeMap<Place, usize>,
 }
 
 /// What the loader did.
@@ -70,6 +73,19 @@ pub(in crate::tree) struct Outcome {
 fn subjects(documents: &[Document]) -> impl Iterator<Item = (Subject, &Document)> {
     let ours = documents.iter().filter(|document| document.is_of_gateway());
     ours.filter_map(|document| Some((Subject::of_kind(&document.kind)?, document)))
+}
+
+/// Whether each parent of `route` is a Service, or one of the `assumed` Gateways.
+fn lacks_gateway(route: &Document, assumed: &BTreeSet<String>) -> bool {
+    if assumed.is_empty() && route.rendered.is_none() && !route.source_text().contains("Service") {
+        return false;
+    }
+    let object = route.read_value();
+    let parents = items_at(&object, "/spec/parentRefs");
+    !parents.is_empty()
+        && parents
+            .iter()
+            .all(|parent| string_at(parent, "/kind") == "Service" || assumed.contains(string_at(parent, "/name")))
 }
 
 impl Outcome {
@@ -171,9 +187,15 @@ impl Outcome {
 
         let mut routes = CheckedRoutes::default();
         let mut decoded = BTreeMap::new();
+        let stand_ins = cluster.expected.stand_ins.iter();
+        let gateways = stand_ins.filter(|object| matches!(object, AnyObject::Gateway(_)));
+        let assumed: BTreeSet<String> = gateways.map(|gateway| gateway.key().name.to_string()).collect();
         for ((kind, _), document) in &cluster.documents {
             if let Some(subject) = Subject::of_kind(kind) {
                 self.add_checked(subject, document, &mut routes);
+                if subject == Subject::Route && lacks_gateway(document, &assumed) {
+                    *routes.without_gateway.entry(self.place(subject, document)).or_default() += 1;
+                }
                 decoded.insert((kind.as_str(), document.namespace(), document.name()), document);
             }
         }
@@ -221,7 +243,6 @@ impl Outcome {
         if let Some(why) = &document.partial
             && !document.is_approximate
         {
-            routes.has_partial = true;
             for file in document.inputs.iter() {
                 let key = self.key(file);
                 self.partial_inputs.insert(key, Arc::clone(why));

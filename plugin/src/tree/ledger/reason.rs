@@ -51,6 +51,7 @@ pub(super) enum Step {
     NameFiles,
     NameDirectory,
     CheckOutSubmodules,
+    NameGateway,
 }
 
 impl Reason {
@@ -64,15 +65,16 @@ impl Reason {
             | Self::Program
             | Self::OtherFormat
             | Self::InsideObject
+            | Self::UnusedValues
             | Self::UnfollowedRelease
             | Self::BuildFails
             | Self::Undecoded => Some(Step::Render),
             Self::OffByDefault => Some(Step::Set),
-            Self::ChartFails | Self::UnusedValues => Some(Step::Values),
-            Self::NotDeployed | Self::Ignored | Self::Hidden => Some(Step::NameFiles),
+            Self::ChartFails => Some(Step::Values),
+            Self::Ignored | Self::Hidden => Some(Step::NameFiles),
             Self::Unplaced | Self::Replaced => Some(Step::NameDirectory),
             Self::Submodule => Some(Step::CheckOutSubmodules),
-            Self::OffInReleases | Self::Excluded | Self::Unreadable(_) => None,
+            Self::OffInReleases | Self::NotDeployed | Self::Excluded | Self::Unreadable(_) => None,
         }
     }
 
@@ -126,8 +128,9 @@ impl fmt::Display for Step {
             Self::Render => "pipe the rendered manifests to `kubectl gateway analyze -f -`",
             Self::Set => "pass --set KEY=VALUE or --values FILE",
             Self::Values => "pass the chart's directory with --values FILE",
-            Self::NameFiles => "pass each file with -f",
+            Self::NameFiles => "pass the files or their directory with -f",
             Self::NameDirectory => "pass the directory of one cluster",
+            Self::NameGateway => "add the Gateway's files with -f",
             Self::CheckOutSubmodules => "run `git submodule update --init`",
         })
     }

@@ -114,6 +114,9 @@ impl Reconciler<'_> {
             Some(Entry::of_mentions(obstacle.clone(), &file.mentions))
         } else if chart_of_template(path, file).is_some() {
             self.entry_of_template(path, file)
+        } else if file.chart.is_some() && file.name.ends_with("_test.yaml") {
+            // A unit test of the chart.
+            None
         } else {
             Some(self.entry_of_unused(file))
         }
@@ -164,8 +167,12 @@ impl Reconciler<'_> {
     /// The entry for a `file` that no tool got.
     fn entry_of_unused(&self, file: &SearchedFile) -> Entry {
         let has_only_values = file.mentions.iter().all(|mention| mention.holder == Holder::Values);
+        let is_named_values = file
+            .from_root
+            .file_name()
+            .is_some_and(|name| name.to_string_lossy().contains("values"));
         let reason = match file.format {
-            Format::Manifest if has_only_values => Reason::UnusedValues,
+            Format::Manifest if has_only_values || is_named_values => Reason::UnusedValues,
             Format::Manifest => Reason::NotDeployed,
             Format::Helmfile => Reason::Helmfile,
             Format::Jsonnet => Reason::Jsonnet,

@@ -231,7 +231,7 @@ impl Search<'_> {
         let target = match path.canonicalize() {
             Ok(target) if self.files.contains(&target) => target,
             Ok(_) => return self.add_unfollowed_link(path, Unreadable::Outside.to_string()),
-            Err(_) => return self.add_unfollowed_link(path, "it is a link to nothing".to_owned()),
+            Err(_) => return self.add_dangling_link(path),
         };
         if !target.is_dir() {
             self.visit_file(path, &target);
@@ -241,6 +241,15 @@ impl Search<'_> {
         {
             self.visible.extend(self.files.below(&target));
             self.unvisited.push(target);
+        }
+    }
+
+    /// Adds the link `path`, which has no objects here, but may have some where its target exists.
+    fn add_dangling_link(&mut self, path: &Path) {
+        if Format::of(path).is_some_and(Format::is_for_objects) && !self.files.is_left_out(path) {
+            let target = path.read_link().unwrap_or_default();
+            let reason = Reason::Unreadable("it is a link to nothing".to_owned());
+            self.add_unknown(path, Format::Other, reason, &target.to_string_lossy());
         }
     }
 
