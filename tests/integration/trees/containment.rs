@@ -234,7 +234,9 @@ fn ignore_file_that_is_a_link_or_a_pipe_is_not_read() {
         repository.analyze().is_clean(&[]);
         std::fs::remove_file(&path).unwrap();
         repository.write(name, "route.yaml\n");
-        repository.analyze().is(Exit::Success, &["no Route"]);
+        repository
+            .analyze()
+            .is(Exit::Undetermined, &["no Route", "ignored by Git"]);
     }
 }
 
@@ -280,7 +282,7 @@ fn chart_directory_in_the_tree_may_not_link_outside() {
     .unwrap();
     let output = repository.run("analyze TREE --chart-dir TREE/.copies");
     output
-        .is(Exit::Success, &["has a link that isn't followed"])
+        .is(Exit::Undetermined, &["has a link that isn't followed"])
         .lacks("shop/outsider");
 }
 
@@ -294,7 +296,7 @@ fn dependency_whose_copy_links_outside_is_listed_as_not_checked() {
     symlink(outside.path("route.yaml"), link).unwrap();
     repository
         .run("analyze TREE --chart-dir TREE/.copies")
-        .is(Exit::Success, &["not checked:", "has a link that isn't followed"])
+        .is(Exit::Undetermined, &["not checked:", "has a link that isn't followed"])
         .lacks("shop/outsider");
 }
 

@@ -58,10 +58,12 @@ fn finding_about_a_patched_field_points_to_the_patch_in_its_component() {
 fn missing_resource_is_reported_and_the_rest_is_checked() {
     let repository = shop("", ROUTE);
     repository.write("kustomization.yaml", "resources:\n  - infra\n  - shop\n  - gone.yaml\n");
-    repository.analyze().is(
-        Exit::Success,
-        &["EGX-9105", "kustomization.yaml:4", "checked: 1 Gateway and 1 Route"],
-    );
+    let parts = ["EGX-9105", "kustomization.yaml:4", "checked: 1 Gateway and 1 Route"];
+    repository.analyze().is(Exit::Problem, &parts);
+    repository.write(".gitignore", "gone.yaml\n");
+    repository.analyze().is(Exit::Success, &parts);
+    repository.write("shop/route.yaml", &without_namespace(&wrong_port()));
+    repository.analyze().is(Exit::Problem, &["error EGX-2201"]);
 }
 
 #[test]

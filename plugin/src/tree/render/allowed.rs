@@ -4,13 +4,15 @@
 
 use serde_json::{Value, json};
 
-use self::Shape::{Fields, List, Map, Scalar, Withheld};
+use self::Shape::{Fields, List, Map, Scalar, Text, Withheld};
 use crate::tree::document::{child_path, string_at};
 
 /// The allowed form of a value.
 #[derive(Clone, Copy)]
 enum Shape {
     Scalar,
+    /// A string. The plugin would skip another scalar, so kustomize can't report it.
+    Text,
     /// Any keys with scalar values, as labels have.
     Map,
     List(&'static Shape),
@@ -22,7 +24,7 @@ enum Shape {
 
 type Group = &'static [(&'static str, Shape)];
 
-const TEXTS: Shape = List(&Scalar);
+const TEXTS: Shape = List(&Text);
 const TYPE: Group = &[("group", Scalar), ("version", Scalar), ("kind", Scalar)];
 const NAME: Group = &[("name", Scalar), ("namespace", Scalar)];
 const HEADER: Group = &[("apiVersion", Scalar), ("kind", Scalar)];
@@ -265,7 +267,10 @@ pub(super) fn take_unknown_fields(kustomization: &mut Value) -> Vec<UnknownField
 fn take_unknown(value: &mut Value, shape: Shape, path: &str) -> Vec<UnknownField> {
     let mut unknown = Vec::new();
     match (&mut *value, shape) {
-        (Value::Null, _) | (_, Withheld) | (Value::String(_) | Value::Bool(_) | Value::Number(_), Scalar) => {}
+        (Value::Null, _)
+        | (_, Withheld)
+        | (Value::String(_), Text)
+        | (Value::String(_) | Value::Bool(_) | Value::Number(_), Scalar) => {}
         (Value::Array(items), List(item_shape)) => {
             for (index, item) in items.iter_mut().enumerate() {
                 for UnknownField { path, sample } in take_unknown(item, *item_shape, &format!("{path}[{index}]")) {
@@ -292,11 +297,12 @@ fn take_unknown(value: &mut Value, shape: Shape, path: &str) -> Vec<UnknownField
                 fields.insert(usual, field);
             }
         }
-        (_, Scalar | Map | List(_) | Fields(_)) => {
+        (_, Scalar | Text | Map | List(_) | Fields(_)) => {
             let sample = match value.take() {
                 Value::Array(_) => json!([]),
                 Value::Object(_) => json!({}),
-                _ => json!(""),
+                Value::String(_) => json!(""),
+                other => other,
             };
             let path = path.to_owned();
             unknown.push(UnknownField { path, sample });

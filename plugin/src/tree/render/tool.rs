@@ -194,7 +194,7 @@ fn message_in(errors: &[u8]) -> String {
     let mut lines = message
         .lines()
         .map(str::trim)
-        .filter(|line| !line.is_empty() && !line.starts_with("# Warning"));
+        .filter(|line| !line.is_empty() && !is_warning(line));
 
     // A long message quotes a configuration, and has the cause in its last line.
     let first_lines: Vec<&str> = lines.by_ref().take(4).collect();
@@ -207,10 +207,18 @@ fn message_in(errors: &[u8]) -> String {
     cause.chars().take(MAX_MESSAGE).collect()
 }
 
+/// Whether `line` is a warning of kustomize, Helm 3 or Helm 4.
+fn is_warning(line: &str) -> bool {
+    ["# Warning", "WARNING: ", "level=WARN "]
+        .iter()
+        .any(|start| line.starts_with(start))
+}
+
 /// Only the error, if `message` is a log line. Some versions of kubectl print `… err="TEXT"` or `… err=<TEXT>`.
 fn without_log_fields(message: &str) -> String {
     if let Some((_, quoted)) = message.split_once(" err=\"") {
-        quoted.trim_end().trim_end_matches('"').replace("\\\"", "\"")
+        let quoted = quoted.trim_end();
+        quoted.strip_suffix('"').unwrap_or(quoted).replace("\\\"", "\"")
     } else if let Some((_, block)) = message.split_once(" err=<") {
         block.trim_end().trim_end_matches('>').to_owned()
     } else {
@@ -281,6 +289,18 @@ mod tests {
             render(Command::new("printf").arg(line), NetworkAccess::Blocked, &budget).unwrap()
         });
         assert_eq!(outputs, lines);
+    }
+
+    #[test]
+    fn message_of_a_tool_has_no_warnings_and_no_log_fields() {
+        assert_eq!(
+            message_in(b"WARNING: readable\nError: unknown flag: --a\n"),
+            "unknown flag: --a"
+        );
+        assert_eq!(
+            message_in(br#"E1 "failed" err="unknown field \"a\"""#),
+            "unknown field \"a\""
+        );
     }
 
     #[test]

@@ -146,11 +146,19 @@ fn route_that_one_switch_turns_on_is_checked_as_partial() {
 }
 
 #[test]
+fn route_that_one_text_turns_on_is_checked_as_partial() {
+    let route = only_if("eq .Values.expose.type \"route\"", &wrong_port());
+    undeployed("expose: {type: ingress}", &route)
+        .analyze()
+        .is(Exit::Success, &["warning EGX-2201", "--set expose.type=route"]);
+}
+
+#[test]
 fn route_without_an_obvious_switch_is_listed_until_values_turn_it_on() {
     let route = ROUTE.replace("port: 80", "port: {{ .Values.port }}");
     let repository = undeployed(
         "expose: ingress\nport: 80",
-        &only_if("eq .Values.expose \"route\"", &route),
+        &only_if("ne .Values.expose \"ingress\"", &route),
     );
     repository
         .analyze()

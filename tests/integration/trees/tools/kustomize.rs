@@ -25,6 +25,7 @@ fn field_that_kustomize_refuses_is_an_error_and_the_rest_is_checked() {
             "`patches[0].targets`",
         ),
         ("components: base\n", "`components`"),
+        ("- 2024\n", "`resources[1]`"),
     ] {
         shop(&wrong_port(), more)
             .analyze()
@@ -142,6 +143,16 @@ fn broken_resource_or_directory_without_kustomization_is_an_error() {
         Exit::Problem,
         &["error EGX-9105", "the directory app has no kustomization"],
     );
+}
+
+#[test]
+fn missing_file_of_an_undeployed_kustomization_without_routes_is_only_listed() {
+    Repository::with_gateway(&[
+        ("shop.yaml", &joined(&[ROUTE, SERVICE])),
+        ("job/kustomization.yaml", "resources: [built.yaml]\n"),
+    ])
+    .analyze()
+    .is_clean(&["not checked: job/kustomization.yaml"]);
 }
 
 #[test]

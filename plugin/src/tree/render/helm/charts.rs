@@ -253,7 +253,7 @@ impl<'t> Charts<'t> {
             }
             (Err(HelmError::Failed(message)), Ok(plan)) => {
                 let message = self.with_tree_paths(&message, &release, &plan);
-                if let Some(finding) = failure::finding(&release, &plan, &message) {
+                if let Some(finding) = failure::finding(&release, &plan, &message, &self.files.budget) {
                     content.findings.push(finding);
                     release.unrendered = Some(Unrendered::Rejected);
                 } else {
@@ -275,7 +275,7 @@ impl<'t> Charts<'t> {
         let mut rendered = self.content_of(switched, release);
         let what = format!("release {}", release.name);
         if !rendered.documents.is_empty() {
-            let switches: Vec<String> = plan.switches.iter().map(|path| format!("--set {path}=true")).collect();
+            let switches: Vec<String> = plan.switches.iter().map(|switch| format!("--set {switch}")).collect();
             rendered.mark_partial(
                 &what,
                 &format!("its Routes are off by default, so {} is assumed", switches.join(" ")),

@@ -139,7 +139,7 @@ fn pull(chart: &Chart, destination: &Path, budget: &RenderBudget) -> Result<Path
     };
 
     match repository.split_once("://") {
-        Some(("http" | "https", _)) => run(&[format!("--repo={repository}")], name)?,
+        Some(("http" | "https", _)) if digest(version).is_none() => run(&[format!("--repo={repository}")], name)?,
         Some(("oci", _)) | None => {
             let registry = repository.trim_start_matches("oci://").trim_end_matches('/');
             let reference = match digest(version) {
@@ -152,7 +152,7 @@ fn pull(chart: &Chart, destination: &Path, budget: &RenderBudget) -> Result<Path
                 result => result?,
             }
         }
-        // Other schemes would start a Helm plugin.
+        // Other schemes would start a Helm plugin, and only a registry has digests.
         Some(_) => return Err(Unrendered::Remote),
     };
     paths_in(destination)

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
+use std::process::Command;
 
 use flate2::read::GzDecoder;
 use gateway_shared::reports::findings::BUILD_FAILS;
@@ -10,7 +11,10 @@ use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
 
 use super::download::paths_in;
 use super::job::Plan;
+use super::program::run_helm;
+use crate::tree::budget::RenderBudget;
 use crate::tree::content::Release;
+use crate::tree::render::sandbox::NetworkAccess;
 
 /// How much of one file or unpacked archive is searched.
 const SEARCHED_BYTES: u64 = 32 << 20;
@@ -26,10 +30,13 @@ struct Mentions {
 
 impl Mentions {
     /// Searches the chart or the file at `path`.
-    fn search(&mut self, path: &Path) {
+    fn search(&mut self, path: &Path, budget: &RenderBudget) {
+        if budget.is_spent() {
+            return;
+        }
         if path.is_dir() && !path.is_symlink() {
             for entry in paths_in(path) {
-                self.search(&entry);
+                self.search(&entry, budget);
             }
             return;
         }
@@ -38,11 +45,13 @@ impl Mentions {
             self.cluster = true;
             return;
         };
+        budget.spend_bytes(text.len());
+        // The annotations of Flux and Argo CD have no version.
         let groups = [
             "gateway.networking.",
             "gateway.envoyproxy.io",
-            "fluxcd.io",
-            "argoproj.io",
+            "toolkit.fluxcd.io/v",
+            "argoproj.io/v1",
         ];
         self.routing |= groups.iter().any(|group| text.contains(group));
         self.cluster |= text.contains("lookup \"") || text.contains("lookup $") || text.contains("lookup (");
@@ -65,14 +74,15 @@ fn text_of(path: &Path, is_archive: bool) -> std::io::Result<String> {
 }
 
 /// The finding for Helm's `message`; `None` if a deployment has other inputs, or the chart doesn't affect routing.
-pub(super) fn finding(release: &Release, plan: &Plan, message: &str) -> Option<Finding> {
-    // The version of the cluster is a guess.
-    if !plan.is_complete || message.contains("kubeVersion") {
+pub(super) fn finding(release: &Release, plan: &Plan, message: &str, budget: &RenderBudget) -> Option<Finding> {
+    // The version of the cluster is a guess. Without a message, Helm was killed.
+    if !plan.is_complete || message.contains("kubeVersion") || message.is_empty() {
         return None;
     }
     let mut mentions = Mentions::default();
-    mentions.search(&plan.chart);
-    if !mentions.routing {
+    mentions.search(&plan.chart, budget);
+    // The shim of a version manager can fail for every command.
+    if !mentions.routing || run_helm(Command::new("helm").arg("version"), NetworkAccess::Blocked, budget).is_err() {
         return None;
     }
 

@@ -46,7 +46,7 @@ pub(super) struct Plan {
     pub(super) directory: PathBuf,
     /// Empty for a chart that isn't in the tree.
     pub(super) templates: Templates,
-    /// The values that may turn on Routes, such as `route.enabled`.
+    /// The assignments that may turn on Routes, such as `route.enabled=true`.
     pub(super) switches: Vec<String>,
     /// Whether Helm gets all that it would get in a deployment.
     pub(super) is_complete: bool,
@@ -176,7 +176,7 @@ impl HelmJob {
         command.arg("--api-versions").arg(api_versions());
         command.arg(format!("--namespace={}", first_non_empty([namespace, "default"])));
         command.args(&plan.flags);
-        command.args(switches.iter().map(|switch| format!("--set={switch}=true")));
+        command.args(switches.iter().map(|switch| format!("--set={switch}")));
         command.arg("--").arg(name).arg(chart);
 
         let output = run_helm(&command, NetworkAccess::Blocked, budget)?;

@@ -6,7 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::download::paths_in;
-use crate::tree::document::{field_name, walk};
+use crate::tree::document::{field_name, string_at, walk};
 
 const ROUTE_KINDS: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
 
@@ -66,7 +66,7 @@ impl Templates {
         named.min().map(|(_, path)| path)
     }
 
-    /// For each template with a Route, the one switch among `values` that is off and that the template asks for.
+    /// For each template with a Route, the one assignment that its condition asks for, and that `values` lack.
     pub(super) fn switches(&self, values: &Value) -> Vec<String> {
         let off = switches_that_are_off(values);
         let mut switches = BTreeSet::new();
@@ -75,12 +75,43 @@ impl Templates {
             if fitting.is_empty() {
                 fitting = off.iter().filter(|switch| switch.is_route_used_in(text)).collect();
             }
+            // The first condition usually encloses the whole template.
+            let first_condition = text.lines().find(|line| line.contains("{{") && line.contains("if "));
+            let first_condition = first_condition.unwrap_or_default();
+            if let Some(assignment) = required_text(first_condition, values) {
+                switches.insert(assignment);
+                continue;
+            }
+            if fitting.len() > 1 {
+                fitting.retain(|switch| switch.is_named_in(first_condition));
+            }
             if let [only] = fitting.as_slice() {
-                switches.insert(only.path.clone());
+                switches.insert(format!("{}=true", only.path));
             }
         }
         switches.into_iter().collect()
     }
+}
+
+/// The assignment `a.b=text` for a `condition` that is only `if eq .Values.a.b "text"`, unless `values` have that.
+fn required_text(condition: &str, values: &Value) -> Option<String> {
+    let words: Vec<&str> = condition
+        .trim_matches(['{', '}', '-', ' '])
+        .split_whitespace()
+        .collect();
+    let ["if", "eq", field, literal] = words.as_slice() else {
+        return None;
+    };
+    let path = field.strip_prefix(".Values.")?;
+    let text = literal.strip_prefix('"')?.strip_suffix('"')?;
+    let is_set = string_at(values, &format!("/{}", path.replace('.', "/"))) == text;
+    (is_plain(path) && is_plain(text) && !is_set).then(|| format!("{path}={text}"))
+}
+
+/// Whether no character of `text` has a meaning in `--set`, except the dot.
+fn is_plain(text: &str) -> bool {
+    text.chars()
+        .all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter))
 }
 
 fn before_route(text: &str) -> Option<String> {
@@ -121,11 +152,8 @@ fn switches_that_are_off(values: &Value) -> Vec<Switch> {
         if value.get("parentRefs").is_some() {
             sections_with_parents.insert(path.to_owned());
         }
-        // Other characters have a meaning in `--set`.
-        let is_plain = path
-            .chars()
-            .all(|letter| letter.is_ascii_alphanumeric() || "._-".contains(letter));
-        if is_plain && *value == Value::Bool(false) && matches!(field_name(path), "enabled" | "enable" | "create") {
+        if is_plain(path) && *value == Value::Bool(false) && matches!(field_name(path), "enabled" | "enable" | "create")
+        {
             paths.push(path.to_owned());
         }
     });

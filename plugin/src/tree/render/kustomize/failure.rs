@@ -26,7 +26,22 @@ impl Stage<'_> {
     /// The findings about what makes the original of `job` fail, and not its copy. `declaration` deploys it.
     pub(super) fn findings_of_original(&self, job: &mut KustomizeJob, declaration: Option<&Document>) -> Vec<Finding> {
         let mut findings = Vec::new();
-        if !is_about_routing(job) {
+        let is_about_routing = is_about_routing(job);
+        let is_deployed = declaration.is_some() || job.is_named;
+        for finding in job.missing_findings.values() {
+            if !is_about_routing && !is_deployed {
+                job.content
+                    .leave_unchecked(&finding.object.name, "it names a path that doesn't exist");
+                continue;
+            }
+            let mut finding = Finding::clone(finding);
+            // A script may write the file before it builds a kustomization that nothing in the tree deploys.
+            if !is_about_routing || !is_deployed {
+                finding.severity = Severity::Warning;
+            }
+            findings.push(finding);
+        }
+        if !is_about_routing {
             return findings;
         }
         let is_of_flux = declaration.is_some_and(|declaration| declaration.group() == FLUX);
@@ -76,20 +91,25 @@ impl Stage<'_> {
         }
     }
 
-    /// Whether kustomize is older than 5.0, which has added `sortOptions`.
-    fn is_outdated(&self) -> bool {
-        let failure = self.failure_of(&json!({"resources": [], "sortOptions": {"order": "fifo"}}));
-        failure.is_some_and(|message| is_decoding_error(&message))
+    /// Why the installed kustomize is unsuitable for any kustomization, if it is. Version 5.0 has added `sortOptions`.
+    fn defect_of_program(&self) -> Option<String> {
+        let message = self.failure_of(&json!({"resources": [], "sortOptions": {"order": "fifo"}}))?;
+        if is_decoding_error(&message) {
+            Some("kustomize is too old; install kubectl 1.27 or newer, which has kustomize 5".to_owned())
+        } else {
+            Some(format!("kustomize doesn't run: {message}"))
+        }
     }
 
     /// Notes that kustomize can't build `job`. Its objects stay unchecked.
     pub(super) fn note_failure(&self, job: &mut KustomizeJob, error: ToolError) {
         let name = job.file.as_ref().map(|file| file.name.clone()).unwrap_or_default();
+        let defect = self.defect_of_program();
+        job.is_partial |= defect.is_some();
         let why = match error {
-            ToolError::NotInstalled => "neither kubectl nor kustomize is in the PATH".to_owned(),
-            ToolError::Failed(_) if self.is_outdated() => {
+            ToolError::NotInstalled => {
                 job.is_partial = true;
-                "kustomize is too old; install kubectl 1.27 or newer, which has kustomize 5".to_owned()
+                "neither kubectl nor kustomize is in the PATH".to_owned()
             }
             // The copy has only fields that some version knows.
             ToolError::Failed(message) if message.contains("invalid Kustomization: json: unknown field") => {
@@ -98,6 +118,8 @@ impl Stage<'_> {
             }
             ToolError::Failed(message) => format!("kustomize fails: {}", self.with_tree_paths(message, job)),
         };
+
+        let why = defect.unwrap_or(why);
 
         // If the copy lacks objects, the original may well build. So it may if the copy needs the network.
         let has_all_inputs = !job.is_partial && job.network == NetworkAccess::Blocked;

@@ -45,7 +45,7 @@ pub(crate) struct KustomizeJob {
     pub(super) mistakes: BTreeMap<usize, Arc<Mistake>>,
     /// The warning about a file that kustomize reads only without its load restrictor.
     pub(super) file_above: Option<Arc<Finding>>,
-    /// Whether it names a directory with Gateways, Routes or policies that isn't built.
+    /// Whether it names a path that isn't built, and that has, or is named after, Gateways or Routes.
     pub(super) names_unbuilt_routing: bool,
     /// The reference that each file from [`Self::add_file`] is a copy of, by the file's name.
     pub(super) added_files: BTreeMap<String, Arc<str>>,
@@ -59,6 +59,10 @@ pub(crate) struct KustomizeJob {
     pub(super) is_partial: bool,
     /// The files and directories that it names, and that don't exist.
     pub(super) missing: Vec<String>,
+    /// The finding about `missing` for each member. It is an error if a deployment lacks one of them too.
+    pub(super) missing_findings: BTreeMap<usize, Arc<Finding>>,
+    /// Whether the user has named its directory.
+    pub(super) is_named: bool,
     /// The names of the ConfigMaps and Secrets that it generates.
     pub(super) generated: BTreeSet<String>,
     /// The network is allowed only if it has a remote base to download.
@@ -132,6 +136,8 @@ impl KustomizeJob {
             patches,
             is_partial,
             missing: _,
+            missing_findings,
+            is_named: _,
             generated,
             network,
             refusal,
@@ -142,6 +148,7 @@ impl KustomizeJob {
             *known = known.take().or(gap);
         }
         self.mistakes.extend(mistakes);
+        self.missing_findings.extend(missing_findings);
         self.file_above = self.file_above.take().or(file_above);
         self.names_unbuilt_routing |= names_unbuilt_routing;
         self.added_files.extend(added_files);
@@ -203,25 +210,31 @@ impl KustomizeJob {
         })
     }
 
-    /// Reports all the files and directories that don't exist in one warning.
-    pub(super) fn report_missing(&mut self) {
+    /// Notes one finding for all the files and directories that don't exist.
+    pub(super) fn report_missing(&mut self, severity: Severity) {
         let Some(first) = self.missing.first().cloned() else {
             return;
         };
         let verb = if self.missing.len() == 1 { "doesn't" } else { "don't" };
         let cause = format!("{} {verb} exist", list(&self.missing, "and"));
-        self.report(Severity::Warning, cause, &first);
+        if let Some(finding) = self.finding(severity, cause, &first) {
+            self.missing_findings.insert(self.number, Arc::new(finding));
+        }
     }
 
     /// Notes that the copy lacks what `reference` names, because it can't be read.
     pub(super) fn leave_out(&mut self, reference: &str, why: &Unreadable) {
         self.is_partial = true;
-        // What the user excludes is no part of the tree.
-        if *why != Unreadable::Excluded {
+        // A resource that is excluded or doesn't exist changes no other object.
+        if !matches!(why, Unreadable::Excluded | Unreadable::Missing) {
             self.note_gap(reference);
         }
         match why {
-            Unreadable::Missing => self.missing.push(reference.to_owned()),
+            Unreadable::Missing => {
+                let name = reference.to_lowercase();
+                self.names_unbuilt_routing |= name.contains("route") || name.contains("gateway");
+                self.missing.push(reference.to_owned());
+            }
             Unreadable::Excluded => self.content.has_unread_parts = true,
             Unreadable::Outside => {
                 self.content.leaves_tree = true;

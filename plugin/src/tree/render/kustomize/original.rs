@@ -11,7 +11,7 @@ use super::job::KustomizeJob;
 use crate::input::SourceFile;
 use crate::tree::budget::{RenderBudget, VALUE_BYTES};
 use crate::tree::document::{Document, parse_within};
-use crate::tree::files::{Files, Unreadable};
+use crate::tree::files::{Files, Unreadable, normalized};
 
 /// The kustomization that a copy is made of.
 pub(crate) struct Original<'o> {
@@ -76,6 +76,19 @@ impl Original<'_> {
         let budget = &self.files.budget;
         budget.spend_bytes(VALUE_BYTES + source.text.len());
         if budget.is_spent() { None } else { Some(source) }
+    }
+
+    /// Whether every checkout lacks the missing `reference`: it is no URL, has no variable, isn't ignored by Git, and
+    /// isn't in a submodule, which is an empty directory.
+    pub(super) fn is_missing_everywhere(&self, reference: &str) -> bool {
+        let path = normalized(&self.directory.join(reference));
+        let parent = path.ancestors().find(|ancestor| ancestor.is_dir());
+        let entries = parent.and_then(|parent| parent.read_dir().ok());
+        !reference.contains([':', '$', '{'])
+            && !path.is_symlink()
+            && entries.is_some_and(|mut entries| entries.next().is_some())
+            && !self.files.is_left_out(&path)
+            && !self.files.is_left_out(&path.join("kustomization.yaml"))
     }
 
     /// Notes the file at `path` if kustomize refuses it by default, because it isn't below the kustomization.

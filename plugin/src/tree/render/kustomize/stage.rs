@@ -123,7 +123,11 @@ impl<'t> Stage<'t> {
         let result = self.write_copy(&original, &mut job);
         self.open.pop();
 
-        job.report_missing();
+        let is_certain = job
+            .missing
+            .iter()
+            .any(|reference| original.is_missing_everywhere(reference));
+        job.report_missing(if is_certain { Severity::Error } else { Severity::Warning });
         job.spread_gap();
         if let Err(error) = result {
             job.content
@@ -142,6 +146,7 @@ impl<'t> Stage<'t> {
         let mut job = KustomizeJob {
             directory: copy,
             number,
+            is_named: directory == self.files.directory,
             ..KustomizeJob::default()
         };
         job.content.used.insert(directory.to_path_buf());
