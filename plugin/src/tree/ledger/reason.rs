@@ -14,7 +14,7 @@ pub(super) enum Reason {
     OtherFormat,
     /// It is a template that renders nothing with its chart's default values.
     OffByDefault,
-    /// It is a template that renders nothing with the values that its chart is deployed with.
+    /// It is a template that renders nothing with the values that its chart is deployed with, or that Helm ignores.
     OffInReleases,
     ChartFails,
     BuildFails,
@@ -127,7 +127,7 @@ impl fmt::Display for Step {
             Self::Cue => "run `cue export --out yaml | kubectl gateway analyze -f -`",
             Self::Render => "pipe the rendered manifests to `kubectl gateway analyze -f -`",
             Self::Set => "pass --set KEY=VALUE or --values FILE",
-            Self::Values => "pass the chart's directory with --values FILE",
+            Self::Values => "fix what stops Helm, or give it values with --values FILE",
             Self::NameFiles => "pass the files or their directory with -f",
             Self::NameDirectory => "pass the directory of one cluster",
             Self::NameGateway => "add the Gateway's files with -f",

@@ -110,6 +110,8 @@ impl Reconciler<'_> {
             None
         } else if is_used || outcome.sources.contains(path) {
             self.entry_of_used(path, file)
+        } else if file.obstacle == Some(Reason::OffInReleases) {
+            Some(Entry::new(Reason::OffInReleases, &[]))
         } else if let Some(obstacle) = &file.obstacle {
             Some(Entry::of_mentions(obstacle.clone(), &file.mentions))
         } else if chart_of_template(path, file).is_some() {

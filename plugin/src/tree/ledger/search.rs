@@ -366,6 +366,12 @@ impl Search<'_> {
                 .take_while(|parent| parent.starts_with(&self.files.root));
             file.chart = parents.find(|parent| Files::is_chart(parent)).map(Path::to_path_buf);
         }
+        if let Some(chart) = &file.chart
+            && path.starts_with(chart.join("templates"))
+            && self.files.is_ignored_by_helm(chart, path)
+        {
+            file.obstacle = Some(Reason::OffInReleases);
+        }
         self.inventory.files.insert(path.to_path_buf(), file);
     }
 }
