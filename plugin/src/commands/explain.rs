@@ -11,7 +11,7 @@ use gateway_shared::reports;
 use gateway_shared::reports::extension_kind::{as_typed, parse_type_and_name};
 use gateway_shared::reports::filter::Filter;
 use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::report::{Report, Verdict};
+use gateway_shared::reports::report::{Layer, Report, Verdict};
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow, state_of};
 
@@ -27,6 +27,7 @@ use crate::input::Reader;
 use crate::render::inspect::timeline;
 use crate::render::printer::Printer;
 use crate::render::report::report as as_text;
+use crate::tree::cluster::ASSUMED_GATEWAY;
 use crate::tree::fixes::TreeFixer;
 use crate::tree::translation::{TranslatedCluster, TreeInput};
 
@@ -374,6 +375,10 @@ fn reports_with_locations(questions: &[ExplainQuery], translated: &TranslatedClu
     let mut reports = Vec::new();
     for question in questions {
         let mut report = reports::explain(question, &context);
+        if translated.cluster.is_assumed_gateway(&report.object) {
+            let layers = Layer::all_unknown(ASSUMED_GATEWAY);
+            report = Report::new(report.object, layers, question.all);
+        }
         for finding in report.layers.iter_mut().flat_map(|layer| &mut layer.findings) {
             translated.cluster.locate(finding);
         }

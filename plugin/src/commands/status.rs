@@ -19,7 +19,7 @@ use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::render::printer::Printer;
 use crate::render::status::{changed_rows, early_rows, remaining_rows, table};
-use crate::tree::cluster::ASSUMED;
+use crate::tree::cluster::{ASSUMED, ASSUMED_GATEWAY};
 use crate::tree::translation::{TranslatedCluster, TreeInput};
 
 /// Lists the requested objects.
@@ -96,10 +96,10 @@ fn mark_assumed_rows(list: &mut StatusList, translated: &TranslatedCluster) {
     list.items
         .retain(|row| !(row.object.kind == "GatewayClass" && row.object.name == ASSUMED && is_assumed(row)));
     for row in &mut list.items {
-        if row.object.kind == "Gateway" && is_assumed(row) {
+        if translated.cluster.is_assumed_gateway(&row.object) {
             row.state = ObjectState::Unknown;
             row.layer = Some(LayerName::Attachment);
-            "it is assumed, and isn't in the files".clone_into(&mut row.why);
+            ASSUMED_GATEWAY.clone_into(&mut row.why);
         }
     }
     list.items.sort_by_key(|row| (row.state, row.layer));

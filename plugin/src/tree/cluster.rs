@@ -31,6 +31,9 @@ use crate::exit::Failure;
 use crate::input::SourceFile;
 use crate::offline::{Configuration, with_default_namespace};
 
+/// Why the state of a Gateway's stand-in is unknown.
+pub(crate) const ASSUMED_GATEWAY: &str = "it is assumed, and isn't in the files";
+
 /// For how many documents a syntax error is reported with all its line numbers.
 const MAX_SYNTAX_ERRORS: usize = 100;
 
@@ -673,6 +676,13 @@ impl TreeCluster {
                 });
             }
         }
+    }
+
+    /// Whether `object` only stands in for a Gateway that isn't in the files.
+    pub(crate) fn is_assumed_gateway(&self, object: &ReportedObject) -> bool {
+        let is_object =
+            |stand_in: &AnyObject| stand_in.row() == ObjectKind::Gateway && stand_in.key() == object.object_key();
+        object.kind == "Gateway" && self.expected.stand_ins.iter().any(is_object)
     }
 
     /// Points `finding` at the line of its field.

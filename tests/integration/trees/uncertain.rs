@@ -92,6 +92,9 @@ fn files_without_a_gateway_get_one_that_admits_their_routes() {
         .is(Exit::Success, &["it is assumed"])
         .lacks("valid");
     with(ROUTE)
+        .run("explain gateway/edge -n infra -f TREE")
+        .is(Exit::Success, &["unknown, because it is assumed"]);
+    with(ROUTE)
         .run("trace https://shop.example.com/ -f TREE")
         .is(Exit::Success, &["shop/cart"]);
     with(&wrong_port()).analyze().is(Exit::Problem, &["error EGX-2201"]);

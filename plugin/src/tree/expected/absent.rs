@@ -110,6 +110,15 @@ pub(super) fn has_workload(content: &Content, key: &ObjectKey) -> bool {
     })
 }
 
+/// Whether an object of `kind` is in a file that is broken, so that its name is unknown.
+pub(super) fn has_broken(content: &Content, kind: ObjectKind) -> bool {
+    let mut of_kind = content
+        .documents
+        .iter()
+        .filter(|document| document.known_kind() == Some(kind));
+    of_kind.any(|document| document.is_unparsable() && (document.is_named || !document.is_template()))
+}
+
 /// Whether the next commit deletes the object `key`.
 pub(super) fn is_deleted(content: &Content, kind: ObjectKind, key: &ObjectKey) -> bool {
     content.deleted.iter().any(|document| {

@@ -540,7 +540,9 @@ impl<'c> Search<'c> {
         let why = match self.expect_other(kind, key) {
             Some(expectation) => expectation.why,
             None if self.present_keys(kind).next().is_some() || self.has_near_name(kind, key) => return None,
-            None if absent::is_deleted(self.content, kind, key) => return None,
+            None if absent::is_deleted(self.content, kind, key) || absent::has_broken(self.content, kind) => {
+                return None;
+            }
             None => {
                 self.note_guess(kind, key, references);
                 "created elsewhere with listeners that admit the Routes, since the files have no Gateway".to_owned()
@@ -615,6 +617,7 @@ impl<'c> Search<'c> {
         let is_likely_mistake = self.has_services_of(&key.namespace, references)
             || self.has_similar_service(key)
             || absent::has_workload(self.content, key)
+            || absent::has_broken(self.content, kind)
             || absent::is_deleted(self.content, kind, key);
         if is_likely_mistake {
             return None;
