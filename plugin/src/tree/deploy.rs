@@ -69,7 +69,7 @@ pub(super) fn sources_of(document: &Document, repository: &Repository<'_>) -> Ve
     if repository.files.budget.is_spent() {
         Vec::new()
     } else if flux::is_kustomization(document) {
-        vec![flux::source(document, repository)]
+        Vec::from_iter(flux::source(document, repository))
     } else if argo::is_application(document) {
         argo::sources(document, repository)
     } else {
@@ -345,6 +345,13 @@ impl Progress {
                     }
                     self.queue.push(source);
                 }
+                Err(Unfollowed::Missing(path))
+                    if self.depth > 0 && is_certainly_missing(document, &path, repository) =>
+                {
+                    content
+                        .findings
+                        .push(missing_path_finding(document, &path, Severity::Error));
+                }
                 Err(why) => note_unfollowed(document, why, content),
             }
         }
@@ -427,7 +434,9 @@ fn note_unfollowed(document: &Document, why: Unfollowed, content: &mut Content) 
             let why = format!("the path {path} has a variable without a value");
             note_unknown_paths(document, why, content);
         }
-        Unfollowed::Missing(path) => content.findings.push(missing_path_finding(document, &path)),
+        Unfollowed::Missing(path) => content
+            .findings
+            .push(missing_path_finding(document, &path, Severity::Warning)),
         Unfollowed::Unknown(why) => note_unknown_paths(document, why, content),
     }
 }
@@ -437,7 +446,18 @@ fn note_unknown_paths(document: &Document, why: String, content: &mut Content) {
     content.leave_unchecked(document.name_and_location(), why);
 }
 
-fn missing_path_finding(document: &Document, path: &str) -> Finding {
+/// Whether `document` is a deployed Kustomization that Flux fails on, because the tree lacks its `path`. Working
+/// repositories keep Applications for removed directories, so for Argo CD this is only a warning.
+fn is_certainly_missing(document: &Document, path: &str, repository: &Repository<'_>) -> bool {
+    let reads_this_revision = flux::is_kustomization(document) && flux::reads_main_branch(document, repository);
+    let has_unknown_path = document
+        .unknown_fields
+        .iter()
+        .any(|(field, _)| field.ends_with(".path"));
+    reads_this_revision && document.partial.is_none() && !has_unknown_path && repository.certainly_lacks(path)
+}
+
+fn missing_path_finding(document: &Document, path: &str, severity: Severity) -> Finding {
     let object = ReportedObject {
         origin: Some(document.location("spec.path")),
         ..document.reported()
@@ -445,8 +465,5 @@ fn missing_path_finding(document: &Document, path: &str) -> Finding {
     let finding = BUILD_FAILS
         .found(object, format!("the path {path} doesn't exist"))
         .fix(format!("correct the path, or remove {}", document.reported()));
-    Finding {
-        severity: Severity::Warning,
-        ..finding
-    }
+    Finding { severity, ..finding }
 }

@@ -219,6 +219,12 @@ impl Sources {
         }
     }
 
+    /// Whether most paths of the sources that identify this repository exist.
+    pub(super) fn is_confirmed(&self) -> bool {
+        let anchors = self.anchors.iter().filter_map(|key| self.evidence.get(key));
+        self.own_paths.len() > anchors.map(|anchor| anchor.missing.len()).sum()
+    }
+
     /// The directory that the paths of `source` begin at.
     pub(super) fn base_of(&self, source: &str) -> &Path {
         let evidence = self.evidence.get(&identity(source));

@@ -11,7 +11,7 @@ pub(crate) use super::ownership::DeclaredPath;
 use super::ownership::{Ownership, Sources, is_top};
 use crate::tree::content::Release;
 use crate::tree::document::Document;
-use crate::tree::files::{Files, Unreadable};
+use crate::tree::files::{Files, Unreadable, normalized};
 
 /// One thing to render.
 #[derive(Clone, Debug)]
@@ -136,6 +136,21 @@ impl<'t> Repository<'t> {
             _ if path.is_empty() => Err(Unfollowed::Remote(source.to_owned())),
             _ => Err(Unfollowed::Remote(format!("{path} of {source}"))),
         }
+    }
+
+    /// Whether the repository lacks the missing `path` too, and not only this copy of it.
+    pub(crate) fn certainly_lacks(&self, path: &str) -> bool {
+        let files = self.files;
+        let path = normalized(&self.base.join(path.trim_start_matches('/')));
+        // A submodule that isn't checked out is an empty directory.
+        let nearest_parent = path.ancestors().find(|parent| parent.is_dir());
+        let is_in_submodule = nearest_parent.is_none_or(|parent| files.below(parent).is_empty());
+        let work_tree = files.copied_work_tree.as_ref().unwrap_or(&files.root);
+        let is_sparse = work_tree.join(".git/info/sparse-checkout").exists();
+        self.sources.is_confirmed()
+            && !is_in_submodule
+            && !is_sparse
+            && !files.is_left_out(&path.join("kustomization.yaml"))
     }
 
     /// The directory that the paths of `source` begin at.

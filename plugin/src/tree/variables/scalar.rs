@@ -3,15 +3,7 @@
 use serde_json::Value;
 
 use crate::tree::budget::RenderBudget;
-use crate::tree::document::parse_within;
-
-/// The words that YAML 1.1 reads as `true`.
-const TRUE_WORDS: [&str; 11] = ["y", "Y", "yes", "Yes", "YES", "on", "On", "ON", "true", "True", "TRUE"];
-
-/// The words that YAML 1.1 reads as `false`.
-const FALSE_WORDS: [&str; 11] = [
-    "n", "N", "no", "No", "NO", "off", "Off", "OFF", "false", "False", "FALSE",
-];
+use crate::tree::render::go_yaml;
 
 /// The result of parsing a substituted string.
 pub(super) enum Reparsed {
@@ -51,17 +43,18 @@ fn plain_value(text: &str, budget: &RenderBudget) -> Reparsed {
         return Reparsed::Invalid;
     }
     if text.starts_with(['"', '\'', '[', '{']) {
-        return parse_within(text, budget).map_or(Reparsed::Unknown, Reparsed::Value);
+        return go_yaml::parse(text, budget).map_or(Reparsed::Unknown, Reparsed::Value);
     }
     if !is_plain(text) {
         return Reparsed::Unknown;
     }
 
-    if matches!(text, "" | "~" | "null" | "Null" | "NULL") {
+    if text.is_empty() {
         return Reparsed::Value(Value::Null);
     }
-    if TRUE_WORDS.contains(&text) || FALSE_WORDS.contains(&text) {
-        return Reparsed::Value(TRUE_WORDS.contains(&text).into());
+    // The words for null and the booleans are short.
+    if text.len() <= "false".len() && !may_be_number(text) {
+        return go_yaml::parse(text, budget).map_or(Reparsed::Unknown, Reparsed::Value);
     }
     if !may_be_number(text) {
         return Reparsed::Value(text.into());

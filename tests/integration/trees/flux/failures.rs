@@ -109,7 +109,7 @@ fn variable_in_a_hostname_is_an_error_if_the_kustomization_has_no_variables() {
 #[test]
 fn variables_that_a_parent_patches_into_its_children_are_used_or_assumed() {
     let patch = "  patches:\n    - target: {kind: Kustomization, name: shop}\n      \
-        patch: '[{op: add, path: /spec/postBuild, value: {substitute: {DOMAIN: example.org}}}]'\n";
+        patch: '- {op: add, path: /spec/postBuild, value: {substitute: {DOMAIN: example.org}}}'\n";
     let repository = shop("", &with_variable());
     repository.write("root/sync.yaml", &kustomization("root", "./cluster", patch));
     repository
@@ -123,7 +123,7 @@ fn variables_that_a_parent_patches_into_its_children_are_used_or_assumed() {
 #[test]
 fn patch_on_the_kustomization_that_deploys_itself_applies() {
     let patch = "resources: [sync.yaml, all.yaml]\npatches:\n  - target: {kind: Kustomization}\n    \
-        patch: '[{op: add, path: /spec/postBuild, value: {substitute: {DOMAIN: example.org}}}]'\n";
+        patch: '- {op: add, path: /spec/postBuild, value: {substitute: {DOMAIN: example.org}}}'\n";
     let repository = Repository::with(&[
         ("cluster/kustomization.yaml", patch),
         ("cluster/sync.yaml", &kustomization("flux-system", "./cluster", "")),
@@ -145,6 +145,19 @@ fn object_without_a_namespace_is_an_error_unless_the_kustomization_has_one() {
     repository
         .analyze()
         .is(Exit::Problem, &["HTTPRoute shop (shop/route.yaml:1) has no namespace"]);
+}
+
+#[test]
+fn missing_path_of_a_deployed_kustomization_is_an_error_unless_it_is_suspended_or_ignored_by_git() {
+    let analyze = |spec: &str, ignored: &str| {
+        let repository = shop("", ROUTE);
+        repository.write("infra/old.yaml", &kustomization("old", "./gone/app", spec));
+        repository.write(".gitignore", ignored);
+        repository.analyze()
+    };
+    analyze("", "").is(Exit::Problem, &["error EGX-9105", "the path ./gone/app doesn't exist"]);
+    analyze("  suspend: true\n", "").is(Exit::Success, &["warning EGX-9105"]);
+    analyze("", "gone/\n").is(Exit::Success, &["warning EGX-9105"]);
 }
 
 #[test]

@@ -47,7 +47,9 @@ fn rendered_tree(objects: &str) -> Repository {
 #[track_caller]
 fn assert_same_routing(ours: &Repository, theirs: &Repository, input: &str) {
     let output = ours.run(&format!("diff TREE --against {}", theirs.0.path().display()));
-    assert!(output.1.contains("nothing would change"), "{input}\n{}", output.1);
+    // The files that Flux leaves out are listed as not compared.
+    let is_same = output.1.contains("nothing would change") || output.1.contains("no checked object would change");
+    assert!(is_same, "{input}\n{}", output.1);
 }
 
 /// An expression in a form that the plugin evaluates.
@@ -138,7 +140,10 @@ fn comparison_notices_one_different_header_value() {
     let expected = rendered_tree(&routes_with_headers(&["other".to_owned()]));
     let command = format!("diff TREE --against {}", expected.0.path().display());
     let repository = tree_with_headers(&["${HOST}".to_owned()]);
-    repository.run(&command).lacks("nothing would change");
+    repository
+        .run(&command)
+        .lacks("nothing would change")
+        .lacks("no checked object would change");
 }
 
 #[test]

@@ -35,7 +35,7 @@ fn source_is_this_repository_only_with_its_url() {
         with_wrong_port(&[&own, &source, &from_source("GitRepository", "apps", "./shop")]).analyze()
     };
     analyze("https://example.com/team/fleet.git").is(Exit::Problem, &["error EGX-2201"]);
-    analyze("https://example.com/team/apps.git").is(Exit::Success, &["./shop of GitRepository apps"]);
+    analyze("https://example.com/team/apps.git").is(Exit::Undetermined, &["./shop of GitRepository apps"]);
 }
 
 #[test]
@@ -61,6 +61,19 @@ fn undefined_source_with_a_path_of_the_bootstrap_source_is_another_repository() 
         &joined(&[&repository.read("cluster/apps.yaml"), &vendor]),
     );
     repository.analyze().is_clean(&["./shop of GitRepository vendor"]);
+}
+
+#[test]
+fn kustomization_without_a_source_is_partial_with_a_path_and_a_patch_without_one() {
+    let without_source =
+        kustomization("shop", "./shop", "").replace("  sourceRef: {kind: GitRepository, name: flux-system}\n", "");
+    let patch = without_source
+        .replace("path: ./shop", "wait: true")
+        .replace("name: shop", "name: other");
+    with_wrong_port(&[&without_source, &patch])
+        .analyze()
+        .is(Exit::Success, &["warning EGX-2201", "it has no `spec.sourceRef`"])
+        .lacks("flux-system/other");
 }
 
 #[test]

@@ -40,7 +40,7 @@ fn object_at(document: &Document, path: &str) -> ReportedObject {
     }
 }
 
-/// Whether `document` is a Gateway, Route or policy, or may deploy one.
+/// Whether a failure of the Kustomization that has `document` matters. That of a release without Routes doesn't.
 fn may_route(document: &Document) -> bool {
     document.is_of_gateway() || is_kustomization(document) || document.source_text().contains("parentRefs")
 }

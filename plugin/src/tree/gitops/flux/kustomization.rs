@@ -9,6 +9,7 @@ use super::fields::{KUSTOMIZATION_FIELDS, unused_field_reasons};
 use super::place::Place;
 use crate::tree::document::{Document, field_or_null};
 use crate::tree::files::{Files, Unreadable};
+use crate::tree::gitops::flux_sources::catalog::{is_patch, source_reference};
 use crate::tree::gitops::source::{Repository, Source, Target, Unfollowed};
 
 /// The fields of a Kustomization's `spec` that Flux adds to the kustomization, each with its name there.
@@ -25,16 +26,37 @@ pub(crate) fn is_kustomization(document: &Document) -> bool {
     document.is("kustomize.toolkit.fluxcd.io", "Kustomization")
 }
 
+/// Whether Flux reconciles the Kustomization `document` from the top of the main branch of a Git repository.
+pub(crate) fn reads_main_branch(document: &Document, repository: &Repository<'_>) -> bool {
+    let source = format!("GitRepository {}", document.string_at("/spec/sourceRef/name"));
+    let is_main_branch = |definition: &&Document| {
+        let reference = definition.value().pointer("/spec/ref").and_then(Value::as_object);
+        let mut fields = reference.into_iter().flatten();
+        fields.all(|(field, name)| field == "branch" && (name == "main" || name == "master"))
+            && definition.value().pointer("/spec/include").is_none()
+    };
+    document.string_at("/spec/sourceRef/kind") == "GitRepository"
+        && document.value().pointer("/spec/suspend") != Some(&Value::Bool(true))
+        && repository.base_of(&source) == repository.base
+        && repository
+            .flux
+            .definitions_of(&source, document)
+            .iter()
+            .all(is_main_branch)
+}
+
 /// The directory that the Kustomization `document` builds.
 pub(super) fn place(document: &Document, repository: &Repository<'_>) -> Result<Place, Unfollowed> {
-    let Some(reference) = document.value().pointer("/spec/sourceRef") else {
-        return Err(Unfollowed::Unknown("it has no `spec.sourceRef`".to_owned()));
-    };
+    let reference = source_reference(document);
     Place::find(reference, document.string_at("/spec/path"), document, repository)
 }
 
-/// What a Kustomization deploys.
-pub(crate) fn source(document: &Document, repository: &Repository<'_>) -> Result<Source, Unfollowed> {
+/// What a Kustomization deploys; `None` if it is only a patch for another one.
+pub(crate) fn source(document: &Document, repository: &Repository<'_>) -> Option<Result<Source, Unfollowed>> {
+    (!is_patch(document)).then(|| directory_source(document, repository))
+}
+
+fn directory_source(document: &Document, repository: &Repository<'_>) -> Result<Source, Unfollowed> {
     let place = place(document, repository)?;
     let target = Target::Directory {
         resources: resources_below(&place, repository),
@@ -47,6 +69,9 @@ pub(crate) fn source(document: &Document, repository: &Repository<'_>) -> Result
     };
 
     let mut partial = place.partial;
+    if document.value().pointer("/spec/sourceRef").is_none() {
+        partial.push("it has no `spec.sourceRef`".to_owned());
+    }
     partial.extend(unused_field_reasons(document, KUSTOMIZATION_FIELDS));
     for (path, variable) in &document.unknown_fields {
         if matches!(

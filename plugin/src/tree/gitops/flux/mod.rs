@@ -10,6 +10,6 @@ mod release;
 
 pub(crate) use self::failures::Reconciliation;
 pub(crate) use self::fields::with_common_metadata;
-pub(crate) use self::kustomization::{is_kustomization, source};
+pub(crate) use self::kustomization::{is_kustomization, reads_main_branch, source};
 pub(crate) use self::post_build::PostBuild;
 pub(crate) use self::release::{is_release, release, unrendered_release};

@@ -57,6 +57,11 @@ impl Place {
         place.partial.extend(unused_field_reasons(definition, SOURCE_FIELDS));
         let pinned = first_non_empty([
             definition.string_at("/spec/ref/commit"),
+            definition
+                .string_at("/spec/ref/name")
+                .strip_prefix("refs/tags/")
+                .unwrap_or_default(),
+            definition.string_at("/spec/ref/semver"),
             definition.string_at("/spec/ref/tag"),
         ]);
         if place.is_git && !pinned.is_empty() {

@@ -17,7 +17,7 @@ pub(crate) struct PostBuild {
     pub(crate) partial: Vec<String>,
     /// Why Flux refuses the variables, each reason with the path of the Kustomization's field.
     pub(super) failures: Vec<(String, String)>,
-    /// The required ConfigMaps and Secrets that the files have only in another namespace, each with its reference's path.
+    /// The required ConfigMaps that the files have only in another namespace, each with its reference's path.
     pub(super) misplaced: Vec<(String, Document)>,
 }
 
@@ -28,6 +28,13 @@ struct Lookup<'a> {
     /// What is rendered together with the Kustomization's path. Its variables aren't replaced yet.
     rendered: &'a [Content],
     repository: &'a Repository<'a>,
+}
+
+impl Lookup<'_> {
+    fn in_any_namespace(&self, kind: &str, name: &str) -> Option<&Document> {
+        let mut contents = self.deployed.into_iter().chain(self.rendered);
+        contents.find_map(|content| content.find(kind, "", name))
+    }
 }
 
 fn is_variable_name(name: &str) -> bool {
@@ -112,8 +119,9 @@ impl PostBuild {
                     .push(format!("several files define {kind} {name}, and the nearest is used"));
             }
         } else if usable.is_empty()
+            && kind == "ConfigMap"
             && reference.get("optional") != Some(&Value::Bool(true))
-            && let Some(object) = lookup.deployed.and_then(|content| content.find(kind, "", name))
+            && let Some(object) = lookup.in_any_namespace(kind, name)
             && !is_replicated(object)
         {
             self.misplaced.push((path.to_owned(), object.clone()));

@@ -134,9 +134,9 @@ impl<'a> ReleaseReader<'a> {
         release.chart = match url.rsplit_once('/') {
             Some((registry, name)) if kind == "OCIRepository" => {
                 let version = first_non_empty([
+                    string_at(source, "/spec/ref/semver"),
                     string_at(source, "/spec/ref/tag"),
                     string_at(source, "/spec/ref/digest"),
-                    string_at(source, "/spec/ref/semver"),
                 ]);
                 published_chart(registry, name, version)
             }

@@ -3,8 +3,9 @@
 use std::cell::OnceCell;
 use std::collections::BTreeMap;
 use std::path::Path;
+use std::sync::LazyLock;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::artifacts::{SourcePath, copied_from};
 use super::ignores::SourceIgnores;
@@ -32,11 +33,22 @@ pub(crate) struct FluxCatalog {
     data_objects: OnceCell<Index>,
 }
 
+/// The `sourceRef` of a Kustomization. One that gets it from a patch most likely gets the bootstrap source.
+pub(crate) fn source_reference(kustomization: &Document) -> &Value {
+    static BOOTSTRAP: LazyLock<Value> = LazyLock::new(|| json!({"kind": "GitRepository", "name": BOOTSTRAP_NAME}));
+    kustomization.value().pointer("/spec/sourceRef").unwrap_or(&BOOTSTRAP)
+}
+
+/// Whether a Kustomization is only a patch for another one, since it names nothing to deploy.
+pub(crate) fn is_patch(kustomization: &Document) -> bool {
+    let spec = field_or_null(kustomization.value(), "spec");
+    spec.get("sourceRef").is_none() && spec.get("path").is_none()
+}
+
 /// The reference to a source and the path in it, if `document` is a Kustomization or a HelmRelease of a directory.
 fn declared_path(document: &Document) -> Option<(&Value, &str)> {
     if document.is("kustomize.toolkit.fluxcd.io", "Kustomization") {
-        let reference = document.value().pointer("/spec/sourceRef")?;
-        return Some((reference, document.string_at("/spec/path")));
+        return (!is_patch(document)).then(|| (source_reference(document), document.string_at("/spec/path")));
     }
     let spec = match document.kind.as_str() {
         "HelmRelease" => document.value().pointer("/spec/chart/spec")?,
