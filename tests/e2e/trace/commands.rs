@@ -131,6 +131,15 @@ async fn diff_analyze_and_trace_work_against_an_agent_and_its_support_bundle() {
     .await;
     assert_eq!(exit, Exit::Success, "{text}");
 
+    // An approximate Route isn't sent to the agent, which would report its missing parent.
+    let release = "apiVersion: helm.toolkit.fluxcd.io/v2\nkind: HelmRelease\nmetadata: {name: wiki, namespace: web}\n\
+        spec: {chart: {spec: {chart: wiki}}, values: {route: {parentRefs: [{name: missing}]}}}\n";
+    let with_release = format!("{}---\n{release}", home(0, "echo"));
+    std::fs::write(path("release.yaml"), with_release).expect("it can be written");
+    let (_, text) = run_plugin(agent.api(), &format!("diff -f {}", path("release.yaml"))).await;
+    assert!(text.contains("HTTPRoute web/wiki: only approximate"), "{text}");
+    assert!(!text.contains("EGX-1103"), "{text}");
+
     for against in ["cluster".to_owned(), path("b.tar.gz")] {
         let (exit, text) = run_plugin(
             agent.api(),

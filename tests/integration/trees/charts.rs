@@ -170,7 +170,7 @@ fn values_file_with_parent_refs_that_no_release_uses_is_listed_as_not_checked() 
     let repository = Repository::with_gateway(&[("shop/values.yaml", "route:\n  parentRefs: [{name: edge}]\n")]);
     repository
         .analyze()
-        .is(Exit::Success, &["not checked: shop/values.yaml"]);
+        .is(Exit::Undetermined, &["not checked: shop/values.yaml"]);
 }
 
 #[test]
