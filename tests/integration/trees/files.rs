@@ -47,13 +47,13 @@ fn ignored_and_excluded_files_are_not_read() {
         ("shop.yaml", &joined(&[ROUTE, SERVICE])),
         (".gitignore", "build/\n"),
         ("build/route.yaml", &other("name: built,")),
-        ("unused/route.yaml", &other("name: archived,")),
+        ("wiki/route.yaml", &other("name: archived,")),
     ]);
     repository
         .analyze()
         .is(Exit::Problem, &["shop/archived"])
         .lacks("shop/built");
-    repository.run("analyze TREE --exclude unused").is_clean(&[]);
+    repository.run("analyze TREE --exclude wiki").is_clean(&[]);
 }
 
 #[test]
