@@ -20,7 +20,7 @@ const FIELDS: [&[&str]; 13] = [
         "commonLabels: {team: 'no'}",
         "labels: [{pairs: {team: a}, includeSelectors: yes}]",
     ],
-    &["commonAnnotations: {owner: b}", "buildMetadata: [managedByLabel]"],
+    &["commonAnnotations: {owner: b}", "buildMetadata: []"],
     &[
         "patchesStrategicMerge: [merge.yaml]",
         "patchesStrategicMerge: [two.yaml, merge.yaml]",

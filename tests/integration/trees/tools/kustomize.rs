@@ -70,6 +70,11 @@ fn schema_of_openapi_merges_listeners_by_name() {
 }
 
 #[test]
+fn label_with_the_version_of_kustomize_is_not_checked() {
+    shop(ROUTE, "buildMetadata: [managedByLabel]\n").analyze().is_clean(&[]);
+}
+
+#[test]
 fn patch_on_a_crd_applies() {
     let crd = "apiVersion: apiextensions.k8s.io/v1\nkind: CustomResourceDefinition\nmetadata: {name: a.example.com}\n";
     let repository = shop(ROUTE, "- crd.yaml\npatches: [{path: patch.yaml}]\n");

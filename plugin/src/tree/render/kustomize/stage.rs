@@ -217,9 +217,8 @@ impl<'t> Stage<'t> {
         if let Some(schema) = self.copy_schema(original, job)? {
             copy.insert("openapi".to_owned(), schema);
         }
-        let mut metadata: Vec<&str> = strings_at(original.fields, "/buildMetadata").collect();
-        metadata.push("originAnnotations");
-        copy.insert("buildMetadata".to_owned(), metadata.into());
+        // The original's `managedByLabel` would name this machine's build of kustomize, which may be no valid label.
+        copy.insert("buildMetadata".to_owned(), json!(["originAnnotations"]));
         copy.insert("transformers".to_owned(), self.copy_transformers(original, job)?.into());
         copy.extend(copy_patches(original, job)?);
         copy.insert("replacements".to_owned(), inline_replacements(original, job).into());
