@@ -217,7 +217,22 @@ impl Substitution<'_> {
         if self.variables.mode == SubstitutionMode::Off && !affects_routing(self.document, field.path) {
             return true;
         }
+        if field.path.starts_with("spec.patches") && self.may_define_itself(name) {
+            return true;
+        }
         is_free_text(field.path) || name != name.to_uppercase() || name.starts_with(char::is_numeric)
+    }
+
+    /// Whether the document is a Kustomization that may define the variable `name`. Flux then replaces it in the objects
+    /// that the Kustomization patches.
+    fn may_define_itself(&self, name: &str) -> bool {
+        let has = |field: &str| {
+            self.document
+                .value()
+                .pointer(&format!("/spec/postBuild/{field}"))
+                .is_some()
+        };
+        has("substituteFrom") || has(&format!("substitute/{name}"))
     }
 
     fn is_rejected(&self, field: Field<'_>) -> bool {
