@@ -545,8 +545,8 @@ catalogue! {
         "With Envoy Gateway, resolve the difference before you migrate: docs/compat.md lists the intended ones. If \
          the controller is down, its status may be out of date.";
     CONTROLLER_REFUSES = 6107, Error, "The controller reports an error",
-        "Only reported without an agent. The status in the cluster reports an error, and the plugin can't read the \
-         objects that would show its cause.",
+        "Only reported without an agent, or for another controller's object. The status in the cluster reports an \
+         error, and the objects that the plugin can read don't show its cause.",
         "Correct what the status message names. `kubectl describe` shows all conditions of the object.";
     ROLLOUT_STUCK = 6108, Warning, "The rollout of the proxies is stuck",
         "The pods of the current template don't start, or the API server refuses the change. The earlier proxies keep \
@@ -566,10 +566,11 @@ catalogue! {
         "Only reported without an agent. The plugin couldn't read an object or the controller's configuration, and no \
          current status answers the question. The layer is unknown.",
         "Request the RBAC permission that the finding names, or have a user who has it run the command.";
-    BUILD_FAILS = 9105, Error, "A kustomization can't be built",
-        "Only reported for files. Kustomize fails, or a kustomization, Flux Kustomization or Application names a path \
-         that doesn't exist. It is a warning if the cause may be a file that Git ignores, or a remote base.",
-        "Correct the file. `kubectl kustomize` with its directory shows the whole error.";
+    BUILD_FAILS = 9105, Error, "A kustomization or chart can't be built",
+        "Only reported for files. Kustomize, Helm or Flux fails, or a kustomization, Flux Kustomization or Application \
+         names a path that doesn't exist. It is a warning if the cause may be an input that the plugin lacks, such as \
+         a file that Git ignores.",
+        "Correct the file. `kubectl kustomize` or `helm template` with its directory shows the whole error.";
     UNDEFINED_VARIABLE = 9106, Warning, "A Flux variable has no value",
         "Only reported for files. An object uses a variable that neither `postBuild.substitute` nor the ConfigMaps and \
          Secrets of `postBuild.substituteFrom` define. The object is checked with a placeholder. It is an error if all \

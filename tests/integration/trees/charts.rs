@@ -105,10 +105,7 @@ fn route_with_a_repeated_key_from_a_chart_is_listed_as_not_checked() {
 fn route_of_a_remote_chart_is_approximate_until_a_copy_is_named() {
     let values = "{port: 8181, route: {parentRefs: [{name: edge, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);
-    let parts = [
-        "HTTPRoute shop/shop-app: approximate",
-        "--download",
-    ];
+    let parts = ["HTTPRoute shop/shop-app: approximate", "--download"];
     repository.analyze().is(Exit::Success, &parts);
     repository
         .run("trace http://shop.example.com/ -f TREE")
@@ -201,4 +198,28 @@ fn values_of_the_envoy_gateway_release_are_the_configuration() {
     };
     analyze(true).is_clean(&["assumed: the EnvoyGateway configuration"]);
     analyze(false).is(Exit::Problem, &["EGX-2202"]);
+}
+
+#[test]
+fn route_that_is_off_by_default_and_requires_a_parent_is_checked_with_an_assumed_one() {
+    let template = "{{- if .Values.route.enabled }}
+apiVersion: gateway.networking.k8s.io/v1
+kind: HTTPRoute
+metadata: {name: shop}
+spec:
+  parentRefs: [{{ first .Values.route.parentRefs | required \"a parent\" | toJson }}]
+  rules: [{backendRefs: [{name: cart, port: 81}]}]
+{{- end }}
+";
+    Repository::with(&[
+        ("app/Chart.yaml", "apiVersion: v2\nname: app\nversion: 1.0.0\n"),
+        ("app/values.yaml", "route: {enabled: false, parentRefs: []}\n"),
+        ("app/templates/route.yaml", template),
+        ("app/templates/service.yaml", &without_namespace(SERVICE)),
+    ])
+    .analyze()
+    .is(
+        Exit::Success,
+        &["1 of 1 Route checked", "EGX-2201", "route.parentRefs[0].name=gateway"],
+    );
 }

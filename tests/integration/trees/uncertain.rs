@@ -302,3 +302,29 @@ fn broken_manifest_in_a_directory_is_invalid_input_in_any_form() {
         repository.run("status -A -f TREE").is(Exit::BadInput, &[name]);
     }
 }
+
+#[test]
+fn missing_grant_is_a_warning_only_if_something_unread_may_create_it() {
+    let route = ROUTE.replace("- name: cart\n", "- name: cart\n          namespace: auth\n");
+    let with_policy = joined(&[
+        ROUTE,
+        SERVICE,
+        &policy(
+            "SecurityPolicy",
+            "shop",
+            "  targetRefs: [{group: gateway.networking.k8s.io, kind: HTTPRoute, name: shop}]\n  \
+             extAuth: {http: {backendRefs: [{name: cart, namespace: auth, port: 80}]}}\n",
+        ),
+    ]);
+    let service = SERVICE.replace("namespace: shop", "namespace: auth");
+    let other_service = service.replace("cart", "wiki");
+    let chart = joined(&[&service, &release("auth", "auth", "{referenceGrant: {create: true}}")]);
+    for (referrer, code) in [(route, "EGX-1301"), (with_policy, "EGX-2211")] {
+        let analyze = |auth: &str| {
+            Repository::with_gateway(&[("shop.yaml", &referrer), ("auth.yaml", auth), INSTALLER]).analyze()
+        };
+        analyze(&service).is(Exit::Problem, &[code, "no ReferenceGrant"]);
+        analyze(&chart).is(Exit::Success, &[code, "the chart of release auth wasn't rendered"]);
+        analyze(&other_service).is(Exit::Success, &[code, "install.sh installs objects too"]);
+    }
+}

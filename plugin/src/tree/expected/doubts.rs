@@ -13,7 +13,7 @@ use gateway_shared::reports::findings::{
 };
 use serde_json::Value;
 
-use super::absent::{is_in, why_it_may_differ};
+use super::absent::{is_in, unread_anywhere, why_it_may_differ};
 use super::references::Reference;
 use crate::tree::content::Content;
 use crate::tree::document::{Document, field_name, field_or_null, items_at, string_at, strings_at, walk};
@@ -239,13 +239,28 @@ impl Doubts<'_> {
 
     /// The ReferenceGrant for a reference to another namespace may be in a part that is partial or wasn't checked.
     fn add_of_grant(&mut self, reference: &Reference) {
-        let Reference { from, path, key, .. } = reference;
+        let Reference {
+            from,
+            path,
+            kind,
+            key,
+            value: _,
+        } = reference;
         let (_, referrer) = from;
         if key.namespace.is_empty() || key.namespace == referrer.namespace || is_parent(reference) {
             return;
         }
-        if let Some(why) = self.possible_grant(&key.namespace) {
+        let mut why = self.possible_grant(&key.namespace);
+        // What creates an object that the files lack may create its grant too.
+        let referent = (kind.names().kind.to_owned(), key.clone());
+        if why.is_none() && !self.documents.contains_key(&referent) {
+            why = unread_anywhere(self.content);
+        }
+        if let Some(why) = why {
             self.unknowns.add_doubt(from, path, OF_GRANTS, &why);
+            // A policy has one code for all its faults, and this field shows that the grant is missing.
+            self.unknowns
+                .add_doubt(from, &format!("{path}.namespace"), &[POLICY_UNFIT], &why);
         }
     }
 

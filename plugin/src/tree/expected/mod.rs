@@ -773,7 +773,8 @@ impl<'c> Search<'c> {
             return Some("created by something in that namespace, since several objects refer to it");
         }
 
-        let names = list(releases.iter().map(|release| &release.name), "or");
+        let names: BTreeSet<&String> = releases.iter().map(|release| &release.name).collect();
+        let names = list(names, "or");
         let cause =
             format!("there is no Service {key} in the files; only the chart of release {names} could create it");
         for reference in references {

@@ -66,7 +66,7 @@ impl Templates {
         named.min().map(|(_, path)| path)
     }
 
-    /// For each template with a Route, the one assignment that its condition asks for, and that `values` lack.
+    /// For each template with a Route, the assignments that turn it on, and that `values` lack.
     pub(super) fn switches(&self, values: &Value) -> Vec<String> {
         let off = switches_that_are_off(values);
         let mut switches = BTreeSet::new();
@@ -87,6 +87,7 @@ impl Templates {
             }
             if let [only] = fitting.as_slice() {
                 switches.insert(format!("{}=true", only.path));
+                switches.extend(only.missing_parent(values));
             }
         }
         switches.into_iter().collect()
@@ -136,6 +137,14 @@ struct Switch {
 impl Switch {
     fn is_named_in(&self, text: &str) -> bool {
         text.contains(&format!(".Values.{}", self.path))
+    }
+
+    /// The assignment of a parent, if the `parentRefs` beside it are empty. Many charts refuse a Route without one.
+    fn missing_parent(&self, values: &Value) -> Option<String> {
+        let (section, _) = self.path.rsplit_once('.')?;
+        let parents = values.pointer(&format!("/{}/parentRefs", section.replace('.', "/")))?;
+        let is_empty = parents.as_array().is_some_and(Vec::is_empty);
+        is_empty.then(|| format!("{section}.parentRefs[0].name=gateway"))
     }
 
     /// Whether it belongs to a Route in a section that `text` reads, such as with `range .Values.route`.
