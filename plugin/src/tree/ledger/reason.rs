@@ -98,7 +98,7 @@ impl fmt::Display for Reason {
             Self::Program => "the plugin doesn't run programs",
             Self::OtherFormat => "not a *.yaml, *.yml or *.json file",
             Self::OffByDefault => "turned off in the chart's default values",
-            Self::OffInReleases => "turned off in every release of the chart",
+            Self::OffInReleases => "turned off or ignored in every release of the chart",
             Self::ChartFails => "the chart wasn't rendered",
             Self::BuildFails => "the kustomization wasn't built",
             Self::UnusedValues => "chart values that no release in the files uses",
