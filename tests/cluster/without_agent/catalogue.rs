@@ -97,6 +97,12 @@ pub(crate) async fn mistake_is_diagnosed(cluster: Arc<Cluster>, case: Case) -> a
     }
 
     let as_admin = explained(&cluster.kubectl, &case).await?;
+    if case.head.portable {
+        // The other controller's status decides, and that controller doesn't run here.
+        let is_unknown = as_admin.layers.iter().all(|layer| layer.verdict == Verdict::Unknown);
+        ensure!(is_unknown && worst(&as_admin).is_none(), "{:#?}", as_admin.layers);
+        return Ok(());
+    }
     case.check_report(&as_admin)
         .map_err(|why| anyhow!("as the administrator: {why}"))?;
 

@@ -105,7 +105,7 @@ mod tests {
         let route = |name: &&str| Suspect {
             ir_key: "shop/edge".into(),
             kind: ObjectKind::HttpRoute,
-            key: ObjectKey::new("shop", *name),
+            key: ObjectKey::new("shop", name),
             spec: Value::Null,
             last_acked: None,
             refusal: AdmissionError {
