@@ -10,10 +10,10 @@ use serde_json::Value;
 use super::budget::{RenderBudget, VALUE_BYTES};
 use super::content::Content;
 use super::document::Document;
-use super::gitops::flux::{PostBuild, Reconciliation};
+use super::gitops::flux::{KustomizationChecks, PostBuild};
 use super::gitops::source::{Repository, Source, Target, Unfollowed};
 use super::gitops::{argo, flux};
-use super::render::helm::{Charts, HelmJob, HelmOutput};
+use super::render::helm::{ChartRenderer, HelmJob, HelmOutput};
 use super::render::kustomize::{KustomizeJob, Stage};
 use super::render::tool::{ToolError, in_parallel};
 use super::variables::Variables;
@@ -24,7 +24,7 @@ const MAX_DEPTH: usize = 16;
 /// Renders the entry points of one tree.
 pub(super) struct Deployer<'t> {
     pub(super) repository: &'t Repository<'t>,
-    pub(super) charts: &'t Charts<'t>,
+    pub(super) charts: &'t ChartRenderer<'t>,
     pub(super) stage: Stage<'t>,
     /// The variables from `--var`.
     pub(super) variables: &'t Variables,
@@ -269,7 +269,7 @@ impl Progress {
     /// Adds the rendered `content` of `source`, with its variables and namespace, and follows its Flux and Argo CD objects.
     fn add(&mut self, source: Source, mut content: Content, mut post_build: PostBuild, repository: &Repository<'_>) {
         let budget = &*repository.files.budget;
-        let mut reconciliation = Reconciliation::new(&source, self.depth == 1, repository);
+        let mut reconciliation = KustomizationChecks::new(&source, self.depth == 1, repository);
         if let Some(reconciliation) = &mut reconciliation {
             reconciliation.check_post_build(&mut post_build);
             reconciliation.check_files(&source.target, &content);

@@ -8,7 +8,7 @@ use gateway_shared::resources::decode;
 use gateway_shared::yaml::Budget;
 
 use super::budget::{RenderBudget, parsed_bytes};
-use super::clusters::Part;
+use super::clusters::DeployedPart;
 use super::content::{Content, Release};
 use super::deploy::{Deployer, is_declaration};
 use super::document::Document;
@@ -16,7 +16,7 @@ use super::files::{self, Files};
 use super::gitops::flux;
 use super::gitops::source::{Repository, Source, Target};
 use super::ledger::Inventory;
-use super::render::helm::Charts;
+use super::render::helm::ChartRenderer;
 use super::render::kustomize::{BuildCopy, Stage};
 use super::variables::Variables;
 use super::{entry_points, manifests};
@@ -50,7 +50,7 @@ pub(super) struct Loader<'a> {
     budget: Arc<RenderBudget>,
     /// What the aliases in the files that are named directly may still expand to.
     aliases: Budget,
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<DeployedPart>,
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub(super) skipped: Vec<String>,
     /// All files that may have Routes or policies, also those that aren't loaded.
@@ -117,7 +117,7 @@ impl<'a> Loader<'a> {
         content.releases = helm_releases
             .map(|document| flux::unrendered_release(document, &content, &self.budget))
             .collect();
-        self.parts.push(Part::for_every_cluster(content));
+        self.parts.push(DeployedPart::for_every_cluster(content));
     }
 
     /// The documents of `file`. One that is empty or too large stays whole, and the decoder reports why.
@@ -186,7 +186,7 @@ impl<'a> Loader<'a> {
     pub(super) fn add_objects_of_other_tools(&mut self) {
         let content = self.inventory.objects_of_other_tools();
         if content.has_unread_routes || !content.unchecked.is_empty() {
-            self.parts.push(Part::for_every_cluster(content));
+            self.parts.push(DeployedPart::for_every_cluster(content));
         }
     }
 
@@ -202,7 +202,7 @@ impl<'a> Loader<'a> {
 
         for (destination, content) in deployed? {
             self.search_charts(&files, &content);
-            self.parts.push(Part {
+            self.parts.push(DeployedPart {
                 path: PathBuf::new(),
                 is_file: false,
                 destination,
@@ -277,7 +277,7 @@ impl<'a> Loader<'a> {
         let flags = self.request.flags;
         let (_temporary, root) = files::stage_directory()?;
         let repository = Repository::new(files, &entry_points::declared_paths(files));
-        let charts = Charts::new(files, &root, flags);
+        let charts = ChartRenderer::new(files, &root, flags);
         let purpose = BuildCopy { charts: &charts };
         let mut deployer = Deployer {
             repository: &repository,
@@ -302,7 +302,7 @@ fn gateways_elsewhere(files: &Files) -> Vec<Document> {
 }
 
 /// The names of the listed files that have no manifest, and that no tool has used for `parts`.
-fn skipped_files(files: &Files, parts: &[Part]) -> Vec<String> {
+fn skipped_files(files: &Files, parts: &[DeployedPart]) -> Vec<String> {
     let used: BTreeSet<&PathBuf> = parts.iter().flat_map(|part| &part.content.used).collect();
     let applied_documents = parts.iter().flat_map(|part| &part.content.documents);
     let applied: BTreeSet<&PathBuf> = applied_documents

@@ -33,8 +33,8 @@ use gateway_shared::preview::report::Coverage;
 
 use self::budget::RenderBudget;
 use self::cluster::TreeCluster;
-use self::clusters::Part;
-use self::ledger::{Ledger, Outcome};
+use self::clusters::DeployedPart;
+use self::ledger::{FileCoverage, Outcome};
 use self::loader::Loader;
 pub(crate) use self::loader::TreeRequest;
 use crate::args::source::FileFlags;
@@ -48,7 +48,7 @@ pub(crate) struct Tree {
     /// The files in directories that are no Kubernetes manifests, or can't be read.
     pub(crate) skipped: Vec<String>,
     /// What was checked of the files, and what wasn't.
-    pub(crate) ledger: Ledger,
+    pub(crate) ledger: FileCoverage,
     /// The input from stdin.
     pub(crate) piped: Option<Arc<SourceFile>>,
     /// The directories and destinations that `--cluster` may name if there is only one cluster.
@@ -56,8 +56,8 @@ pub(crate) struct Tree {
 }
 
 /// The names that a cluster of `parts` could have, and the directories above those that the user named in `files`.
-fn possible_names(files: &FileFlags, parts: &[Part]) -> BTreeSet<String> {
-    let mut names: BTreeSet<String> = parts.iter().flat_map(Part::possible_cluster_names).collect();
+fn possible_names(files: &FileFlags, parts: &[DeployedPart]) -> BTreeSet<String> {
+    let mut names: BTreeSet<String> = parts.iter().flat_map(DeployedPart::possible_cluster_names).collect();
     for path in files.filename.iter().chain(&files.kustomize) {
         // If the current directory is unknown, only the steps that the user wrote count.
         let absolute = std::path::absolute(path).unwrap_or_else(|_| path.clone());
@@ -123,7 +123,7 @@ impl Tree {
             clusters.push(cluster);
         }
 
-        let ledger = Ledger::new(loader.inventory, outcome, flags.download);
+        let ledger = FileCoverage::new(loader.inventory, outcome, flags.download);
         let listed: BTreeSet<&str> = ledger.unchecked_names().collect();
         loader.skipped.retain(|name| !listed.contains(name.as_str()));
         Ok(Self {

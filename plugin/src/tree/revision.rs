@@ -36,11 +36,11 @@ pub(crate) struct Checkout {
     /// The top of the work tree.
     pub(super) repository: PathBuf,
     /// What differs from the work tree, and couldn't be written as the revision has it.
-    pub(crate) gaps: Vec<Gap>,
+    pub(crate) gaps: Vec<RevisionGap>,
 }
 
 /// A file or submodule whose version in the revision is unknown. The copy has the work tree's file, or an empty one.
-pub(crate) struct Gap {
+pub(crate) struct RevisionGap {
     /// Its path from the top of the repository.
     pub(super) path: PathBuf,
     pub(super) kind: GapKind,
@@ -270,7 +270,7 @@ struct Writer<'w> {
     total_bytes: u64,
     /// The target and the path of each link.
     links: Vec<(String, PathBuf)>,
-    gaps: Vec<Gap>,
+    gaps: Vec<RevisionGap>,
 }
 
 impl Writer<'_> {
@@ -317,7 +317,7 @@ impl Writer<'_> {
     }
 
     fn add_gap(&mut self, path: PathBuf, kind: GapKind) {
-        self.gaps.push(Gap { path, kind });
+        self.gaps.push(RevisionGap { path, kind });
     }
 
     /// The place of `path` in the work tree, unless a link leads to it.

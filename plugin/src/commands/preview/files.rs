@@ -22,7 +22,7 @@ use crate::offline;
 use crate::tree::Tree;
 use crate::tree::chart_values::changes::changed_releases;
 use crate::tree::cluster::TreeCluster;
-use crate::tree::ledger::comparison::{Earlier, uncompared};
+use crate::tree::ledger::comparison::{ComparedWith, uncompared};
 use crate::tree::revision::Checkout;
 use crate::tree::translation::TreeInput;
 
@@ -133,7 +133,7 @@ fn revision(cluster: &TreeCluster) -> (Revision, Vec<Finding>) {
 /// The other revision of a tree.
 pub(super) struct EarlierTree {
     tree: Tree,
-    origin: Earlier,
+    origin: ComparedWith,
 }
 
 impl EarlierTree {
@@ -154,7 +154,7 @@ pub(super) fn earlier_tree(
     if path.is_dir() {
         Ok(Some(EarlierTree {
             tree: read_directory(path, input, reader)?,
-            origin: Earlier::Directory,
+            origin: ComparedWith::Directory,
         }))
     } else if path.exists() {
         Ok(None)
@@ -201,7 +201,7 @@ fn read_git_revision(revision: &str, input: &TreeInput<'_>, reader: &mut Reader<
         .map_err(|failure| checkout.failure_to_read(revision, &failure))?;
     Ok(EarlierTree {
         tree,
-        origin: Earlier::Revision(checkout.gaps),
+        origin: ComparedWith::Revision(checkout.gaps),
     })
 }
 

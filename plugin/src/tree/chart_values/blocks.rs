@@ -21,17 +21,17 @@ const OTHER_RELEASE_KEYS: [&str; 3] = ["valuesObject", "helm", "helmRelease"];
 const MAX_PARENTS: usize = 33;
 
 /// One block of values.
-pub(crate) struct Block {
+pub(crate) struct ValuesBlock {
     /// Its field path in the values.
     pub(crate) path: String,
     pub(crate) fields: Value,
-    pub(crate) shape: Shape,
+    pub(crate) shape: ValuesBlockKind,
     /// How many enabled entries the mapping or list with this block has.
     pub(crate) siblings: usize,
 }
 
 /// What a block describes.
-pub(crate) enum Shape {
+pub(crate) enum ValuesBlockKind {
     /// The settings of a Route, with its parents.
     Route(Parents),
     /// The manifest of an object of the Gateway API or of Envoy Gateway.
@@ -43,10 +43,10 @@ pub(crate) enum Shape {
 }
 
 /// The parents of a Route. Several Routes may share them.
-type Parents = Arc<[Parent]>;
+type Parents = Arc<[ParentInValues]>;
 
 /// A parent of a Route in the values.
-pub(crate) struct Parent {
+pub(crate) struct ParentInValues {
     /// The parentRef.
     pub(super) reference: Value,
     /// The path of the value that has it.
@@ -55,19 +55,19 @@ pub(crate) struct Parent {
     pub(super) is_verbatim: bool,
 }
 
-impl Block {
+impl ValuesBlock {
     /// Whether the chart makes a Route of it.
     pub(crate) fn is_route(&self) -> bool {
         match self.shape {
-            Shape::Route(_) | Shape::UnreadRoute(_) => true,
-            Shape::Manifest => string_at(&self.fields, "/kind").ends_with("Route"),
-            Shape::Gateway => false,
+            ValuesBlockKind::Route(_) | ValuesBlockKind::UnreadRoute(_) => true,
+            ValuesBlockKind::Manifest => string_at(&self.fields, "/kind").ends_with("Route"),
+            ValuesBlockKind::Gateway => false,
         }
     }
 }
 
 /// The enabled blocks in the values of `release`.
-pub(crate) fn blocks_of(release: &Release) -> Vec<Block> {
+pub(crate) fn blocks_of(release: &Release) -> Vec<ValuesBlock> {
     let mut search = Search {
         release,
         found: Vec::new(),
@@ -115,7 +115,7 @@ pub(super) fn entries<'v>(value: &'v Value, path: &str) -> Vec<(String, &'v Valu
 }
 
 /// The parents in `parentRefs` of `block`, which is at `path`.
-pub(super) fn parent_refs(block: &Value, path: &str) -> Vec<Parent> {
+pub(super) fn parent_refs(block: &Value, path: &str) -> Vec<ParentInValues> {
     let mut parents = parents_at(block, path, "parentRefs");
     for parent in &mut parents {
         parent.is_verbatim = true;
@@ -123,11 +123,11 @@ pub(super) fn parent_refs(block: &Value, path: &str) -> Vec<Parent> {
     parents
 }
 
-fn parents_at(block: &Value, path: &str, key: &str) -> Vec<Parent> {
+fn parents_at(block: &Value, path: &str, key: &str) -> Vec<ParentInValues> {
     let mut parents = Vec::new();
     for (path, reference) in entries(field_or_null(block, key), &child_path(path, key)) {
         if !string_at(reference, "/name").is_empty() && parents.len() < MAX_PARENTS {
-            parents.push(Parent {
+            parents.push(ParentInValues {
                 reference: reference.clone(),
                 path,
                 is_verbatim: false,
@@ -147,7 +147,7 @@ fn has_hosts(block: &Value) -> bool {
 }
 
 /// The parents that `block` names, in any of the forms that charts have.
-fn parents_of(block: &Value, path: &str) -> Vec<Parent> {
+fn parents_of(block: &Value, path: &str) -> Vec<ParentInValues> {
     let parents = parent_refs(block, path);
     if !parents.is_empty() {
         return parents;
@@ -181,7 +181,7 @@ fn parents_of(block: &Value, path: &str) -> Vec<Parent> {
 }
 
 /// The parent in fields such as `gatewayName` and `gatewayNamespace`.
-fn parent_in_fields(block: &Value, path: &str) -> Option<Parent> {
+fn parent_in_fields(block: &Value, path: &str) -> Option<ParentInValues> {
     let text = |key: &str| field_or_null(block, key).as_str().unwrap_or_default();
     let is_about_parent = field_name(path).to_lowercase().starts_with("gateway")
         && (is_set(field_or_null(block, "hostnames")) || !text("sectionName").is_empty())
@@ -196,7 +196,7 @@ fn parent_in_fields(block: &Value, path: &str) -> Option<Parent> {
         return None;
     };
     let section = first_non_empty([text("sectionName"), text("gatewaySectionName"), text("listenerName")]);
-    Some(Parent {
+    Some(ParentInValues {
         reference: json!({"name": text(name_key), "namespace": text(namespace_key), "sectionName": section}),
         path: child_path(path, name_key),
         is_verbatim: false,
@@ -243,12 +243,12 @@ fn has_parent_refs(value: &Value) -> bool {
 /// The search in the values of one release.
 struct Search<'r> {
     release: &'r Release,
-    found: Vec<Block>,
+    found: Vec<ValuesBlock>,
 }
 
 impl Search<'_> {
-    fn add(&mut self, path: &str, fields: &Value, shape: Shape, siblings: usize) {
-        self.found.push(Block {
+    fn add(&mut self, path: &str, fields: &Value, shape: ValuesBlockKind, siblings: usize) {
+        self.found.push(ValuesBlock {
             path: path.to_owned(),
             fields: fields.clone(),
             shape,
@@ -288,12 +288,12 @@ impl Search<'_> {
             {
                 spec.clone_into(outer);
             }
-            self.add(path, &manifest, Shape::Manifest, siblings);
+            self.add(path, &manifest, ValuesBlockKind::Manifest, siblings);
             return;
         }
         if is_manifest || OTHER_RELEASE_KEYS.contains(&key) {
             if has_parent_refs(block) {
-                let shape = Shape::UnreadRoute("it is in the settings of another object");
+                let shape = ValuesBlockKind::UnreadRoute("it is in the settings of another object");
                 self.add(path, &Value::Null, shape, siblings);
             }
             return;
@@ -305,7 +305,7 @@ impl Search<'_> {
 
         let is_gateway = describes_gateway(block, path);
         if is_gateway {
-            self.add(path, block, Shape::Gateway, siblings);
+            self.add(path, block, ValuesBlockKind::Gateway, siblings);
         }
         // With listeners, a `parentRef` is that of a ListenerSet.
         let is_listener_set = block.get("listeners").is_some() && block.get("parentRefs").is_none();
@@ -332,10 +332,10 @@ impl Search<'_> {
             !is_gateway && (describes_route(block, path) || (is_innermost && enables_route(block, path)))
         };
         if is_route && parents.is_empty() {
-            let shape = Shape::UnreadRoute("the values don't show its Gateway");
+            let shape = ValuesBlockKind::UnreadRoute("the values don't show its Gateway");
             self.add(path, block, shape, siblings);
         } else if is_route {
-            self.add(path, block, Shape::Route(parents), siblings);
+            self.add(path, block, ValuesBlockKind::Route(parents), siblings);
         }
     }
 
@@ -365,10 +365,15 @@ impl Search<'_> {
         for document in decode::documents(&text) {
             match parse(document.text) {
                 Some(manifest) if is_of_gateway(&manifest) && manifest.get("spec").is_some() => {
-                    self.add(path, &manifest, Shape::Manifest, 1);
+                    self.add(path, &manifest, ValuesBlockKind::Manifest, 1);
                 }
                 _ if document.text.lines().any(has_route_kind) => {
-                    self.add(path, &document.text.into(), Shape::UnreadRoute("it is a template"), 1);
+                    self.add(
+                        path,
+                        &document.text.into(),
+                        ValuesBlockKind::UnreadRoute("it is a template"),
+                        1,
+                    );
                 }
                 _ => {}
             }

@@ -8,7 +8,7 @@ use gateway_shared::reports::facts::sources::{ApproximateRoute, KindAndKey};
 use gateway_shared::reports::report::ReportedObject;
 use serde_json::Value;
 
-use super::blocks::Block;
+use super::blocks::ValuesBlock;
 use crate::tree::content::Release;
 use crate::tree::document::{child_path, unquoted, walk};
 
@@ -67,7 +67,7 @@ struct ReleaseValues {
 
 impl ChartValues {
     /// Records the `blocks` of `release`, and what else its Routes depend on.
-    pub(super) fn record(&mut self, release: &Release, blocks: &[Block]) {
+    pub(super) fn record(&mut self, release: &Release, blocks: &[ValuesBlock]) {
         let mut values = BTreeMap::new();
         let mut hidden = BTreeMap::new();
         for block in blocks {

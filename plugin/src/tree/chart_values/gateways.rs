@@ -2,14 +2,14 @@
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
-use super::blocks::{Block, Shape, is_disabled, is_enabled};
+use super::blocks::{ValuesBlock, ValuesBlockKind, is_disabled, is_enabled};
 use super::names::is_named_after;
 use super::templates::{has_template, resolve_text};
 use crate::tree::content::Release;
 use crate::tree::document::{field_name, field_or_null, first_non_empty, string_at};
 
 /// Whether the values of `release`, which have `blocks`, describe the Gateway `key`.
-pub(crate) fn describes_gateway(release: &Release, blocks: &[Block], key: &ObjectKey) -> bool {
+pub(crate) fn describes_gateway(release: &Release, blocks: &[ValuesBlock], key: &ObjectKey) -> bool {
     let is_gateway_of = |settings: &serde_json::Value, path: &str| {
         let namespace = first_non_empty([string_at(settings, "/namespace"), &release.namespace]);
         let name = resolve_text(string_at(settings, "/name"), release);
@@ -22,7 +22,9 @@ pub(crate) fn describes_gateway(release: &Release, blocks: &[Block], key: &Objec
         };
         has_name && (namespace.is_empty() || has_template(namespace) || *key.namespace == *namespace)
     };
-    let mut gateways = blocks.iter().filter(|block| matches!(block.shape, Shape::Gateway));
+    let mut gateways = blocks
+        .iter()
+        .filter(|block| matches!(block.shape, ValuesBlockKind::Gateway));
     if gateways.any(|block| is_gateway_of(&block.fields, &block.path)) {
         return true;
     }

@@ -11,7 +11,7 @@ use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode::{self, ManifestFinding};
 use serde_json::{Value, json};
 
-use super::blocks::{Block, Parent, Shape, blocks_of, parent_refs};
+use super::blocks::{ParentInValues, ValuesBlock, ValuesBlockKind, blocks_of, parent_refs};
 use super::changes::ChartValues;
 use super::names::likely_names;
 use super::neighbors::Neighbors;
@@ -52,7 +52,7 @@ pub(crate) fn add_approximate(content: &mut Content, namespace: Option<&str>, bu
     for (release, block) in &blocks {
         budget.spend_objects(1);
         budget.spend_value(&block.fields);
-        if let Shape::Route(parents) = &block.shape {
+        if let ValuesBlockKind::Route(parents) = &block.shape {
             for parent in parents.iter() {
                 budget.spend_value(&parent.reference);
             }
@@ -137,7 +137,7 @@ struct Approximation<'c> {
 
 impl Approximation<'_> {
     /// The blocks of `releases`, with the known template actions filled in.
-    fn find_blocks<'r>(&mut self, releases: &'r [Release]) -> Vec<(&'r Release, Block)> {
+    fn find_blocks<'r>(&mut self, releases: &'r [Release]) -> Vec<(&'r Release, ValuesBlock)> {
         let mut found = Vec::new();
         // A release may be deployed twice, and the values of a chart include those of its dependencies.
         let mut first_finders = BTreeMap::new();
@@ -159,21 +159,21 @@ impl Approximation<'_> {
             }
         }
         // A Route is completed from the Gateways and policies, and a manifest has its name for certain.
-        found.sort_by_key(|(_, block)| (block.is_route(), !matches!(block.shape, Shape::Manifest)));
+        found.sort_by_key(|(_, block)| (block.is_route(), !matches!(block.shape, ValuesBlockKind::Manifest)));
         found
     }
 
-    fn add_block(&mut self, release: &Release, block: &Block) {
+    fn add_block(&mut self, release: &Release, block: &ValuesBlock) {
         match &block.shape {
-            Shape::Gateway => {}
-            Shape::UnreadRoute(why) => self.leave_unread(release, block, why),
-            Shape::Route(parents) => self.add_route(release, block, parents),
-            Shape::Manifest if block.is_route() => {
+            ValuesBlockKind::Gateway => {}
+            ValuesBlockKind::UnreadRoute(why) => self.leave_unread(release, block, why),
+            ValuesBlockKind::Route(parents) => self.add_route(release, block, parents),
+            ValuesBlockKind::Manifest if block.is_route() => {
                 let spec = field_or_null(&block.fields, "spec");
                 let parents = parent_refs(spec, &child_path(&block.path, "spec"));
                 self.add_route(release, block, &parents);
             }
-            Shape::Manifest => self.add_manifest(release, block),
+            ValuesBlockKind::Manifest => self.add_manifest(release, block),
         }
     }
 
@@ -182,7 +182,7 @@ impl Approximation<'_> {
     }
 
     /// Lists `block` as not checked.
-    fn leave_unread(&mut self, release: &Release, block: &Block, why: &str) {
+    fn leave_unread(&mut self, release: &Release, block: &ValuesBlock, why: &str) {
         self.values.unread_routes += usize::from(block.is_route());
         let place = document(release, Value::Null, vec![(String::new(), block.path.clone())]).location("");
         let what = format!("`{}` in the values of release {} ({place})", block.path, release.name);
@@ -190,7 +190,7 @@ impl Approximation<'_> {
     }
 
     /// Adds a whole manifest of another kind than a Route.
-    fn add_manifest(&mut self, release: &Release, block: &Block) {
+    fn add_manifest(&mut self, release: &Release, block: &ValuesBlock) {
         let fields = &block.fields;
         let names = likely_names(release, &block.path, fields, block.siblings);
         let namespace = first_non_empty([string_at(fields, "/metadata/namespace"), self.namespace_of(release)]);
@@ -236,7 +236,7 @@ impl Approximation<'_> {
         self.add_document(document);
     }
 
-    fn add_route(&mut self, release: &Release, block: &Block, parents: &[Parent]) {
+    fn add_route(&mut self, release: &Release, block: &ValuesBlock, parents: &[ParentInValues]) {
         let namespace = self.namespace_of(release).to_owned();
         let mut draft = RouteDraft::new(release, block, &namespace, &self.neighbors);
         if !draft.add_parents(parents) {

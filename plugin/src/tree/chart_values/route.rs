@@ -4,7 +4,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::preview::report::SUPPRESS;
 use serde_json::{Map, Value, json};
 
-use super::blocks::{Block, HOST_KEYS, KINDS, Parent, entries, is_set};
+use super::blocks::{HOST_KEYS, KINDS, ParentInValues, ValuesBlock, entries, is_set};
 use super::names::{full_name, is_generic, likely_names, with_suffix};
 use super::neighbors::Neighbors;
 use super::services::{port_number, shown_services};
@@ -50,7 +50,7 @@ pub(super) struct RouteDraft<'a> {
 }
 
 /// The kind that `block` names, in a field or in its path.
-fn kind_of(block: &Block) -> &'static str {
+fn kind_of(block: &ValuesBlock) -> &'static str {
     let path = block.path.to_lowercase();
     let in_field = KINDS
         .into_iter()
@@ -106,7 +106,7 @@ fn path_matches(rule: &Value) -> Option<Vec<Value>> {
 
 impl<'a> RouteDraft<'a> {
     /// The Route of `block`, without parents, hostnames and rules. `namespace` is that of the release.
-    pub(super) fn new(release: &'a Release, block: &'a Block, namespace: &str, neighbors: &'a Neighbors) -> Self {
+    pub(super) fn new(release: &'a Release, block: &'a ValuesBlock, namespace: &str, neighbors: &'a Neighbors) -> Self {
         let fields = &block.fields;
         let (settings, path) = match fields.get("spec") {
             Some(spec) if fields.get("apiVersion").is_some() => (spec, child_path(&block.path, "spec")),
@@ -165,7 +165,7 @@ impl<'a> RouteDraft<'a> {
     }
 
     /// Adds those `parents` that need no template. Returns whether there is one.
-    pub(super) fn add_parents(&mut self, parents: &[Parent]) -> bool {
+    pub(super) fn add_parents(&mut self, parents: &[ParentInValues]) -> bool {
         for parent in parents {
             let mut written = parent.reference.clone();
             resolve(&mut written, self.release);

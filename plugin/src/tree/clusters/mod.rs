@@ -11,8 +11,8 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+pub(super) use self::part::DeployedPart;
 use self::part::OWN_DESTINATION;
-pub(super) use self::part::Part;
 use self::references::{KindAndName, kind_and_name, references};
 use self::rivals::{Rivals, Selection};
 use super::budget::RenderBudget;
@@ -31,7 +31,7 @@ pub(crate) struct ClusterContent {
 }
 
 /// The clusters of `parts`. There is at least one, unless `budget` is spent.
-pub(super) fn sort_into_clusters(parts: &[Part], budget: &RenderBudget) -> Vec<ClusterContent> {
+pub(super) fn sort_into_clusters(parts: &[DeployedPart], budget: &RenderBudget) -> Vec<ClusterContent> {
     let rivals = Rivals::find(parts, budget);
     let sorting = Sorting {
         parts,
@@ -76,7 +76,7 @@ pub(super) fn sort_into_clusters(parts: &[Part], budget: &RenderBudget) -> Vec<C
 }
 
 /// The destinations that get a Gateway, Route or policy. There is at least one.
-fn destinations(parts: &[Part]) -> BTreeSet<&str> {
+fn destinations(parts: &[DeployedPart]) -> BTreeSet<&str> {
     let mut destinations = BTreeSet::new();
     if parts.iter().any(|part| !part.destination.is_empty()) {
         for part in parts {
@@ -92,7 +92,7 @@ fn destinations(parts: &[Part]) -> BTreeSet<&str> {
 }
 
 /// A part without objects and releases has only notes, which apply to every destination.
-fn is_for_destination(part: &Part, destination: &str) -> bool {
+fn is_for_destination(part: &DeployedPart, destination: &str) -> bool {
     let has_only_notes = part.content.documents.is_empty() && part.content.releases.is_empty();
     part.destination == destination || part.destination == EVERY_DESTINATION || has_only_notes
 }
@@ -122,7 +122,7 @@ struct Index {
 }
 
 impl Index {
-    fn new(parts: &[Part]) -> Self {
+    fn new(parts: &[DeployedPart]) -> Self {
         let mut index = Self::default();
         for (part_index, part) in parts.iter().enumerate() {
             let needed = index.references.entry(part_index).or_default();
@@ -155,7 +155,7 @@ impl Index {
 
 /// The state of sorting one tree.
 struct Sorting<'s> {
-    parts: &'s [Part],
+    parts: &'s [DeployedPart],
     rivals: &'s Rivals,
     destinations: BTreeSet<&'s str>,
     /// It is needed only if there are several clusters.
@@ -233,14 +233,14 @@ impl<'s> Sorting<'s> {
         selection: &Selection<'_>,
         members: &BTreeSet<usize>,
         has_gateway: bool,
-    ) -> Vec<(&PartReference, &'s Part)> {
+    ) -> Vec<(&PartReference, &'s DeployedPart)> {
         let Some(part) = self.parts.get(index) else {
             return Vec::new();
         };
         if members.len() == self.parts.len() {
             return Vec::new();
         }
-        let may_be_together = |other: &&Part| {
+        let may_be_together = |other: &&DeployedPart| {
             if other.destination != part.destination && part.destination != EVERY_DESTINATION {
                 // Argo CD may know its own cluster under a second name.
                 return !has_gateway && (other.destination.is_empty() || part.destination.is_empty());
@@ -249,7 +249,8 @@ impl<'s> Sorting<'s> {
                 || (!has_gateway && !part.content.is_gitops)
                 || !self.rivals.is_of_other_environment(selection, other)
         };
-        let shared_steps = |other: &&Part| other.path.iter().zip(&part.path).take_while(|(a, b)| a == b).count();
+        let shared_steps =
+            |other: &&DeployedPart| other.path.iter().zip(&part.path).take_while(|(a, b)| a == b).count();
 
         let known = self.index.get_or_init(|| Index::new(self.parts));
         let mut found = Vec::new();
@@ -295,7 +296,7 @@ impl<'s> Sorting<'s> {
 
 /// Adds the Gateway `name` of the part `definer` and its class to `content` as partial. The other objects of that part
 /// may create what the Gateway refers to.
-fn borrow_gateway(name: &str, definer: &Part, content: &mut Content, budget: &RenderBudget) {
+fn borrow_gateway(name: &str, definer: &DeployedPart, content: &mut Content, budget: &RenderBudget) {
     definer.content.spend_copy(budget);
     let why: Arc<str> = format!(
         "Gateway {name} of {} is only assumed to be in this cluster",

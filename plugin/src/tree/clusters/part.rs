@@ -10,7 +10,7 @@ pub(super) const OWN_DESTINATION: &str = "in-cluster";
 
 /// What one entry point deploys to one destination.
 #[derive(Debug)]
-pub(crate) struct Part {
+pub(crate) struct DeployedPart {
     /// The entry point, below the directory that the user named.
     pub(crate) path: PathBuf,
     pub(crate) is_file: bool,
@@ -19,7 +19,7 @@ pub(crate) struct Part {
     pub(crate) content: Content,
 }
 
-impl Part {
+impl DeployedPart {
     /// A part without a path, which therefore belongs to every cluster of its destination.
     pub(crate) fn for_every_cluster(content: Content) -> Self {
         Self {

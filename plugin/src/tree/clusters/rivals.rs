@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use gateway_shared::reports::words::list;
 use serde_json::Value;
 
-use super::part::{Part, steps};
+use super::part::{DeployedPart, steps};
 use crate::tree::budget::{RenderBudget, VALUE_BYTES};
 use crate::tree::document::{Document, first_non_empty};
 
@@ -38,7 +38,7 @@ pub(super) struct Selection<'r> {
 
 /// One definition of an object.
 struct Definition<'p> {
-    part: &'p Part,
+    part: &'p DeployedPart,
     document: &'p Document,
 }
 
@@ -56,7 +56,7 @@ impl Definition<'_> {
 }
 
 /// The definitions of each Gateway, Route, policy and Service.
-fn definitions_by_object(parts: &[Part]) -> Vec<Vec<Definition<'_>>> {
+fn definitions_by_object(parts: &[DeployedPart]) -> Vec<Vec<Definition<'_>>> {
     let mut definitions: BTreeMap<[&str; 4], Vec<Definition<'_>>> = BTreeMap::new();
     for part in parts {
         for document in &part.content.documents {
@@ -84,11 +84,11 @@ fn parting_directories<'p>(first: &'p Path, second: &'p Path) -> Option<(&'p Pat
 }
 
 impl Rivals {
-    pub(super) fn find(parts: &[Part], budget: &RenderBudget) -> Self {
+    pub(super) fn find(parts: &[DeployedPart], budget: &RenderBudget) -> Self {
         let mut rivals = Self::default();
         rivals.add_cluster_directories(parts, budget);
 
-        let places: BTreeSet<PathBuf> = parts.iter().map(Part::place).collect();
+        let places: BTreeSet<PathBuf> = parts.iter().map(DeployedPart::place).collect();
         if places.len() > 1 {
             for definitions in definitions_by_object(parts) {
                 rivals.add_conflicts(&definitions, budget);
@@ -98,7 +98,7 @@ impl Rivals {
     }
 
     /// The directories in a `clusters/` exclude each other.
-    fn add_cluster_directories(&mut self, parts: &[Part], budget: &RenderBudget) {
+    fn add_cluster_directories(&mut self, parts: &[DeployedPart], budget: &RenderBudget) {
         let is_cluster = |path: &&Path| {
             path.parent().is_some_and(|parent| parent.ends_with("clusters"))
                 && !SHARED_DIRECTORIES.contains(&last_step(path).as_str())
@@ -204,7 +204,7 @@ impl Rivals {
     }
 
     /// The contested paths that `part` is in.
-    fn contested_by(&self, part: &Part) -> Vec<&Path> {
+    fn contested_by(&self, part: &DeployedPart) -> Vec<&Path> {
         let mut contested = self.contested(&part.path);
         if part.is_file && !part.is_plain_file() {
             contested.extend(self.contested(&part.place()));
@@ -213,12 +213,12 @@ impl Rivals {
     }
 
     /// Whether `part` is in no contested directory.
-    pub(super) fn is_shared(&self, part: &Part) -> bool {
+    pub(super) fn is_shared(&self, part: &DeployedPart) -> bool {
         self.contested_by(part).is_empty()
     }
 
     /// One selection for each cluster. Each contested directory is in at least one, and so is each of `parts`.
-    pub(super) fn selections(&self, parts: &[Part], budget: &RenderBudget) -> Vec<Selection<'_>> {
+    pub(super) fn selections(&self, parts: &[DeployedPart], budget: &RenderBudget) -> Vec<Selection<'_>> {
         // A directory with contested ones below it is in each of their clusters.
         let mut outer = BTreeSet::new();
         for directory in self.by_directory.keys() {
@@ -267,7 +267,7 @@ impl Rivals {
     }
 
     /// The contested directories whose Gateways, Routes, policies and Services are all partial.
-    fn guessed_directories(&self, parts: &[Part]) -> BTreeSet<&Path> {
+    fn guessed_directories(&self, parts: &[DeployedPart]) -> BTreeSet<&Path> {
         let is_certain = |document: &Document| {
             document.partial.is_none() && (document.is_of_gateway() || document.is("", "Service"))
         };
@@ -322,7 +322,7 @@ impl Rivals {
 
     /// Whether `part` is in the cluster of `selection`. A shared part is, unless it has a directory for another
     /// environment in its path, as `monitoring/production` has.
-    pub(super) fn allows(&self, selection: &Selection<'_>, part: &Part) -> bool {
+    pub(super) fn allows(&self, selection: &Selection<'_>, part: &DeployedPart) -> bool {
         let contested = self.contested_by(part);
         if !contested.is_empty() {
             return contested.iter().all(|directory| selection.chosen.contains(directory));
@@ -348,7 +348,7 @@ impl Rivals {
     }
 
     /// Whether `part` is in a directory for another environment than `selection`, and so certainly not in its cluster.
-    pub(super) fn is_of_other_environment(&self, selection: &Selection<'_>, part: &Part) -> bool {
+    pub(super) fn is_of_other_environment(&self, selection: &Selection<'_>, part: &DeployedPart) -> bool {
         let contested = self.contested_by(part).into_iter();
         let mut rivals = contested
             .filter_map(|directory| self.by_directory.get(directory))

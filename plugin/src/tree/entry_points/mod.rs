@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 
 use self::graph::Graph;
 use self::guesses::{Patches, are_environments, is_example};
-use super::clusters::Part;
+use super::clusters::DeployedPart;
 use super::clusters::references::{KindAndName, kind_and_name, references};
 use super::content::{Chart, Content, Release};
 use super::deploy::{Deployer, is_declaration};
@@ -26,7 +26,7 @@ const IS_UNLISTED: &str = "the kustomization or application of its directory lea
 const HAS_DEFAULT_VALUES: &str = "nothing in the files sets the chart's values, so its defaults are a guess";
 
 /// Renders all entry points of a tree. The last part has what nothing deploys.
-pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<Part> {
+pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<DeployedPart> {
     let graph = Graph::new(deployer.repository);
     let files = graph.files;
     let (gitops_roots, plain_roots): (Vec<&PathBuf>, Vec<&PathBuf>) = graph
@@ -95,9 +95,9 @@ fn object_id(document: &Document) -> ObjectId {
 }
 
 impl Declared {
-    fn of(parts: &[(PathBuf, Part)]) -> Self {
+    fn of(parts: &[(PathBuf, DeployedPart)]) -> Self {
         let mut declared = Self::default();
-        for (root, Part { content, .. }) in parts {
+        for (root, DeployedPart { content, .. }) in parts {
             declared.roots.insert(root.clone());
             declared.has_unknown_paths |= content.has_unknown_paths;
             if content.is_gitops {
@@ -120,7 +120,7 @@ struct Rendered<'g> {
     graph: &'g Graph<'g>,
     patches: Patches<'g>,
     /// Each part, with the root that it comes from.
-    parts: Vec<(PathBuf, Part)>,
+    parts: Vec<(PathBuf, DeployedPart)>,
     used: BTreeSet<PathBuf>,
 }
 
@@ -157,7 +157,7 @@ impl Rendered<'_> {
 
         let relative_path = root.strip_prefix(&files.directory).unwrap_or(root);
         for (destination, content) in deployed {
-            let part = Part {
+            let part = DeployedPart {
                 path: relative_path.to_path_buf(),
                 is_file: root.is_file(),
                 destination,
@@ -251,7 +251,7 @@ impl Rendered<'_> {
         if declared.has_gateway {
             return needed;
         }
-        for (root, Part { content, .. }) in &self.parts {
+        for (root, DeployedPart { content, .. }) in &self.parts {
             if !declared.roots.contains(root) {
                 continue;
             }
@@ -269,7 +269,7 @@ impl Rendered<'_> {
     /// Such an alternative needs no cluster of its own.
     fn set_aside_alternative_services(&mut self) {
         let is_service = |document: &Document| document.is("", "Service");
-        let (mut guesses, others): (Vec<&mut Part>, Vec<&mut Part>) =
+        let (mut guesses, others): (Vec<&mut DeployedPart>, Vec<&mut DeployedPart>) =
             self.parts.iter_mut().map(|(_, part)| part).partition(|part| {
                 let mut services = part.content.documents.iter().filter(|document| is_service(document));
                 services.any(|service| service.partial.is_some()) && !part.content.is_gitops && !part.is_about_routing()
@@ -280,7 +280,7 @@ impl Rendered<'_> {
 
         let documents = others.iter().flat_map(|part| &part.content.documents);
         let mut defined: BTreeSet<ObjectId> = documents.filter(|found| is_service(found)).map(object_id).collect();
-        for Part { content, .. } in guesses.iter_mut().map(|part| &mut **part) {
+        for DeployedPart { content, .. } in guesses.iter_mut().map(|part| &mut **part) {
             let is_repeated = |document: &mut Document| is_service(document) && !defined.insert(object_id(document));
             content.unchecked.extend(content.documents.extract_if(.., is_repeated));
         }
@@ -291,7 +291,7 @@ impl Rendered<'_> {
     fn set_aside_repeated_guesses(&mut self) {
         let files = self.graph.files;
         let mut first_roots: BTreeMap<ObjectId, &Path> = BTreeMap::new();
-        for (root, Part { content, .. }) in &mut self.parts {
+        for (root, DeployedPart { content, .. }) in &mut self.parts {
             if content.is_gitops || content.has_gateway() {
                 continue;
             }
@@ -316,16 +316,19 @@ impl Rendered<'_> {
     }
 
     /// The parts in the order of their paths, and then one for the files that nothing deploys.
-    fn into_parts(self) -> Vec<Part> {
-        let mut parts: Vec<Part> = self.parts.into_iter().map(|(_, part)| part).collect();
+    fn into_parts(self) -> Vec<DeployedPart> {
+        let mut parts: Vec<DeployedPart> = self.parts.into_iter().map(|(_, part)| part).collect();
         parts.sort_by(|a, b| a.path.cmp(&b.path));
-        parts.push(Part::for_every_cluster(undeployed(self.graph.files, &self.used)));
+        parts.push(DeployedPart::for_every_cluster(undeployed(
+            self.graph.files,
+            &self.used,
+        )));
         parts
     }
 }
 
 /// Marks `part`, which is named `what`, as partial. It gets a line in the output only if it matters for routing.
-fn mark_partial(part: &mut Part, what: &str, why: &str) {
+fn mark_partial(part: &mut DeployedPart, what: &str, why: &str) {
     if part.is_about_routing() || !part.content.findings.is_empty() {
         part.content.mark_partial(what, why);
         return;

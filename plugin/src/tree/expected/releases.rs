@@ -7,7 +7,7 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::words::list;
 use serde_json::Value;
 
-use crate::tree::chart_values::blocks::{Block, blocks_of};
+use crate::tree::chart_values::blocks::{ValuesBlock, blocks_of};
 use crate::tree::chart_values::gateways::describes_gateway;
 pub(super) use crate::tree::chart_values::names::is_named_after;
 use crate::tree::chart_values::names::{has_known_names, likely_names};
@@ -59,7 +59,7 @@ impl Release {
 
     /// Whether it would create Routes that weren't checked.
     pub(super) fn has_unchecked_routes(&self) -> bool {
-        self.unrendered.is_some() && blocks_of(self).iter().any(Block::is_route)
+        self.unrendered.is_some() && blocks_of(self).iter().any(ValuesBlock::is_route)
     }
 
     /// Whether its chart may create the object `key`, which is a Gateway, a Route or a policy.
@@ -75,7 +75,7 @@ impl Release {
             return false;
         }
 
-        let routes: Vec<&Block> = blocks.iter().filter(|block| block.is_route()).collect();
+        let routes: Vec<&ValuesBlock> = blocks.iter().filter(|block| block.is_route()).collect();
         if kind.names().kind.ends_with("Route") {
             return self.may_name_route(&key.name, &routes);
         }
@@ -85,7 +85,7 @@ impl Release {
     }
 
     /// Whether its chart may call one of its `routes` `name`. A name that is nearly a likely one is a mistake.
-    fn may_name_route(&self, name: &str, routes: &[&Block]) -> bool {
+    fn may_name_route(&self, name: &str, routes: &[&ValuesBlock]) -> bool {
         let mut names = Vec::new();
         for route in routes {
             names.extend(likely_names(self, &route.path, &route.fields, route.siblings));

@@ -5,25 +5,25 @@ use std::path::{Path, PathBuf};
 
 use gateway_shared::preview::report::UncomparedFiles;
 
-use super::Ledger;
+use super::FileCoverage;
 use super::format::Format;
 use super::outcome::ChartUse;
 use super::reason::Reason;
 use super::reconcile::Entry;
 use super::search::SearchedFile;
-use crate::tree::revision::{Gap, GapKind};
+use crate::tree::revision::{GapKind, RevisionGap};
 
 /// What the files are compared with.
-pub(crate) enum Earlier {
+pub(crate) enum ComparedWith {
     Directory,
     /// A Git revision, and what its copy lacks.
-    Revision(Vec<Gap>),
+    Revision(Vec<RevisionGap>),
 }
 
 /// One file in one revision.
 #[derive(Clone, Copy)]
 struct Version<'l> {
-    ledger: &'l Ledger,
+    ledger: &'l FileCoverage,
     path: &'l Path,
     file: &'l SearchedFile,
 }
@@ -32,7 +32,7 @@ struct Version<'l> {
 type Doubt = (String, bool);
 
 /// The changes from `old` to `new` that weren't compared. Those that may be to Routes or policies come first.
-pub(crate) fn uncompared(old: &Ledger, new: &Ledger, earlier: &Earlier) -> Vec<UncomparedFiles> {
+pub(crate) fn uncompared(old: &FileCoverage, new: &FileCoverage, earlier: &ComparedWith) -> Vec<UncomparedFiles> {
     let old_files = versions(old, earlier);
     let new_files = versions(new, earlier);
     let mut groups: BTreeMap<Doubt, BTreeSet<String>> = BTreeMap::new();
@@ -47,7 +47,7 @@ pub(crate) fn uncompared(old: &Ledger, new: &Ledger, earlier: &Earlier) -> Vec<U
         }
     }
 
-    if let Earlier::Revision(gaps) = earlier {
+    if let ComparedWith::Revision(gaps) = earlier {
         for gap in gaps {
             let mut searched = old_files.get(&gap.path).into_iter().chain(new_files.get(&gap.path));
             if searched.any(|version| version.may_have_objects()) || old.depends_on(gap) || new.depends_on(gap) {
@@ -78,11 +78,11 @@ pub(crate) fn uncompared(old: &Ledger, new: &Ledger, earlier: &Earlier) -> Vec<U
 }
 
 /// The files of `ledger`, by a path that is the same in the other revision.
-fn versions<'l>(ledger: &'l Ledger, earlier: &Earlier) -> BTreeMap<&'l PathBuf, Version<'l>> {
+fn versions<'l>(ledger: &'l FileCoverage, earlier: &ComparedWith) -> BTreeMap<&'l PathBuf, Version<'l>> {
     let mut versions = BTreeMap::new();
     for (path, file) in &ledger.inventory.files {
         let key = match (earlier, &file.from_directory) {
-            (Earlier::Directory, Some(from_directory)) => from_directory,
+            (ComparedWith::Directory, Some(from_directory)) => from_directory,
             _ => &file.from_root,
         };
         versions.insert(key, Version { ledger, path, file });
@@ -167,9 +167,9 @@ impl Version<'_> {
     }
 }
 
-impl Ledger {
+impl FileCoverage {
     /// Whether the loader would have read what `gap` lacks.
-    fn depends_on(&self, gap: &Gap) -> bool {
+    fn depends_on(&self, gap: &RevisionGap) -> bool {
         let inventory = &self.inventory;
         let is_searched = inventory
             .directories

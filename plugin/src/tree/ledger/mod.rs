@@ -28,7 +28,7 @@ use self::search::SearchedFile;
 use super::cluster::TreeCluster;
 
 /// What was checked of the files of one tree.
-pub(crate) struct Ledger {
+pub(crate) struct FileCoverage {
     inventory: Inventory,
     outcome: Outcome,
     /// What wasn't checked, by the file's key in the inventory.
@@ -47,7 +47,7 @@ fn count_once<'c>(clusters: impl Iterator<Item = &'c BTreeMap<Place, usize>>) ->
     most.values().sum()
 }
 
-impl Ledger {
+impl FileCoverage {
     pub(super) fn new(inventory: Inventory, outcome: Outcome, has_downloaded: bool) -> Self {
         Self {
             entries: reconcile::unchecked_files(&inventory, &outcome),

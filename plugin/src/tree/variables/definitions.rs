@@ -10,7 +10,7 @@ pub(crate) struct Variables {
     /// The values by name; `None` if the value can't be read.
     pub(crate) values: BTreeMap<String, Option<String>>,
     pub(crate) mode: SubstitutionMode,
-    pub(crate) completeness: Completeness,
+    pub(crate) completeness: VariablesRead,
 }
 
 /// Whether Flux substitutes in an object.
@@ -26,7 +26,7 @@ pub(crate) enum SubstitutionMode {
 
 /// How much of the ConfigMaps and Secrets with variables was read, from least to most.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Completeness {
+pub(crate) enum VariablesRead {
     /// There may be more variables.
     #[default]
     Incomplete,

@@ -10,7 +10,7 @@ use serde_json::Value;
 
 use self::definitions::is_routing_object;
 pub(super) use self::definitions::{
-    Completeness, ProblemKind, SubstitutionMode, VariableProblem, Variables, affects_routing,
+    ProblemKind, SubstitutionMode, VariableProblem, Variables, VariablesRead, affects_routing,
 };
 use self::placeholders::rejected_paths;
 pub(super) use self::placeholders::{fit_types, placeholder};

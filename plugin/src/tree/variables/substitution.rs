@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::definitions::{Completeness, ProblemKind, SubstitutionMode, VariableProblem, Variables, affects_routing};
+use super::definitions::{ProblemKind, SubstitutionMode, VariableProblem, Variables, VariablesRead, affects_routing};
 use super::expression::{COPIES, Expression, Operation, SyntaxError, changed};
 use super::placeholders::placeholder_at;
 use super::scalar::{Reparsed, reparsed};
@@ -175,7 +175,7 @@ impl Substitution<'_> {
             (_, Operation::Default(default)) if depth < MAX_DEPTH => self.value_or_default(name, default, field, depth),
             (Some(Some(value)), Operation::Change(change)) => changed(value, change, self.budget),
             (None | Some(None), Operation::Change(change)) => {
-                if definition.is_none() && self.variables.completeness != Completeness::Incomplete {
+                if definition.is_none() && self.variables.completeness != VariablesRead::Incomplete {
                     self.note(field, ProblemKind::Undefined(name.to_owned()));
                 }
                 let text = self.placeholder(field, name);
@@ -200,7 +200,7 @@ impl Substitution<'_> {
                 self.unknown.truncate(unknown_before);
                 return changed(value, "", self.budget);
             }
-            None if self.is_flux() && self.variables.completeness == Completeness::Incomplete => {
+            None if self.is_flux() && self.variables.completeness == VariablesRead::Incomplete => {
                 self.note(field, ProblemKind::AssumedDefault(name.to_owned()));
             }
             _ => {}

@@ -12,14 +12,14 @@ use super::place::Place;
 use super::post_build::PostBuild;
 use crate::tree::content::Content;
 use crate::tree::document::Document;
-use crate::tree::gitops::flux_sources::installation::Strictness;
+use crate::tree::gitops::flux_sources::installation::UndefinedVariablePolicy;
 use crate::tree::gitops::source::{Repository, Source, Target};
 use crate::tree::variables::{
-    Completeness, ProblemKind, SubstitutionMode, VariableProblem, Variables, affects_routing,
+    ProblemKind, SubstitutionMode, VariableProblem, Variables, VariablesRead, affects_routing,
 };
 
 /// The checks of one Kustomization.
-pub(crate) struct Reconciliation<'r> {
+pub(crate) struct KustomizationChecks<'r> {
     kustomization: Document,
     repository: &'r Repository<'r>,
     place: Place,
@@ -58,7 +58,7 @@ fn is_no_object(document: &Document) -> bool {
     }
 }
 
-impl<'r> Reconciliation<'r> {
+impl<'r> KustomizationChecks<'r> {
     /// `None` unless a Kustomization deploys `source`. `is_entry_point` if no other Kustomization is known to deploy that.
     pub(crate) fn new(source: &Source, is_entry_point: bool, repository: &'r Repository<'r>) -> Option<Self> {
         let kustomization = source
@@ -85,7 +85,7 @@ impl<'r> Reconciliation<'r> {
     pub(crate) fn check_post_build(&mut self, post_build: &mut PostBuild) {
         let variables = &mut post_build.variables;
         if !self.is_settled {
-            variables.completeness = Completeness::Incomplete;
+            variables.completeness = VariablesRead::Incomplete;
             if variables.mode == SubstitutionMode::Off {
                 variables.mode = SubstitutionMode::Unknown;
             }
@@ -230,18 +230,22 @@ impl<'r> Reconciliation<'r> {
     fn undefined(&self, document: &Document, path: &str, name: &str, variables: &Variables) -> Option<Finding> {
         let strictness = self.repository.flux.installation.strictness(&self.kustomization);
         let is_routing = affects_routing(document, path);
-        let is_complete = variables.completeness == Completeness::Complete;
+        let is_complete = variables.completeness == VariablesRead::Complete;
         let severity = match strictness {
-            _ if !is_routing && (!is_complete || strictness == Strictness::Lenient) => return None,
-            Strictness::Strict if is_complete => Severity::Error,
-            Strictness::Unstated if is_complete && is_routing => Severity::Error,
-            Strictness::Strict | Strictness::Unstated | Strictness::Lenient => Severity::Warning,
+            _ if !is_routing && (!is_complete || strictness == UndefinedVariablePolicy::Lenient) => return None,
+            UndefinedVariablePolicy::Strict if is_complete => Severity::Error,
+            UndefinedVariablePolicy::Unstated if is_complete && is_routing => Severity::Error,
+            UndefinedVariablePolicy::Strict | UndefinedVariablePolicy::Unstated | UndefinedVariablePolicy::Lenient => {
+                Severity::Warning
+            }
         };
 
         let kustomization = self.kustomization.reported();
         let effect = match strictness {
-            Strictness::Lenient => "Flux replaces it with nothing".to_owned(),
-            Strictness::Unstated | Strictness::Strict => format!("Flux 2.9 and newer fail on {kustomization}"),
+            UndefinedVariablePolicy::Lenient => "Flux replaces it with nothing".to_owned(),
+            UndefinedVariablePolicy::Unstated | UndefinedVariablePolicy::Strict => {
+                format!("Flux 2.9 and newer fail on {kustomization}")
+            }
         };
         let cause = format!("the variable {name} has no value, so {effect}");
         let fix =

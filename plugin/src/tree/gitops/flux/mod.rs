@@ -8,7 +8,7 @@ mod place;
 mod post_build;
 mod release;
 
-pub(crate) use self::failures::Reconciliation;
+pub(crate) use self::failures::KustomizationChecks;
 pub(crate) use self::fields::with_common_metadata;
 pub(crate) use self::kustomization::{is_kustomization, reads_main_branch, source};
 pub(crate) use self::post_build::PostBuild;

@@ -7,7 +7,7 @@ use crate::tree::content::Content;
 use crate::tree::document::{Document, items_at, string_at, unquoted};
 use crate::tree::gitops::flux_sources::nearest::nearest;
 use crate::tree::gitops::source::Repository;
-use crate::tree::variables::{Completeness, SubstitutionMode, Variables};
+use crate::tree::variables::{SubstitutionMode, Variables, VariablesRead};
 
 /// The variables of one source, and what is uncertain or wrong about them.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl PostBuild {
             repository,
         };
         let mut post_build = Self::default();
-        post_build.variables.completeness = Completeness::Complete;
+        post_build.variables.completeness = VariablesRead::Complete;
 
         let mut has_required_object = false;
         let references = items_at(kustomization.value(), "/spec/postBuild/substituteFrom");
@@ -102,7 +102,7 @@ impl PostBuild {
         }
 
         // Nothing shows that the object in a file is the one in the cluster.
-        self.variables.completeness = Completeness::Incomplete;
+        self.variables.completeness = VariablesRead::Incomplete;
         let written = lookup.repository.flux.data_objects(lookup.repository.files, kind, name);
         let is_usable = |object: &&Document| {
             namespace.is_empty()
@@ -131,11 +131,11 @@ impl PostBuild {
     /// Adds the entries of `object`. `is_substituted` is whether its own variables are replaced.
     fn add_object(&mut self, object: &Document, path: &str, is_substituted: bool) {
         let completeness = if may_have_other_entries(object) {
-            Completeness::Incomplete
+            VariablesRead::Incomplete
         } else if object.is_encrypted() {
-            Completeness::Names
+            VariablesRead::Names
         } else {
-            Completeness::Complete
+            VariablesRead::Complete
         };
         self.variables.completeness = self.variables.completeness.min(completeness);
 

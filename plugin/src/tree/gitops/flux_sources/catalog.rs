@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use super::artifacts::{SourcePath, copied_from};
 use super::ignores::SourceIgnores;
-use super::installation::{Installation, KEYWORDS, instance_settings};
+use super::installation::{FluxInstallation, KEYWORDS, instance_settings};
 use super::nearest::nearest;
 use crate::tree::document::{Document, field_or_null, first_non_empty, items_at, string_at};
 use crate::tree::files::Files;
@@ -28,7 +28,7 @@ pub(crate) struct FluxCatalog {
     definitions: Index,
     /// The URLs and paths of each source, by its kind and name.
     pub(crate) named: BTreeMap<String, NamedSource>,
-    pub(crate) installation: Installation,
+    pub(crate) installation: FluxInstallation,
     pub(crate) ignores: SourceIgnores,
     data_objects: OnceCell<Index>,
 }

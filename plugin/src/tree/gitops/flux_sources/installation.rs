@@ -16,7 +16,7 @@ pub(super) const KEYWORDS: [&str; 5] = ["flux", "postBuild", "targetNamespace", 
 
 /// What Flux does with an undefined variable, from the mildest to the strictest.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Strictness {
+pub(crate) enum UndefinedVariablePolicy {
     /// It uses an empty text.
     Lenient,
     /// The files pin no version. A current one fails.
@@ -26,9 +26,9 @@ pub(crate) enum Strictness {
 
 /// What the files say about the installation of Flux.
 #[derive(Default)]
-pub(crate) struct Installation {
+pub(crate) struct FluxInstallation {
     /// The documents that pin a version.
-    versions: Vec<(Document, Strictness)>,
+    versions: Vec<(Document, UndefinedVariablePolicy)>,
     /// Whether a feature gate turns strict substitution off.
     is_strictness_disabled: bool,
     /// Whether a patch may add variables or a namespace to a Kustomization.
@@ -54,27 +54,27 @@ pub(super) fn instance_settings(document: &Document) -> Option<&Value> {
 }
 
 /// The strictness of `version`, such as `v2.8.1` or `2.8.x`; `None` if it leaves the minor version open.
-fn strictness_of(version: &str) -> Option<Strictness> {
+fn strictness_of(version: &str) -> Option<UndefinedVariablePolicy> {
     let mut numbers = version.trim_start_matches(['v', '~', '=']).split('.');
     let major: u32 = numbers.next()?.parse().ok()?;
     let minor: u32 = numbers.next()?.parse().ok()?;
     let is_strict = major > 0 && minor >= FIRST_STRICT_MINOR;
     Some(if is_strict {
-        Strictness::Strict
+        UndefinedVariablePolicy::Strict
     } else {
-        Strictness::Lenient
+        UndefinedVariablePolicy::Lenient
     })
 }
 
 /// The strictness of the version that `document` installs.
-fn pinned_strictness(document: &Document) -> Option<Strictness> {
+fn pinned_strictness(document: &Document) -> Option<UndefinedVariablePolicy> {
     let text = document.source_text();
     if let Some(settings) = instance_settings(document) {
         return strictness_of(string_at(settings, "/distribution/version"));
     }
     if document.kind == "HelmRelease" && text.contains("chart: flux2") {
         // The versions of this chart don't follow those of Flux.
-        return Some(Strictness::Lenient);
+        return Some(UndefinedVariablePolicy::Lenient);
     }
     if document.kind == "OCIRepository" && text.contains("/flux-manifests") {
         return strictness_of(document.string_at("/spec/ref/tag"));
@@ -109,7 +109,7 @@ fn may_patch_kustomizations(document: &Document) -> bool {
     spec.get("sourceRef").is_none() || mentions_settings(&field_or_null(spec, "patches").to_string())
 }
 
-impl Installation {
+impl FluxInstallation {
     /// Adds what `document` says.
     pub(super) fn read(&mut self, document: &Document) {
         let text = document.source_text();
@@ -128,15 +128,15 @@ impl Installation {
     }
 
     /// What the Flux that reads `kustomization` does with an undefined variable. The nearest pinned version decides.
-    pub(crate) fn strictness(&self, kustomization: &Document) -> Strictness {
+    pub(crate) fn strictness(&self, kustomization: &Document) -> UndefinedVariablePolicy {
         // The beta versions of the API were removed before substitution became strict.
         if self.is_strictness_disabled || kustomization.api_version.contains("beta") {
-            return Strictness::Lenient;
+            return UndefinedVariablePolicy::Lenient;
         }
-        let by_distance = |(document, strictness): &(Document, Strictness)| {
+        let by_distance = |(document, strictness): &(Document, UndefinedVariablePolicy)| {
             (std::cmp::Reverse(shared_steps(document, kustomization)), *strictness)
         };
         let nearest = self.versions.iter().map(by_distance).min();
-        nearest.map_or(Strictness::Unstated, |(_, strictness)| strictness)
+        nearest.map_or(UndefinedVariablePolicy::Unstated, |(_, strictness)| strictness)
     }
 }

@@ -24,7 +24,7 @@ use crate::tree::document::{Document, first_non_empty, string_at};
 use crate::tree::files::Files;
 
 /// Finds charts, and prepares them for Helm.
-pub(crate) struct Charts<'t> {
+pub(crate) struct ChartRenderer<'t> {
     files: &'t Files,
     finder: Finder<'t>,
     stage: &'t Path,
@@ -35,7 +35,7 @@ pub(crate) struct Charts<'t> {
     count: Cell<usize>,
 }
 
-impl<'t> Charts<'t> {
+impl<'t> ChartRenderer<'t> {
     pub(crate) fn new(files: &'t Files, stage: &'t Path, flags: &'t TreeFlags) -> Self {
         let downloads = flags.download.then(|| Downloads::new(stage, flags.chart_cache.clone()));
         Self {

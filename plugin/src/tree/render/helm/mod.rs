@@ -11,5 +11,5 @@ mod program;
 mod templates;
 mod values;
 
-pub(crate) use self::charts::Charts;
+pub(crate) use self::charts::ChartRenderer;
 pub(crate) use self::job::{HelmJob, HelmOutput};

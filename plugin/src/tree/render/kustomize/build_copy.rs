@@ -11,11 +11,11 @@ use super::stage::{Purpose, Stage};
 use crate::tree::document::{Document, items_at, strings_at};
 use crate::tree::files::{Files, Unreadable};
 use crate::tree::render::allowed::{self, PLUGINS_ARE_NOT_RUN, Reference};
-use crate::tree::render::helm::Charts;
+use crate::tree::render::helm::ChartRenderer;
 
 /// The copies are written for kustomize to build them.
 pub(crate) struct BuildCopy<'t> {
-    pub(crate) charts: &'t Charts<'t>,
+    pub(crate) charts: &'t ChartRenderer<'t>,
 }
 
 impl Purpose for BuildCopy<'_> {
