@@ -58,6 +58,8 @@ if [ "$target" = test ]; then
   on_path kubectl kustomize || report kubectl kubernetes-client "tests of kustomizations"
   [ -n "${FLUX_BINARY:-}" ] || [ -x .envoy/flux/bin/flux ] || on_path flux micromamba ||
     report flux "" "tests of Flux repositories; 2.8 or newer (https://fluxcd.io/flux/installation/), or micromamba"
+  [ -n "${OAUTH2_PROXY_BINARY:-}" ] || [ -x .envoy/oauth2-proxy/bin/oauth2-proxy ] || on_path oauth2-proxy micromamba ||
+    report oauth2-proxy "" "tests of the Ingress conversion (https://oauth2-proxy.github.io/oauth2-proxy/installation), or micromamba"
   require ip iproute2 "tests that run Envoy in a network namespace"
   require git git "tests of diff between revisions"
 fi
