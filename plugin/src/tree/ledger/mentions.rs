@@ -16,12 +16,10 @@ const NEARBY_CHARACTERS: usize = 200;
 const QUOTES: [char; 3] = ['"', '\'', '\\'];
 
 /// Words that only a CRD or another schema has.
-const SCHEMA_WORDS: [&str; 4] = [
-    "openAPIV3Schema",
-    "x-kubernetes-group-version-kind",
-    "json-schema.org/",
-    "\"properties\"",
-];
+const SCHEMA_WORDS: [&str; 3] = ["openAPIV3Schema", "x-kubernetes-group-version-kind", "json-schema.org/"];
+
+/// The solver of cert-manager. Its `parentRefs` are for a Route that lasts as long as a challenge.
+const SOLVER_KEY: &str = "gatewayHTTPRoute";
 
 /// What the ledger accounts for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -148,14 +146,14 @@ fn count_routes_without_kind(text: &str, lines: &[&str], format: Format) -> usiz
     if format == Format::Program && !text.contains("pulumi") && !text.contains("cdk8s") {
         return 0;
     }
-    // The solver of cert-manager has parentRefs for the Route that lasts as long as a challenge.
-    if text.contains("gatewayHTTPRoute") {
-        return 0;
-    }
+    let may_be_schema = text.contains("\"properties\"");
     let mut count = 0;
     for (index, line) in lines.iter().enumerate() {
         let mut fields = fields_named(line, "parentRefs");
         fields.retain(|field| !field.value.starts_with("[]") && !field.value.starts_with("{}"));
+        // A schema describes the list with a mapping.
+        fields.retain(|field| !(may_be_schema && field.value.starts_with('{')));
+        fields.retain(|field| !is_in_solver(lines, index, field));
         let is_off = |(key, value): &(&str, &str)| *key == "enabled" && first_word(value) == "false";
         if !fields.is_empty() && !siblings(lines, index).iter().any(is_off) {
             count += fields.len();
@@ -166,6 +164,24 @@ fn count_routes_without_kind(text: &str, lines: &[&str], format: Format) -> usiz
         count = count.max(calls.iter().map(|call| text.matches(call).count()).sum());
     }
     count
+}
+
+/// Whether `parent_refs`, which is in line `index`, is a field of [`SOLVER_KEY`].
+fn is_in_solver(lines: &[&str], index: usize, parent_refs: &Field<'_>) -> bool {
+    let before = parent_refs.before;
+    let start = before.floor_char_boundary(before.len().saturating_sub(NEARBY_CHARACTERS));
+    if let Some((_, between)) = before.get(start..).and_then(|nearby| nearby.rsplit_once(SOLVER_KEY)) {
+        return !between.contains("parentRefs");
+    }
+
+    let (own_column, _) = key_column(head(before));
+    for line in lines.iter().copied().take(index).rev().take(NEARBY_LINES).map(head) {
+        let (column, _) = key_column(line);
+        if has_key(line) && column < own_column {
+            return line.contains(SOLVER_KEY);
+        }
+    }
+    false
 }
 
 /// A key in a line.
@@ -284,20 +300,29 @@ fn key_column(line: &str) -> (usize, bool) {
     (line.len() - key.len(), line.trim_start().starts_with('-'))
 }
 
+/// Whether `line` is neither empty, nor a comment, nor an action of a template.
+fn has_key(line: &str) -> bool {
+    let text = line.trim_start();
+    !text.is_empty() && !is_comment(text) && !text.starts_with("{{") && !text.starts_with("{%")
+}
+
 /// The keys and values of the other lines in the mapping that line `index` is in.
 fn siblings<'t>(lines: &[&'t str], index: usize) -> Vec<(&'t str, &'t str)> {
     let Some((above, [own, below @ ..])) = lines.split_at_checked(index) else {
         return Vec::new();
     };
     let (own_column, begins_item) = key_column(own);
-    let has_key = |line: &&str| {
-        let text = line.trim_start();
-        !text.is_empty() && !is_comment(text) && !text.starts_with("{{") && !text.starts_with("{%")
-    };
 
     let mut found = Vec::new();
     let lines_above = if begins_item { 0 } else { NEARBY_LINES };
-    for line in above.iter().copied().rev().take(lines_above).map(head).filter(has_key) {
+    for line in above
+        .iter()
+        .copied()
+        .rev()
+        .take(lines_above)
+        .map(head)
+        .filter(|line| has_key(line))
+    {
         let (column, is_item) = key_column(line);
         if column == own_column {
             found.extend(key_and_value(line));
@@ -306,7 +331,13 @@ fn siblings<'t>(lines: &[&'t str], index: usize) -> Vec<(&'t str, &'t str)> {
             break;
         }
     }
-    for line in below.iter().copied().take(NEARBY_LINES).map(head).filter(has_key) {
+    for line in below
+        .iter()
+        .copied()
+        .take(NEARBY_LINES)
+        .map(head)
+        .filter(|line| has_key(line))
+    {
         let (column, is_item) = key_column(line);
         if column < own_column || (column == own_column && is_item) {
             break;
@@ -365,6 +396,18 @@ mod tests {
     }
 
     #[test]
+    fn route_beside_a_schema_word_or_an_acme_solver_is_found() {
+        for text in [
+            r#"{"kind":"HTTPRoute","metadata":{"name":"properties"}}"#,
+            "files: [\"properties\"]\nroute:\n  parentRefs: [{name: a}]\n",
+            "gatewayHTTPRoute:\n  labels: {}\n  parentRefs: [{name: a}]\nroute:\n  parentRefs: [{name: a}]\n",
+            "{gatewayHTTPRoute: {parentRefs: [{name: a}]}, route: {parentRefs: [{name: a}]}}\n",
+        ] {
+            assert_eq!(routes(text, Format::Manifest), 1, "{text}");
+        }
+    }
+
+    #[test]
     fn text_that_only_names_the_kind_has_no_route() {
         for (format, text) in [
             (
@@ -399,6 +442,7 @@ mod tests {
                 Format::Manifest,
                 "kind: Issuer\ngatewayHTTPRoute:\n  parentRefs: [{name: a}]\n",
             ),
+            (Format::Manifest, r#"{"properties": {"parentRefs": {"type": "array"}}}"#),
             (Format::Manifest, "a: 1\n# kind: HTTPRoute\n# metadata: {}\n"),
             (
                 Format::Program,
