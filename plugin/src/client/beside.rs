@@ -58,7 +58,16 @@ impl AgentBesideOthers<'_> {
         Ok(list)
     }
 
-    /// Whether the agent knows of a Gateway that it doesn't serve.
+    /// `ours`, which is the agent's trace of `request`, or the trace at another controller if that gets further.
+    fn with_their_trace(&self, ours: Trace, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
+        if ours.winner().is_some() || !self.has_their_gateway()? {
+            return Ok(ours);
+        }
+        let theirs = self.cluster.trace_at_other_controller(request, gateway)?;
+        Ok(theirs.unwrap_or(ours))
+    }
+
+    /// Whether the agent lists a Gateway that it doesn't serve. It leaves out those that the user may not list.
     fn has_their_gateway(&self) -> Result<bool, Failure> {
         let gateways = self.agent.status(StatusRequest {
             targets: vec![target(ExplainKind::Gateway, "", None)],
@@ -102,15 +111,7 @@ impl Queries for AgentBesideOthers<'_> {
     }
 
     fn trace(&self, request: &Request, gateway: Option<&ObjectKey>) -> Result<Trace, Failure> {
-        let ours = self.agent.trace(request, gateway)?;
-        // The agent's own answer stands for a user who may not list Gateways.
-        if ours.winner().is_some() || !self.has_their_gateway().unwrap_or(false) {
-            return Ok(ours);
-        }
-        Ok(self
-            .cluster
-            .trace_at_other_controller(request, gateway)?
-            .unwrap_or(ours))
+        self.with_their_trace(self.agent.trace(request, gateway)?, request, gateway)
     }
 
     fn graph(&self, request: GraphRequest) -> Result<Graph, Failure> {
@@ -146,5 +147,40 @@ impl Queries for AgentBesideOthers<'_> {
 
     fn log_levels(&self, request: LogLevelsRequest) -> Result<LogLevelList, Failure> {
         self.agent.log_levels(request)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use serde_json::json;
+
+    use super::*;
+    use crate::args::source::AgentFlags;
+    use crate::client::direct::absence::AgentAbsence;
+    use crate::client::location::AgentLocation;
+    use crate::exit::Exit;
+
+    #[test]
+    fn trace_without_a_route_fails_if_the_agent_does_not_list_its_gateways() {
+        let flags = AgentFlags::default();
+        let absence = AgentAbsence {
+            failure: Failure::new(Exit::Undetermined, "unused"),
+            is_installed: true,
+        };
+        let both = AgentBesideOthers {
+            // Every query to this location fails.
+            agent: RunningAgent {
+                location: AgentLocation::Bundle("silent".to_owned()),
+                connection: &flags.connection,
+            },
+            cluster: DirectClient::new(&flags, absence, BTreeSet::new()),
+        };
+        let request = Request::parse("GET", "http://shop.example.com/", &[], None).unwrap();
+        let ours = json!({"apiVersion": "v", "kind": "Trace", "request": request, "answer": {"text": "404"}});
+
+        let traced = both.with_their_trace(serde_json::from_value(ours).unwrap(), &request, None);
+        assert!(traced.unwrap_err().to_string().contains("silent"));
     }
 }
