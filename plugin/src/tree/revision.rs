@@ -422,14 +422,14 @@ impl Writer<'_> {
 }
 
 /// A running `git cat-file --batch`, which prints one object for each ID that it gets.
-struct BlobReader {
+pub(super) struct BlobReader {
     process: Child,
     requests: ChildStdin,
     responses: BufReader<ChildStdout>,
 }
 
 impl BlobReader {
-    fn start(repository: &Path) -> io::Result<Self> {
+    pub(super) fn start(repository: &Path) -> io::Result<Self> {
         let mut process = git_outside_hook(repository)
             .args(["cat-file", "--batch"])
             .stdin(Stdio::piped())
@@ -444,6 +444,20 @@ impl BlobReader {
             requests,
             responses: BufReader::new(responses),
         })
+    }
+
+    /// The text of the manifest `object`.
+    pub(super) fn read_text(&mut self, object: &str) -> io::Result<String> {
+        let Some(size) = self.request(object)? else {
+            return Err(io::Error::other("Git lacks its contents"));
+        };
+        if let Err(error) = input::check_size(size) {
+            self.copy_contents(size, &mut io::sink())?;
+            return Err(io::Error::other(error.to_string()));
+        }
+        let mut bytes = Vec::new();
+        self.copy_contents(size, &mut bytes)?;
+        input::decode_text(&bytes).map_err(|error| io::Error::other(error.to_string()))
     }
 
     /// Asks for `object`, and returns its size. Its contents have to be copied next. `None` if Git lacks it.
@@ -463,7 +477,7 @@ impl BlobReader {
     }
 
     /// Ends Git. Its exit status adds nothing, since every response was checked.
-    fn stop(self) -> io::Result<()> {
+    pub(super) fn stop(self) -> io::Result<()> {
         let Self {
             mut process,
             requests,

@@ -163,3 +163,18 @@ fn unknown_revision_is_refused() {
         &["no-such-branch is no file, directory or Git revision"],
     );
 }
+
+#[test]
+fn staged_deletion_of_a_service_is_an_error_beside_many_others_and_one_that_is_no_text() {
+    let repository = Repository::with_gateway(&[("route.yaml", ROUTE), ("old/service.yaml", SERVICE)]);
+    std::fs::write(repository.path("old/binary.yaml"), b"a: \xff\n").unwrap();
+    for number in 0..101 {
+        repository.write(&format!("old/file-{number}.yaml"), "a: 1\n");
+    }
+    commit(&repository);
+    git(&repository, "rm -qr old");
+    repository.analyze().is(
+        Exit::Problem,
+        &["error EGX-2201", "not checked: the staged deletion of old/binary.yaml"],
+    );
+}

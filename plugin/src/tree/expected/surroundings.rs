@@ -1,5 +1,6 @@
 //! What a tree shows about objects that its manifests lack: a script installs more, or the next commit deletes them.
 
+use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -8,7 +9,7 @@ use crate::tree::content::Content;
 use crate::tree::document::Document;
 use crate::tree::files::Files;
 use crate::tree::render::tool;
-use crate::tree::revision::git;
+use crate::tree::revision::{BlobReader, git};
 
 /// The commands and resources with which scripts, instructions and other tools install objects.
 const INSTALLING: [&str; 14] = [
@@ -28,9 +29,6 @@ const INSTALLING: [&str; 14] = [
     "kubernetes_service",
 ];
 
-/// For how many deleted files Git is asked.
-const MAX_DELETED_FILES: usize = 100;
-
 /// Notes in `content` what installs more objects than `files` have, and what the next commit deletes.
 pub(crate) fn note(files: &Files, content: &mut Content) {
     for path in files.below(&files.directory) {
@@ -44,9 +42,10 @@ pub(crate) fn note(files: &Files, content: &mut Content) {
             *found = Some(files.name(&path));
         }
     }
-    if files.is_git_work_tree() {
-        // Without Git or a commit, nothing is known to be deleted.
-        content.deleted = deleted_objects(files).unwrap_or_default();
+    if files.is_git_work_tree()
+        && let Err(error) = add_deleted_objects(files, content)
+    {
+        content.leave_unchecked("the staged deletions", error);
     }
 }
 
@@ -71,35 +70,61 @@ fn installs_objects(files: &Files, path: &Path) -> bool {
     INSTALLING.iter().any(|words| text.contains(words)) || (may_have_objects && text.contains("apiVersion"))
 }
 
-/// The Services and Gateways in the files whose deletion is staged.
-fn deleted_objects(files: &Files) -> Option<Vec<Document>> {
-    let mut list = git(&files.root);
-    list.args([
-        "diff-index",
-        "--cached",
-        "--name-only",
-        "--diff-filter=D",
-        "-z",
-        "HEAD",
-        "--",
-    ]);
-    let names = String::from_utf8(tool::run(&mut list, &files.budget).ok()?).ok()?;
-
-    let mut objects = Vec::new();
-    let manifests = names
-        .split('\0')
-        .filter(|name| input::has_manifest_extension(Path::new(name)));
-    for name in manifests.take(MAX_DELETED_FILES) {
-        let mut show = git(&files.root);
-        show.args(["cat-file", "blob", &format!("HEAD:{name}")]);
-        let text = input::decode_text(&tool::run(&mut show, &files.budget).ok()?).ok()?;
-        let file = Arc::new(SourceFile {
-            name: name.to_owned(),
-            path: None,
-            text,
-        });
-        objects.extend(Document::split_file(&file));
+/// Adds the Services and Gateways in the files whose deletion is staged to `content`.
+fn add_deleted_objects(files: &Files, content: &mut Content) -> io::Result<()> {
+    let manifests = deleted_manifests(files);
+    if manifests.is_empty() {
+        return Ok(());
     }
-    objects.retain(|document| document.is_gateway() || document.is("", "Service"));
-    Some(objects)
+
+    let mut blobs = BlobReader::start(&files.root)?;
+    for DeletedManifest { name, object } in manifests {
+        // A spent budget refuses the whole tree.
+        if files.budget.is_spent() {
+            break;
+        }
+        match blobs.read_text(&object) {
+            Ok(text) => {
+                files.budget.spend_bytes(text.len());
+                let mut documents = Document::split_file(&Arc::new(SourceFile { name, path: None, text }));
+                documents.retain(|document| document.is_gateway() || document.is("", "Service"));
+                content.deleted.extend(documents);
+            }
+            Err(error) => content.leave_unchecked(format!("the staged deletion of {name}"), error),
+        }
+    }
+    blobs.stop()
+}
+
+/// A manifest whose deletion is staged.
+struct DeletedManifest {
+    /// Its path from the top of the repository.
+    name: String,
+    /// The ID of its contents in Git.
+    object: String,
+}
+
+fn deleted_manifests(files: &Files) -> Vec<DeletedManifest> {
+    let mut list = git(&files.root);
+    list.args(["diff-index", "--cached", "--raw", "--diff-filter=D", "-z", "HEAD", "--"]);
+    // Without Git or a commit, nothing is known to be deleted.
+    let output = tool::run(&mut list, &files.budget).unwrap_or_default();
+    let listing = String::from_utf8_lossy(&output);
+
+    // Each name follows a header `:OLD_MODE NEW_MODE OLD_OBJECT NEW_OBJECT D`.
+    let mut manifests = Vec::new();
+    let mut fields = listing.split('\0');
+    while let Some(header) = fields.next()
+        && let Some(name) = fields.next()
+    {
+        if let Some(object) = header.split(' ').nth(2)
+            && input::has_manifest_extension(Path::new(name))
+        {
+            manifests.push(DeletedManifest {
+                name: name.to_owned(),
+                object: object.to_owned(),
+            });
+        }
+    }
+    manifests
 }
