@@ -196,6 +196,20 @@ fn selector_of_a_generator_leaves_out_elements() {
 }
 
 #[test]
+fn set_with_a_misspelled_operator_in_its_selector_is_listed_as_not_checked() {
+    let selector = "{matchExpressions: [{key: old, operator: Exist}]}";
+    let generator = format!("{{list: {{elements: [{{app: shop}}]}}, selector: {selector}}}");
+    let files = [("shop/app.yaml", &*broken_app())];
+    deployed_by(&set(&generator, "path: '{{.app}}'"), &files).analyze().is(
+        Exit::Success,
+        &[
+            "not checked: ApplicationSet argocd/apps",
+            "\"Exist\" is not a valid operator",
+        ],
+    );
+}
+
+#[test]
 fn git_generator_gives_the_file_name_below_its_prefix() {
     let generator = format!("{{git: {{repoURL: '{URL}', pathParamPrefix: app, files: [{{path: 'list/*.json'}}]}}}}");
     let source = "path: '{{ .directory | default .app.path.filenameNormalized }}'";

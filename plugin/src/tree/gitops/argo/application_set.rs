@@ -2,6 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use gateway_shared::api::kubernetes::label_selector::LabelSelector;
+use gateway_shared::api::kubernetes::labels::Labels;
+use serde::Deserialize as _;
 use serde_json::{Value, json};
 
 use super::git_generator;
@@ -121,22 +124,17 @@ fn override_fields(template: &mut Value, overrides: &Value) {
 }
 
 /// Whether the flattened `parameters` match the label `selector`.
-fn is_selected(selector: &Value, parameters: &Value) -> bool {
-    if let Some(Value::Object(labels)) = selector.get("matchLabels")
-        && labels.iter().any(|(key, value)| parameters.get(key) != Some(value))
-    {
-        return false;
+fn is_selected(selector: &Value, parameters: &Value) -> Result<bool, Unfollowed> {
+    let invalid = |why: String| Unfollowed::Unknown(format!("the selector of its generator is invalid: {why}"));
+    let selector = LabelSelector::deserialize(selector).map_err(|error| invalid(error.to_string()))?;
+    if let Some(why) = selector.fault() {
+        return Err(invalid(why));
     }
-    items_at(selector, "/matchExpressions").iter().all(|expression| {
-        let value = parameters.get(string_at(expression, "/key")).and_then(Value::as_str);
-        let is_listed = strings_at(expression, "/values").any(|listed| Some(listed) == value);
-        match string_at(expression, "/operator") {
-            "In" => is_listed,
-            "NotIn" => !is_listed,
-            "Exists" => value.is_some(),
-            _ => value.is_none(),
-        }
-    })
+    let fields = parameters.as_object().into_iter().flatten();
+    let labels: Labels = fields
+        .filter_map(|(name, value)| Some((name.as_str(), value.as_str()?)))
+        .collect();
+    Ok(selector.matches(&labels))
 }
 
 /// Whether the result of `selector` depends on a value that `parameters` don't have, but Argo CD has.
@@ -213,11 +211,18 @@ impl Expansion<'_> {
                 merge_values(parameters, &self.as_parameters(json!({"values": values})));
             }
         }
-        if let Some(selector) = generator.get("selector") {
-            let selector = self.with_outer(selector, outer);
-            generated.retain(|parameters| self.passes(&selector, parameters));
+        let selector = field_or_null(generator, "selector");
+        if selector.is_null() {
+            return Ok(generated);
         }
-        Ok(generated)
+        let selector = self.with_outer(selector, outer);
+        let mut selected = Vec::new();
+        for parameters in generated {
+            if self.passes(&selector, &parameters)? {
+                selected.push(parameters);
+            }
+        }
+        Ok(selected)
     }
 
     fn with_outer(&self, settings: &Value, outer: &Value) -> Value {
@@ -247,12 +252,12 @@ impl Expansion<'_> {
     }
 
     /// Whether `selector` may keep the Application with `parameters`.
-    fn passes(&mut self, selector: &Value, parameters: &Value) -> bool {
+    fn passes(&mut self, selector: &Value, parameters: &Value) -> Result<bool, Unfollowed> {
         let parameters = flattened(parameters, self.budget);
         if selects_by_unknown(selector, &parameters) {
             let why = "the selector of its generator uses a parameter whose value is unknown";
             self.partial.insert(why.to_owned());
-            return true;
+            return Ok(true);
         }
         is_selected(selector, &parameters)
     }
