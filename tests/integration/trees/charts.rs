@@ -120,6 +120,19 @@ fn route_of_a_remote_chart_is_approximate_until_a_copy_is_named() {
 }
 
 #[test]
+fn unpacked_copy_of_another_version_gives_a_partial_result() {
+    let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", "{port: 8181}"))]);
+    let copies = Repository::with(&[]);
+    write_chart(&copies, "app");
+    copies.write("app/Chart.yaml", "apiVersion: v2\nname: app\nversion: 2.0.0\n");
+    let command = format!("analyze TREE --chart-dir {}", copies.0.path().display());
+    repository.run(&command).is(
+        Exit::Success,
+        &["warning EGX-2201", "has version 2.0.0 of the chart, and not 1.0.0"],
+    );
+}
+
+#[test]
 fn parent_in_the_values_of_a_remote_chart_must_exist() {
     let values = "{route: {parentRefs: [{name: egde, namespace: infra}]}}";
     let repository = Repository::with_gateway(&[("shop.yaml", &release("shop", "shop", values))]);

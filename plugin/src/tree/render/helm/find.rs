@@ -6,8 +6,9 @@ use serde_json::Value;
 
 use super::download::{Downloads, is_exact, paths_in};
 use super::program::failed;
+use crate::input;
 use crate::tree::content::{Chart, Unrendered};
-use crate::tree::document::{items_at, string_at};
+use crate::tree::document::{items_at, string_at, unquoted};
 use crate::tree::files::{Files, normalized};
 use crate::tree::render::go_yaml;
 
@@ -105,8 +106,27 @@ impl Finder<'_> {
                 self.files.name(directory),
                 wanted.name
             )),
+            LocalChart::Ready(directory) if directory.is_dir() => {
+                let version = self.unpacked_version(directory);
+                let is_wanted = is_version(version.as_deref().unwrap_or_default(), &wanted.version);
+                (!is_wanted).then(|| {
+                    format!(
+                        "{} has version {} of the chart, and not {}",
+                        directory.display(),
+                        version.as_deref().unwrap_or("unknown"),
+                        wanted.version
+                    )
+                })
+            }
             LocalChart::InTree(_) | LocalChart::Ready(_) => None,
         }
+    }
+
+    /// The version of the chart in `directory`, which may be outside the tree; `None` if it can't be read.
+    fn unpacked_version(&self, directory: &Path) -> Option<String> {
+        let bytes = input::read_bytes(&directory.join("Chart.yaml")).ok()?;
+        let metadata = go_yaml::parse(&input::decode_text(&bytes).ok()?, &self.files.budget)?;
+        metadata.get("version").map(unquoted)
     }
 
     fn find_in_chart_dirs(&self, chart: &Chart) -> Result<Option<PathBuf>, Unrendered> {
