@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+use gateway_shared::reports::report::{Finding, Severity};
 use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};
@@ -458,10 +458,7 @@ fn is_certainly_missing(document: &Document, path: &str, repository: &Repository
 }
 
 fn missing_path_finding(document: &Document, path: &str, severity: Severity) -> Finding {
-    let object = ReportedObject {
-        origin: Some(document.location("spec.path")),
-        ..document.reported()
-    };
+    let object = document.reported_at("spec.path");
     let finding = BUILD_FAILS
         .found(object, format!("the path {path} doesn't exist"))
         .fix(format!("correct the path, or remove {}", document.reported()));

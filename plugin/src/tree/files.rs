@@ -175,8 +175,7 @@ fn text_and_error(bytes: &[u8]) -> (String, Option<(usize, String)>) {
 
 /// Gives the `documents` of a file its encoding `error`. The file is unreadable unless one of them has to be valid.
 fn mark_undecodable(documents: &mut [Document], error: (usize, String)) -> Result<(), Unreadable> {
-    let has_to_be_valid =
-        |document: &Document| document.is_of_gateway() || document.is("", "Service") || document.is_of_gitops();
+    let has_to_be_valid = |document: &Document| document.is_routing_object() || document.is_of_gitops();
     if !documents.iter().any(has_to_be_valid) {
         let (_, why) = error;
         return Err(Unreadable::Invalid(why));

@@ -217,6 +217,17 @@ fn summary_says_so_if_a_route_was_checked_without_its_gateway() {
 }
 
 #[test]
+fn route_of_a_gateway_in_the_files_has_one_although_a_namesake_is_assumed() {
+    let gateway = JSONNET.replace("HTTPRoute", "Gateway").replace("'wiki'", "'edge'");
+    let route = ROUTE
+        .replace("name: shop,", "name: second,")
+        .replace("namespace: infra", "namespace: other");
+    shop(&[("edge.jsonnet", &gateway), ("second.yaml", &route)])
+        .analyze()
+        .is(Exit::Success, &["Routes checked, 1 without a Gateway"]);
+}
+
+#[test]
 fn route_of_a_class_with_a_misspelled_controller_does_not_count_as_checked() {
     let class = CLASS.replace("-controller", "-controler");
     Repository::with(&[("all.yaml", &joined(&[&class, GATEWAY, ROUTE, SERVICE]))])

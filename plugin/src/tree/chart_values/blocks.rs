@@ -7,9 +7,9 @@ use serde_json::{Value, json};
 
 use super::templates::resolve_text;
 use crate::tree::content::Release;
-use crate::tree::document::{child_path, field_name, field_or_null, first_non_empty, parse, string_at, walk};
-
-pub(super) const KINDS: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
+use crate::tree::document::{
+    ROUTE_KINDS, child_path, field_name, field_or_null, first_non_empty, parse, string_at, walk,
+};
 
 /// The keys under which charts take the hostnames of a Route.
 pub(super) const HOST_KEYS: [&str; 5] = ["hostnames", "hosts", "hostname", "host", "hostName"];
@@ -354,7 +354,7 @@ impl Search<'_> {
     fn visit_text(&mut self, text: &str, path: &str) {
         let has_route_kind = |line: &str| {
             let kind = line.strip_prefix("kind: ").unwrap_or_default();
-            KINDS.contains(&kind.trim().trim_matches(['"', '\'']))
+            ROUTE_KINDS.contains(&kind.trim().trim_matches(['"', '\'']))
         };
         let has_group = text.contains("gateway.networking.") || text.contains("gateway.envoyproxy.io");
         let may_have_manifest = (has_group && text.contains("apiVersion")) || text.lines().any(has_route_kind);

@@ -4,13 +4,13 @@ use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::preview::report::SUPPRESS;
 use serde_json::{Map, Value, json};
 
-use super::blocks::{HOST_KEYS, KINDS, ParentInValues, ValuesBlock, entries, is_set};
+use super::blocks::{HOST_KEYS, ParentInValues, ValuesBlock, entries, is_set};
 use super::names::{full_name, is_generic, likely_names, with_suffix};
 use super::neighbors::Neighbors;
 use super::services::{port_number, shown_services};
 use super::templates::{has_template, resolve};
 use crate::tree::content::Release;
-use crate::tree::document::{child_path, field_or_null, first_non_empty, items_at, string_at};
+use crate::tree::document::{ROUTE_KINDS, child_path, field_or_null, first_non_empty, items_at, string_at};
 
 /// How the hostname begins that stands for one that the values don't show.
 const UNKNOWN_HOST: &str = "unknown-host";
@@ -52,10 +52,12 @@ pub(super) struct RouteDraft<'a> {
 /// The kind that `block` names, in a field or in its path.
 fn kind_of(block: &ValuesBlock) -> &'static str {
     let path = block.path.to_lowercase();
-    let in_field = KINDS
+    let in_field = ROUTE_KINDS
         .into_iter()
         .find(|kind| *kind == string_at(&block.fields, "/kind"));
-    let in_path = KINDS.into_iter().rfind(|kind| path.contains(&kind.to_lowercase()));
+    let in_path = ROUTE_KINDS
+        .into_iter()
+        .rfind(|kind| path.contains(&kind.to_lowercase()));
     in_field.or(in_path).unwrap_or("HTTPRoute")
 }
 

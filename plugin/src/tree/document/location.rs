@@ -16,12 +16,17 @@ struct ChangedField {
 impl Document {
     /// The object as reports name it.
     pub(crate) fn reported(&self) -> ReportedObject {
+        self.reported_at("")
+    }
+
+    /// Like [`Self::reported`], with the line of the field at `path`.
+    pub(crate) fn reported_at(&self, path: &str) -> ReportedObject {
         ReportedObject {
             kind: self.kind.clone(),
             namespace: self.namespace().to_owned(),
             name: self.name().to_owned(),
             generation: None,
-            origin: Some(self.location("")),
+            origin: Some(self.location(path)),
         }
     }
 

@@ -23,6 +23,9 @@ pub(crate) use self::values_origin::ValuesOrigin;
 use super::budget::{RenderBudget, parsed_bytes, value_bytes};
 use crate::input::SourceFile;
 
+/// The kinds of Routes.
+pub(crate) const ROUTE_KINDS: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
+
 /// One document. Clones share their content.
 #[derive(Clone, Debug)]
 #[expect(clippy::struct_excessive_bools, reason = "they are independent facts")]
@@ -329,6 +332,11 @@ impl Document {
     /// Whether it is a Gateway of the Gateway API.
     pub(crate) fn is_gateway(&self) -> bool {
         self.kind == "Gateway" && self.is_of_gateway()
+    }
+
+    /// Whether it is a Gateway, Route, policy or Service.
+    pub(crate) fn is_routing_object(&self) -> bool {
+        self.is_of_gateway() || self.is("", "Service")
     }
 
     /// Whether it is, or is meant to be, an object to apply.

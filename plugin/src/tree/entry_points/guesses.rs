@@ -84,7 +84,7 @@ impl<'t> Patches<'t> {
 
     /// Whether `document` is incomplete, and its path says that it is a patch, or another file has the whole object.
     pub(super) fn is_patch(&self, document: &Document) -> bool {
-        if !is_routing_object(document) || !is_incomplete(document) || document.name().is_empty() {
+        if !document.is_routing_object() || !is_incomplete(document) || document.name().is_empty() {
             return false;
         }
         let Some(path) = &document.file.path else { return false };
@@ -115,10 +115,6 @@ impl<'t> Patches<'t> {
     }
 }
 
-fn is_routing_object(document: &Document) -> bool {
-    document.is_of_gateway() || document.is("", "Service")
-}
-
 /// Whether the text of `document` lacks a field without which its object is invalid or has no effect.
 fn is_incomplete(document: &Document) -> bool {
     let has = |field: &str| document.source_text().contains(field);
@@ -142,7 +138,7 @@ fn spec_fields(document: &Document) -> BTreeSet<&String> {
 fn complete_definitions(files: &Files) -> BTreeMap<KindAndName, Vec<Document>> {
     let mut definitions: BTreeMap<KindAndName, Vec<Document>> = BTreeMap::new();
     for document in files.listed.iter().flat_map(|path| files.documents(path)) {
-        if is_routing_object(&document) && !is_incomplete(&document) {
+        if document.is_routing_object() && !is_incomplete(&document) {
             definitions.entry(kind_and_name(&document)).or_default().push(document);
         }
     }

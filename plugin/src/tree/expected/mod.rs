@@ -64,6 +64,14 @@ pub(crate) struct Expected {
     pub(super) assumed: Vec<String>,
 }
 
+impl Expected {
+    /// Whether the object `key` of this kind is only assumed to exist.
+    pub(crate) fn has_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
+        let mut stand_ins = self.stand_ins.iter();
+        stand_ins.any(|object| object.row() == kind && object.key() == *key)
+    }
+}
+
 /// Why one missing object is expected.
 struct Expectation {
     why: String,
@@ -315,9 +323,7 @@ impl<'c> Search<'c> {
 
     /// Checks the backends' ports of the Routes whose parents are all uncertain. Translation leaves such a Route out.
     fn check_ports_without_parent(&mut self, references: &[Reference]) {
-        let Expected {
-            stand_ins, unknowns, ..
-        } = &self.expected;
+        let unknowns = &self.expected.unknowns;
         let mut untranslated = BTreeSet::new();
         for Reference { from, path, key, .. } in references.iter().filter(|reference| is_parent(reference)) {
             let is_unknown = unknowns
@@ -328,10 +334,9 @@ impl<'c> Search<'c> {
                 .any(|(field, _)| field == path);
             let mut doubts = unknowns.doubts.get(from).into_iter().flatten();
             let is_doubted = doubts.any(|doubt| doubt.types.is_empty() && path.starts_with(&doubt.field));
-            let is_assumed = |object: &AnyObject| object.row() == ObjectKind::Gateway && object.key() == *key;
             if (is_unknown || is_doubted)
                 && !self.with_present_parent.contains(from)
-                && !stand_ins.iter().any(is_assumed)
+                && !self.expected.has_stand_in(ObjectKind::Gateway, key)
             {
                 untranslated.insert(from);
             }
@@ -481,7 +486,7 @@ impl<'c> Search<'c> {
     /// Warns that the Secret of a listener is missing, and gives it a stand-in. Otherwise the listener would have no Routes.
     fn assume_certificate(&mut self, reference: &Reference, why: &str) {
         let Reference { key, path, .. } = reference;
-        if !self.has_stand_in(ObjectKind::Secret, key) {
+        if !self.expected.has_stand_in(ObjectKind::Secret, key) {
             self.add_stand_in(ObjectKind::Secret, key, secrets::certificate_manifest());
         }
         let cause = format!("there is no Secret {key} in the files");
@@ -497,11 +502,6 @@ impl<'c> Search<'c> {
         let mut finding = finding.at(format!("{path}.name")).fix(NO_SUCH_CERTIFICATE.fix);
         weaken(&mut finding, why);
         self.expected.findings.push(finding);
-    }
-
-    fn has_stand_in(&self, kind: ObjectKind, key: &ObjectKey) -> bool {
-        let mut stand_ins = self.expected.stand_ins.iter();
-        stand_ins.any(|object| object.row() == kind && object.key() == *key)
     }
 
     /// Whether the files have an object that `key` is likely a slip for, also among those that weren't checked.
@@ -557,7 +557,7 @@ impl<'c> Search<'c> {
         }
 
         let class = ObjectKey::cluster(gateways::ASSUMED);
-        if !self.has_stand_in(ObjectKind::GatewayClass, &class) {
+        if !self.expected.has_stand_in(ObjectKind::GatewayClass, &class) {
             self.add_stand_in(
                 ObjectKind::GatewayClass,
                 &class,

@@ -63,7 +63,7 @@ fn is_compared(path: &str) -> bool {
 impl Templates {
     /// Gives the expressions in `document` placeholders where it needs them, and marks their fields as unknown.
     pub(crate) fn replace_in(&mut self, document: &mut Document) {
-        let is_checked = document.is_of_gateway() || document.is("", "Service") || document.is("", "Namespace");
+        let is_checked = document.is_routing_object() || document.is("", "Namespace");
         let text = document.source_text();
         let may_have_expression = document.rendered.is_some() || text.contains("{{") || text.contains("${");
         if document.is_final || !is_checked || !may_have_expression {

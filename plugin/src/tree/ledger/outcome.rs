@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
+use gateway_shared::api::kinds::ObjectKind;
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use serde_json::Value;
 
 use super::mentions::Subject;
 use super::reason::Reason;
@@ -12,7 +14,8 @@ use super::search::{Inventory, canonical, key_of};
 use crate::input::SourceFile;
 use crate::tree::cluster::TreeCluster;
 use crate::tree::content::Content;
-use crate::tree::document::{Document, items_at, string_at};
+use crate::tree::document::{Document, first_non_empty, items_at, string_at};
+use crate::tree::expected::Expected;
 
 /// Where an object is defined. It is the same in every cluster that deploys the object.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -75,17 +78,16 @@ fn subjects(documents: &[Document]) -> impl Iterator<Item = (Subject, &Document)
     ours.filter_map(|document| Some((Subject::of_kind(&document.kind)?, document)))
 }
 
-/// Whether each parent of `route` is a Service, or one of the `assumed` Gateways.
-fn lacks_gateway(route: &Document, assumed: &BTreeSet<String>) -> bool {
-    if assumed.is_empty() && route.rendered.is_none() && !route.source_text().contains("Service") {
-        return false;
-    }
+/// Whether each parent of `route`, which is in `namespace`, is a Service or a Gateway that is only `expected`.
+fn lacks_gateway(route: &Document, namespace: &str, expected: &Expected) -> bool {
+    let is_assumed_or_service = |parent: &Value| {
+        let namespace = first_non_empty([string_at(parent, "/namespace"), namespace]);
+        let key = ObjectKey::new(namespace, string_at(parent, "/name"));
+        string_at(parent, "/kind") == "Service" || expected.has_stand_in(ObjectKind::Gateway, &key)
+    };
     let object = route.read_value();
     let parents = items_at(&object, "/spec/parentRefs");
-    !parents.is_empty()
-        && parents
-            .iter()
-            .all(|parent| string_at(parent, "/kind") == "Service" || assumed.contains(string_at(parent, "/name")))
+    !parents.is_empty() && parents.iter().all(is_assumed_or_service)
 }
 
 impl Outcome {
@@ -187,13 +189,18 @@ impl Outcome {
 
         let mut routes = CheckedRoutes::default();
         let mut decoded = BTreeMap::new();
-        let stand_ins = cluster.expected.stand_ins.iter();
-        let gateways = stand_ins.filter(|object| matches!(object, AnyObject::Gateway(_)));
-        let assumed: BTreeSet<String> = gateways.map(|gateway| gateway.key().name.to_string()).collect();
-        for ((kind, _), document) in &cluster.documents {
+        let mut stand_ins = cluster.expected.stand_ins.iter();
+        let assumes_gateway = stand_ins.any(|object| object.row() == ObjectKind::Gateway);
+        for ((kind, key), document) in &cluster.documents {
             if let Some(subject) = Subject::of_kind(kind) {
                 self.add_checked(subject, document, &mut routes);
-                if subject == Subject::Route && lacks_gateway(document, &assumed) {
+                // Most Routes needn't be parsed again.
+                let may_lack_gateway =
+                    assumes_gateway || document.rendered.is_some() || document.source_text().contains("Service");
+                if subject == Subject::Route
+                    && may_lack_gateway
+                    && lacks_gateway(document, &key.namespace, &cluster.expected)
+                {
                     *routes.without_gateway.entry(self.place(subject, document)).or_default() += 1;
                 }
                 decoded.insert((kind.as_str(), document.namespace(), document.name()), document);

@@ -59,14 +59,9 @@ pub(crate) enum ProblemKind {
     AssumedDefault(String),
 }
 
-/// Whether `document` is a Gateway, Route, policy or Service.
-pub(super) fn is_routing_object(document: &Document) -> bool {
-    document.is_of_gateway() || document.is("", "Service")
-}
-
 /// Whether the field at `path` of `document` can change where a request goes.
 pub(crate) fn affects_routing(document: &Document, path: &str) -> bool {
     let is_route_in_values =
         document.kind == "HelmRelease" && (path.contains("parentRefs") || path.contains("hostnames"));
-    (is_routing_object(document) || is_route_in_values) && !path.contains("annotations")
+    (document.is_routing_object() || is_route_in_values) && !path.contains("annotations")
 }

@@ -8,7 +8,6 @@ mod substitution;
 
 use serde_json::Value;
 
-use self::definitions::is_routing_object;
 pub(super) use self::definitions::{
     ProblemKind, SubstitutionMode, VariableProblem, Variables, VariablesRead, affects_routing,
 };
@@ -62,7 +61,7 @@ impl Variables {
             unknown: Vec::new(),
             problems: Vec::new(),
         };
-        if self.mode != SubstitutionMode::On && is_routing_object(&document) && value.to_string().contains("${") {
+        if self.mode != SubstitutionMode::On && document.is_routing_object() && value.to_string().contains("${") {
             substitution.rejected = rejected_paths(&value);
         }
         substitution.substitute_value(&mut value, "");
@@ -72,7 +71,7 @@ impl Variables {
         budget.spend_value(&value);
 
         let Substitution { unknown, problems, .. } = substitution;
-        if is_routing_object(&document) && !unknown.is_empty() {
+        if document.is_routing_object() && !unknown.is_empty() {
             fit_types(&mut value, &unknown);
         }
         let mut document = document.with_value(value);

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::{Finding, ReportedObject};
+use gateway_shared::reports::report::Finding;
 use serde_json::Value;
 
 use super::data::{data_entries, may_have_other_entries};
@@ -272,10 +272,7 @@ impl<'a> ReleaseReader<'a> {
         {
             return None;
         }
-        let object = ReportedObject {
-            origin: Some(document.location(path)),
-            ..document.reported()
-        };
+        let object = document.reported_at(path);
         let finding = BUILD_FAILS.found(object, format!("Flux fails on it, because {why}"));
         Some(finding.fix("correct `valuesKey`, add the key, or set `optional: true`"))
     }

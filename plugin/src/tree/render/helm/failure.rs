@@ -7,7 +7,7 @@ use std::process::Command;
 
 use flate2::read::GzDecoder;
 use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+use gateway_shared::reports::report::{Finding, Severity};
 
 use super::download::paths_in;
 use super::job::Plan;
@@ -87,10 +87,7 @@ pub(super) fn finding(release: &Release, plan: &Plan, message: &str, budget: &Re
     }
 
     let declaration = &release.declaration;
-    let mut object = ReportedObject {
-        origin: Some(declaration.location("")),
-        ..declaration.reported()
-    };
+    let mut object = declaration.reported();
     // A kustomization or a `Chart.yaml` is no object.
     if declaration.name().is_empty() {
         "File".clone_into(&mut object.kind);

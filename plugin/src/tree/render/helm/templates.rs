@@ -6,9 +6,7 @@ use std::path::Path;
 use serde_json::Value;
 
 use super::download::paths_in;
-use crate::tree::document::{field_name, string_at, walk};
-
-const ROUTE_KINDS: [&str; 5] = ["HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute"];
+use crate::tree::document::{ROUTE_KINDS, field_name, string_at, walk};
 
 /// The templates of one chart that can yield objects.
 #[derive(Default)]
