@@ -8,6 +8,8 @@ use crate::trees::{ROUTE, Repository, SERVICE, joined};
 const OTHER_VARIABLE: &str = "  postBuild: {substitute: {OTHER: a}}\n";
 const FROM_SETTINGS: &str = "  postBuild: {substituteFrom: [{kind: ConfigMap, name: settings}]}\n";
 const SCRIPT: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: script}\ndata: {run: 'cd ${HOME}'}\n";
+const MAIN_BRANCH: &str = "apiVersion: source.toolkit.fluxcd.io/v1\nkind: GitRepository\n\
+    metadata: {name: flux-system, namespace: flux-system}\nspec: {ref: {branch: main}}\n";
 
 fn settings(namespace: &str, data: &str) -> String {
     format!("apiVersion: v1\nkind: ConfigMap\nmetadata: {{name: settings, namespace: {namespace}}}\ndata: {data}\n")
@@ -51,6 +53,18 @@ fn undefined_variable_in_a_script_is_judged_by_the_version_of_flux() {
         .is(Exit::Problem, &["error EGX-9106", "shop/script.yaml:4"]);
     repository.write("bootstrap/flux.yaml", &instance("2.8.x"));
     repository.analyze().is_clean(&[]);
+}
+
+#[test]
+fn undefined_variable_is_a_warning_in_any_object_if_the_pinned_version_of_flux_is_unknown() {
+    let release = crate::trees::charts::release("flux", "flux-system", "{}").replace("chart: app", "chart: flux2");
+    for (route, variable) in [(with_variable(), "DOMAIN"), (ROUTE.to_owned(), "HOME")] {
+        let repository = shop(OTHER_VARIABLE, &route);
+        repository.write("shop/script.yaml", SCRIPT);
+        repository.write("bootstrap/flux.yaml", &release);
+        let cause = format!("the variable {variable} has no value, so Flux 2.9 and newer fail");
+        repository.analyze().is(Exit::Success, &["warning EGX-9106", &cause]);
+    }
 }
 
 #[test]
@@ -152,12 +166,26 @@ fn missing_path_of_a_deployed_kustomization_is_an_error_unless_it_is_suspended_o
     let analyze = |spec: &str, ignored: &str| {
         let repository = shop("", ROUTE);
         repository.write("infra/old.yaml", &kustomization("old", "./gone/app", spec));
+        repository.write("cluster/source.yaml", MAIN_BRANCH);
         repository.write(".gitignore", ignored);
         repository.analyze()
     };
     analyze("", "").is(Exit::Problem, &["error EGX-9105", "the path ./gone/app doesn't exist"]);
     analyze("  suspend: true\n", "").is(Exit::Success, &["warning EGX-9105"]);
     analyze("", "gone/\n").is(Exit::Success, &["warning EGX-9105"]);
+}
+
+#[test]
+fn missing_path_is_a_warning_unless_the_files_show_that_flux_reads_the_main_branch() {
+    let repository = shop("", ROUTE);
+    repository.write("infra/old.yaml", &kustomization("old", "./gone/app", ""));
+    repository.analyze().is(Exit::Success, &["warning EGX-9105"]);
+
+    let syncing = |branch: &str| instance("2.x").replace("spec: {", &format!("spec: {{sync: {{ref: {branch}}}, "));
+    repository.write("bootstrap/flux.yaml", &syncing("refs/heads/live"));
+    repository.analyze().is(Exit::Success, &["warning EGX-9105"]);
+    repository.write("bootstrap/flux.yaml", &syncing("refs/heads/main"));
+    repository.analyze().is(Exit::Problem, &["error EGX-9105"]);
 }
 
 #[test]

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use gateway_shared::reports::findings::{BUILD_FAILS, UNDEFINED_VARIABLE};
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+use gateway_shared::reports::report::{Finding, Severity};
 use serde_json::Value;
 
 use super::kustomization::{is_kustomization, place};
@@ -30,14 +30,6 @@ pub(crate) struct KustomizationChecks<'r> {
     reported: BTreeSet<String>,
     /// Whether an object without a namespace has a finding.
     has_namespace_finding: bool,
-}
-
-/// `document` as a finding names it, with the line of the field at `path`.
-fn object_at(document: &Document, path: &str) -> ReportedObject {
-    ReportedObject {
-        origin: Some(document.location(path)),
-        ..document.reported()
-    }
 }
 
 /// Whether a failure of the Kustomization that has `document` matters. That of a release without Routes doesn't.
@@ -164,9 +156,12 @@ impl<'r> KustomizationChecks<'r> {
 
     /// Unlike kubectl, Flux has no default namespace.
     fn check_namespace(&mut self, document: &mut Document) {
-        let is_checked = document.is_of_gateway() || document.is("", "Service");
         let is_namespaced = document.known_kind().is_some_and(|kind| kind.names().namespaced);
-        if !is_checked || !is_namespaced || document.name().is_empty() || !document.namespace().is_empty() {
+        if !document.is_routing_object()
+            || !is_namespaced
+            || document.name().is_empty()
+            || !document.namespace().is_empty()
+        {
             return;
         }
         if self.is_settled && document.partial.is_none() && !self.has_namespace_finding {
@@ -194,7 +189,7 @@ impl<'r> KustomizationChecks<'r> {
     ) -> Option<(&'p str, Finding)> {
         let VariableProblem { path, kind } = problem;
         let kustomization = self.kustomization.reported();
-        let object = || object_at(document, path);
+        let object = || document.reported_at(path);
         match kind {
             ProblemKind::Undefined(name) => Some((name, self.undefined(document, path, name, variables)?)),
             ProblemKind::NotReplaced { name, is_rejected } if affects_routing(document, path) => {
@@ -235,29 +230,30 @@ impl<'r> KustomizationChecks<'r> {
             _ if !is_routing && (!is_complete || strictness == UndefinedVariablePolicy::Lenient) => return None,
             UndefinedVariablePolicy::Strict if is_complete => Severity::Error,
             UndefinedVariablePolicy::Unstated if is_complete && is_routing => Severity::Error,
-            UndefinedVariablePolicy::Strict | UndefinedVariablePolicy::Unstated | UndefinedVariablePolicy::Lenient => {
-                Severity::Warning
-            }
+            UndefinedVariablePolicy::Strict
+            | UndefinedVariablePolicy::Unstated
+            | UndefinedVariablePolicy::Unknown
+            | UndefinedVariablePolicy::Lenient => Severity::Warning,
         };
 
         let kustomization = self.kustomization.reported();
         let effect = match strictness {
             UndefinedVariablePolicy::Lenient => "Flux replaces it with nothing".to_owned(),
-            UndefinedVariablePolicy::Unstated | UndefinedVariablePolicy::Strict => {
+            UndefinedVariablePolicy::Unknown | UndefinedVariablePolicy::Unstated | UndefinedVariablePolicy::Strict => {
                 format!("Flux 2.9 and newer fail on {kustomization}")
             }
         };
         let cause = format!("the variable {name} has no value, so {effect}");
         let fix =
             format!("define it in `spec.postBuild` of {kustomization}, or write `$${{{name}}}` for the literal text");
-        let finding = UNDEFINED_VARIABLE.found(object_at(document, path), cause).fix(fix);
+        let finding = UNDEFINED_VARIABLE.found(document.reported_at(path), cause).fix(fix);
         Some(Finding { severity, ..finding })
     }
 
     /// An error at the field `path` of the Kustomization.
     fn failure(&self, why: &str, path: &str) -> Finding {
         let cause = format!("Flux fails on it, because {why}");
-        BUILD_FAILS.found(object_at(&self.kustomization, path), cause)
+        BUILD_FAILS.found(self.kustomization.reported_at(path), cause)
     }
 
     /// Adds the findings to `content`, if the Kustomization deploys anything that routes.

@@ -26,7 +26,7 @@ pub(crate) fn is_kustomization(document: &Document) -> bool {
     document.is("kustomize.toolkit.fluxcd.io", "Kustomization")
 }
 
-/// Whether Flux reconciles the Kustomization `document` from the top of the main branch of a Git repository.
+/// Whether the files show that Flux reconciles the Kustomization `document` from the top of a main branch.
 pub(crate) fn reads_main_branch(document: &Document, repository: &Repository<'_>) -> bool {
     let source = format!("GitRepository {}", document.string_at("/spec/sourceRef/name"));
     let is_main_branch = |definition: &&Document| {
@@ -35,14 +35,17 @@ pub(crate) fn reads_main_branch(document: &Document, repository: &Repository<'_>
         fields.all(|(field, name)| field == "branch" && (name == "main" || name == "master"))
             && definition.value().pointer("/spec/include").is_none()
     };
+    let is_main_ref = |reference: &&str| matches!(*reference, "refs/heads/main" | "refs/heads/master");
+    let definitions = repository.flux.definitions_of(&source, document);
+    let synced_refs = repository.flux.synced_refs_of(&source, document);
+    let is_defined = !definitions.is_empty() || !synced_refs.is_empty();
+
     document.string_at("/spec/sourceRef/kind") == "GitRepository"
         && document.value().pointer("/spec/suspend") != Some(&Value::Bool(true))
         && repository.base_of(&source) == repository.base
-        && repository
-            .flux
-            .definitions_of(&source, document)
-            .iter()
-            .all(is_main_branch)
+        && is_defined
+        && definitions.iter().all(is_main_branch)
+        && synced_refs.iter().all(is_main_ref)
 }
 
 /// The directory that the Kustomization `document` builds.

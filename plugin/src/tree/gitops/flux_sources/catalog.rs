@@ -26,6 +26,8 @@ type Index = BTreeMap<String, Vec<Document>>;
 pub(crate) struct FluxCatalog {
     /// The sources. An ArtifactGenerator stands for each ExternalArtifact that it makes.
     definitions: Index,
+    /// The FluxInstances and their values, by the source that their `sync` creates.
+    instances: Index,
     /// The URLs and paths of each source, by its kind and name.
     pub(crate) named: BTreeMap<String, NamedSource>,
     pub(crate) installation: FluxInstallation,
@@ -116,7 +118,10 @@ impl FluxCatalog {
             }
         } else if let Some(sync) = instance_settings(document).and_then(|settings| settings.get("sync")) {
             let kind = first_non_empty([string_at(sync, "/kind"), "GitRepository"]);
-            let source = self.source_entry(kind, first_non_empty([string_at(sync, "/name"), BOOTSTRAP_NAME]));
+            let name = first_non_empty([string_at(sync, "/name"), BOOTSTRAP_NAME]);
+            let instances = self.instances.entry(format!("{kind} {name}")).or_default();
+            instances.push(document.clone());
+            let source = self.source_entry(kind, name);
             source.urls.insert(string_at(sync, "/url").to_owned());
             source.is_bootstrap = true;
         }
@@ -147,6 +152,13 @@ impl FluxCatalog {
     /// The definitions of `source` that are nearest to `referrer`.
     pub(crate) fn definitions_of(&self, source: &str, referrer: &Document) -> Vec<&Document> {
         nearest(self.definitions.get(source).into_iter().flatten(), referrer)
+    }
+
+    /// The `sync.ref` of each FluxInstance that creates `source` and is nearest to `referrer`.
+    pub(crate) fn synced_refs_of(&self, source: &str, referrer: &Document) -> Vec<&str> {
+        let instances = nearest(self.instances.get(source).into_iter().flatten(), referrer);
+        let settings = instances.into_iter().filter_map(instance_settings);
+        settings.map(|settings| string_at(settings, "/sync/ref")).collect()
     }
 
     /// Where `path` of the source in `reference` may be. An ArtifactGenerator can copy it from other sources.

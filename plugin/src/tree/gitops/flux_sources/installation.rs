@@ -19,6 +19,8 @@ pub(super) const KEYWORDS: [&str; 5] = ["flux", "postBuild", "targetNamespace", 
 pub(crate) enum UndefinedVariablePolicy {
     /// It uses an empty text.
     Lenient,
+    /// The files pin a version, but don't show which. It may be an older one.
+    Unknown,
     /// The files pin no version. A current one fails.
     Unstated,
     Strict,
@@ -74,7 +76,7 @@ fn pinned_strictness(document: &Document) -> Option<UndefinedVariablePolicy> {
     }
     if document.kind == "HelmRelease" && text.contains("chart: flux2") {
         // The versions of this chart don't follow those of Flux.
-        return Some(UndefinedVariablePolicy::Lenient);
+        return Some(UndefinedVariablePolicy::Unknown);
     }
     if document.kind == "OCIRepository" && text.contains("/flux-manifests") {
         return strictness_of(document.string_at("/spec/ref/tag"));
