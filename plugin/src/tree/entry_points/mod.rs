@@ -38,6 +38,7 @@ pub(super) fn render(deployer: &mut Deployer<'_>) -> Vec<DeployedPart> {
         patches: Patches::new(files),
         parts: Vec::new(),
         used: BTreeSet::new(),
+        notes: Content::default(),
     };
     let is_listed = |root: &PathBuf| !graph.is_unlisted(root);
     let is_meant = |root: &PathBuf| is_listed(root) && !is_example(files, root);
@@ -122,6 +123,8 @@ struct Rendered<'g> {
     /// Each part, with the root that it comes from.
     parts: Vec<(PathBuf, DeployedPart)>,
     used: BTreeSet<PathBuf>,
+    /// The notes on the parts that were removed.
+    notes: Content,
 }
 
 impl Rendered<'_> {
@@ -235,6 +238,11 @@ impl Rendered<'_> {
                         && declared.objects.contains(&object_id(document))
                 };
                 if documents.iter().any(is_deployed) {
+                    // The ledger lists a file, but not a directory whose files are also deployed.
+                    if !part.is_file {
+                        let why = format!("{why}, and it has an object that is deployed from another path");
+                        self.notes.leave_unchecked(files.name(&root), why);
+                    }
                     continue;
                 }
                 mark_partial(&mut part, &files.name(&root), why);
@@ -297,7 +305,7 @@ impl Rendered<'_> {
             }
             let root: &Path = root;
             for document in std::mem::take(&mut content.documents) {
-                if document.partial.is_none() || !(document.is_of_gateway() || document.is("", "Service")) {
+                if document.partial.is_none() || !document.is_routing_object() {
                     content.documents.push(document);
                     continue;
                 }
@@ -319,10 +327,9 @@ impl Rendered<'_> {
     fn into_parts(self) -> Vec<DeployedPart> {
         let mut parts: Vec<DeployedPart> = self.parts.into_iter().map(|(_, part)| part).collect();
         parts.sort_by(|a, b| a.path.cmp(&b.path));
-        parts.push(DeployedPart::for_every_cluster(undeployed(
-            self.graph.files,
-            &self.used,
-        )));
+        let mut rest = undeployed(self.graph.files, &self.used);
+        rest.extend(self.notes);
+        parts.push(DeployedPart::for_every_cluster(rest));
         parts
     }
 }

@@ -166,3 +166,15 @@ fn undeployed_file_is_partial_unless_it_has_the_gateway_of_a_deployed_route() {
     repository.write("shop/app.yaml", &joined(&[&other_section, SERVICE]));
     repository.analyze().is(Exit::Problem, &["sectionName"]);
 }
+
+#[test]
+fn undeployed_overlay_of_a_deployed_route_is_listed_as_not_checked() {
+    Repository::with_gateway(&[
+        ("argo/apps.yaml", &application("shop", "path: shop", "namespace: shop")),
+        ("shop/kustomization.yaml", "resources: [app.yaml]\n"),
+        ("shop/app.yaml", &joined(&[ROUTE, SERVICE])),
+        ("preview/kustomization.yaml", "resources: [../shop]\n"),
+    ])
+    .analyze()
+    .is_clean(&["not checked: preview: no Flux or Argo CD object is known to deploy it"]);
+}
