@@ -224,6 +224,15 @@ impl Release {
         }
     }
 
+    /// The first reason why its values or objects may be others, worded to follow "because".
+    pub(crate) fn first_doubt(&self) -> Option<String> {
+        if let Some(why) = self.partial.first() {
+            return Some(why.clone());
+        }
+        let (reference, why) = self.unread_values.first()?;
+        Some(format!("the values file {reference} wasn't read: {why}"))
+    }
+
     /// Notes that its values lack the file `reference`, unless the user has excluded that.
     pub(super) fn note_unread_values(&mut self, reference: &str, why: &Unreadable) {
         if *why != Unreadable::Excluded {

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::ApproximateRoute;
 use gateway_shared::reports::findings::FIELD_NOT_READ;
-use gateway_shared::reports::report::ReportedObject;
 use gateway_shared::reports::words::list;
 use gateway_shared::resources::decode::{self, ManifestFinding};
 use serde_json::{Value, json};
@@ -21,8 +20,9 @@ use super::templates::{has_template, resolve};
 use crate::tree::budget::RenderBudget;
 use crate::tree::content::{Content, MissingVariable, Release, Unrendered, merge_values};
 use crate::tree::document::{
-    Document, ValuesOrigin, child_path, field_name, field_or_null, first_non_empty, parse, string_at, walk,
+    Document, ValuesOrigin, child_path, field_name, field_or_null, first_non_empty, string_at, walk,
 };
+use crate::tree::render::go_yaml;
 use crate::tree::variables::placeholder;
 
 /// What the user can do to have the real objects checked.
@@ -32,7 +32,8 @@ const TO_RENDER: &str = "to render the chart, pass --download or --chart-dir DIR
 pub(crate) fn add_approximate(content: &mut Content, namespace: Option<&str>, budget: &RenderBudget) -> ChartValues {
     let is_unknown =
         |release: &&Release| matches!(release.unrendered, Some(Unrendered::Remote | Unrendered::Failed(_)));
-    let releases: Vec<Release> = content.releases.iter().filter(is_unknown).map(with_defaults).collect();
+    let unknown = content.releases.iter().filter(is_unknown);
+    let releases: Vec<Release> = unknown.map(|release| with_defaults(release, budget)).collect();
     let mut approximation = Approximation {
         content,
         namespace,
@@ -67,7 +68,7 @@ pub(crate) fn add_approximate(content: &mut Content, namespace: Option<&str>, bu
 }
 
 /// `release` with the default values of its chart, if that is in the tree.
-fn with_defaults(release: &Release) -> Release {
+fn with_defaults(release: &Release, budget: &RenderBudget) -> Release {
     let mut complete = release.clone();
     let path = release
         .chart
@@ -76,7 +77,7 @@ fn with_defaults(release: &Release) -> Release {
         .map(|directory| directory.join("values.yaml"));
     if path.is_some()
         && let Some(file) = release.inputs.iter().find(|file| file.path == path)
-        && let Some(defaults @ Value::Object(_)) = parse(&file.text)
+        && let Some(defaults @ Value::Object(_)) = go_yaml::parse(&file.text, budget)
     {
         complete.values = defaults;
         merge_values(&mut complete.values, &release.values);
@@ -113,14 +114,10 @@ fn document(release: &Release, manifest: Value, sources: Vec<(String, String)>) 
     let mut document = Document::generated(file, line, manifest);
     document.is_approximate = true;
     document.values_origin = Some(Arc::new(origin));
-    let mut reasons = release.partial.clone();
-    for (reference, why) in &release.unread_values {
-        reasons.push(format!("the values file {reference} wasn't read: {why}"));
-    }
     document.partial = declaration
         .partial
         .clone()
-        .or(reasons.first().map(|why| why.as_str().into()));
+        .or_else(|| release.first_doubt().map(Arc::from));
     document
 }
 
@@ -306,10 +303,7 @@ impl Approximation<'_> {
         if !document.unknown_fields.is_empty() && (fault.path.is_empty() || document.is_unknown_field(&fault.path)) {
             return;
         }
-        let object = ReportedObject {
-            origin: Some(document.location(&fault.path)),
-            ..document.reported()
-        };
+        let object = document.reported_at(&fault.path);
         let finding = FIELD_NOT_READ.found(object, fault.message.clone()).at(&fault.path);
         self.content
             .findings

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use gateway_shared::reports::facts::sources::weaken;
 use gateway_shared::reports::findings::NO_SUCH_BACKEND;
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
+use gateway_shared::reports::report::{Finding, Severity};
 use gateway_shared::reports::words::list;
 use serde_json::Value;
 
@@ -92,7 +93,7 @@ impl<'r> ServicesInValues<'r> {
     pub(super) fn contradiction(&self, route: &Document, path: &str, reference: &Value) -> Option<Finding> {
         let namespace = first_non_empty([string_at(reference, "/namespace"), route.namespace()]);
         let name = string_at(reference, "/name");
-        let (field, cause, fix) = match self.ports_of(namespace, name) {
+        let (release, field, cause, fix) = match self.ports_of(namespace, name) {
             Some((release, ports)) => {
                 let port = reference.get("port")?.as_u64()?;
                 if ports.is_empty() || ports.contains(&port) {
@@ -103,7 +104,7 @@ impl<'r> ServicesInValues<'r> {
                     "the values of release {} give Service {namespace}/{name} no port {port}",
                     release.name
                 );
-                ("port", cause, format!("use port {ports}"))
+                (release, "port", cause, format!("use port {ports}"))
             }
             None => {
                 let (release, services) = self.only_source_of(namespace, name)?;
@@ -112,7 +113,7 @@ impl<'r> ServicesInValues<'r> {
                     "the values of release {} have no Service {namespace}/{name}",
                     release.name
                 );
-                ("name", cause, format!("use Service {names}"))
+                (release, "name", cause, format!("use Service {names}"))
             }
         };
 
@@ -120,14 +121,14 @@ impl<'r> ServicesInValues<'r> {
         if route.is_unknown_field(&path) || has_template(name) {
             return None;
         }
-        let object = ReportedObject {
-            origin: Some(route.location(&path)),
-            ..route.reported()
-        };
-        Some(Finding {
+        let mut finding = Finding {
             severity: Severity::Warning,
-            ..NO_SUCH_BACKEND.found(object, cause).at(path).fix(fix)
-        })
+            ..NO_SUCH_BACKEND.found(route.reported_at(&path), cause).at(path).fix(fix)
+        };
+        if let Some(why) = release.first_doubt() {
+            weaken(&mut finding, &why);
+        }
+        Some(finding)
     }
 
     /// The release that has a Service with this name, and the ports of each that may have it. None if one is unknown.
@@ -159,7 +160,7 @@ impl<'r> ServicesInValues<'r> {
                 && (is_named_after(name, &release.name) || is_named_after(name, &release.chart.name))
         });
         let (release, services) = namesakes.next()?;
-        let is_complete = has_known_names(release) && release.partial.is_empty() && !services.is_empty();
+        let is_complete = has_known_names(release) && release.first_doubt().is_none() && !services.is_empty();
         (is_complete && namesakes.next().is_none()).then_some((*release, services.as_slice()))
     }
 }

@@ -289,3 +289,38 @@ fn diff_lists_the_changed_values_of_a_release_and_the_change_of_its_route() {
     diff(&WIKI.replace("edge # admin", "egde")).is(Exit::Problem, &["EGX-1103"]);
     diff(&format!("{WIKI}    replicas: 2\n")).is(Exit::Success, &["nothing would change"]);
 }
+
+/// The local chart `app-template` with these default `values`. Helm fails on it, and lacks a values file of its release.
+fn with_failing_chart(values: &str) -> Repository {
+    let shop = application(
+        "shop",
+        "path: chart, helm: {valueFiles: [secret.yaml]}",
+        "namespace: shop",
+    );
+    Repository::with_gateway(&[
+        ("argo/apps.yaml", &joined(&[&infra(), &shop])),
+        (
+            "chart/Chart.yaml",
+            "apiVersion: v2\nname: app-template\nversion: 4.2.0\n",
+        ),
+        ("chart/values.yaml", values),
+        ("chart/templates/all.yaml", "{{ fail \"no password\" }}\n"),
+    ])
+}
+
+#[test]
+fn backend_that_contradicts_only_a_part_of_the_values_is_uncertain() {
+    let repository = with_failing_chart("service: {web: {ports: {http: {port: 3000}}}}\n");
+    repository.write("infra/route.yaml", &ROUTE.replace("cart", "shop"));
+    repository.analyze().is(
+        Exit::Success,
+        &["no port 80 (uncertain, because the values file secret.yaml wasn't read"],
+    );
+}
+
+#[test]
+fn default_values_with_a_repeated_key_give_an_approximate_route() {
+    with_failing_chart(&format!("a: 1\na: 2\nroute: {{web: {{{PARENTS}}}}}\n"))
+        .analyze()
+        .is(Exit::Success, &["HTTPRoute shop/shop: approximate"]);
+}
