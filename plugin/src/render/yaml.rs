@@ -74,7 +74,7 @@ impl Serialize for ValueWithQuoteMarks<'_> {
 /// `text` for the serializer: quoted and marked if it needs quotes that the serializer wouldn't add.
 pub(super) fn mark(text: &str) -> Cow<'_, str> {
     let is_boolean = text.len() <= 3 && YAML_1_1_BOOLEANS.iter().any(|word| text.eq_ignore_ascii_case(word));
-    let quoted = if is_boolean {
+    let quoted = if is_boolean || is_yaml_1_1_number(text) || is_date(text) {
         format!("'{text}'")
     } else if text.contains(MARK) || !text.split('\n').all(is_safe) {
         // A JSON string is a YAML string.
@@ -83,6 +83,29 @@ pub(super) fn mark(text: &str) -> Cow<'_, str> {
         return text.into();
     };
     format!("{MARK}{}{MARK}", BASE64_STANDARD.encode(quoted)).into()
+}
+
+/// Whether kubectl reads `text` as a number although YAML 1.2 doesn't, such as `1_000` or `0X1F`.
+fn is_yaml_1_1_number(text: &str) -> bool {
+    let unsigned = text.strip_prefix(['+', '-']).unwrap_or(text);
+    let is_unusual = unsigned.contains('_') || ["0X", "0O", "0B"].iter().any(|start| unsigned.starts_with(start));
+    if !is_unusual || !text.starts_with(|first: char| first.is_ascii_digit() || matches!(first, '+' | '-' | '.')) {
+        return false;
+    }
+
+    let number = unsigned.replace('_', "").to_ascii_lowercase();
+    for (prefix, radix) in [("0x", 16), ("0o", 8), ("0b", 2)] {
+        if let Some(digits) = number.strip_prefix(prefix) {
+            return digits.chars().all(|digit| digit.is_digit(radix));
+        }
+    }
+    number.parse::<f64>().is_ok()
+}
+
+/// Whether `text` is a date such as `2026-01-31`, to which kustomize would add a time.
+fn is_date(text: &str) -> bool {
+    let has_only_digits = || text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-');
+    text.len() == 10 && has_only_digits() && text.split('-').map(str::len).eq([4, 2, 2])
 }
 
 #[cfg(test)]
@@ -97,6 +120,16 @@ mod tests {
         let text = yaml(&value).unwrap();
         assert!(text.lines().all(is_safe), "{text}");
         assert_eq!(serde_yaml::from_str::<Value>(&text).unwrap(), value);
+    }
+
+    #[test]
+    fn yaml_1_1_numbers_and_dates_are_quoted() {
+        for quoted in ["1_000", "-1_0.5", "0x_1f", "0X1F", "0B1", "1e1_0", "2026-01-31"] {
+            assert_eq!(yaml(&quoted).unwrap(), format!("'{quoted}'\n"));
+        }
+        for plain in ["a_1", "1_a", "_1", "1.2_3.4", "2026-01-311"] {
+            assert_eq!(yaml(&plain).unwrap(), format!("{plain}\n"));
+        }
     }
 
     #[test]
