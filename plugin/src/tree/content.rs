@@ -9,7 +9,7 @@ use gateway_shared::reports::report::Finding;
 use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};
-use super::document::Document;
+use super::document::{Document, field_name, walk};
 use super::files::Unreadable;
 use crate::input::SourceFile;
 
@@ -52,6 +52,9 @@ pub(crate) struct Content {
     pub(crate) leaves_tree: bool,
     /// Whether a kustomization has a part whose references the plugin doesn't check, such as a plugin or a validator.
     pub(crate) has_unread_parts: bool,
+    /// Whether it is read for `convert`. Its Ingresses then decide about entry points and clusters, as Gateways and
+    /// Routes otherwise do.
+    pub(crate) is_for_ingresses: bool,
 }
 
 impl Content {
@@ -76,6 +79,7 @@ impl Content {
             has_unknown_paths,
             leaves_tree,
             has_unread_parts,
+            is_for_ingresses,
         } = other;
         self.documents.extend(documents);
         self.unchecked.extend(unchecked);
@@ -97,6 +101,7 @@ impl Content {
         self.has_unknown_paths |= has_unknown_paths;
         self.leaves_tree |= leaves_tree;
         self.has_unread_parts |= has_unread_parts;
+        self.is_for_ingresses |= is_for_ingresses;
     }
 
     /// Spends what a copy of it costs. Copies of a document share its value.
@@ -154,9 +159,26 @@ impl Content {
         }
     }
 
-    /// Whether it has a Gateway.
+    /// Whether it has a Gateway. In a conversion, an Ingress takes that place.
     pub(crate) fn has_gateway(&self) -> bool {
+        if self.is_for_ingresses {
+            return self.has_ingress();
+        }
         self.documents.iter().any(Document::is_gateway)
+    }
+
+    /// Whether it has an Ingress, or an unrendered release whose values have one.
+    pub(crate) fn has_ingress(&self) -> bool {
+        let may_have_ingress = |release: &Release| release.unrendered.is_some() && release.has_ingress_in_values();
+        self.documents.iter().any(Document::has_ingress) || self.releases.iter().any(may_have_ingress)
+    }
+
+    /// Whether two definitions of `document`, which is one of its own, can mean two clusters.
+    pub(crate) fn identifies_cluster(&self, document: &Document) -> bool {
+        if self.is_for_ingresses {
+            return document.has_ingress() || document.is("", "Service") || document.kind == "HelmRelease";
+        }
+        document.is_routing_object()
     }
 
     /// The last object of this kind, name and namespace. One without a namespace may be in any.
@@ -222,6 +244,19 @@ impl Release {
         for (reference, why) in &self.unread_values {
             budget.spend_bytes(VALUE_BYTES + reference.len() + why.len());
         }
+    }
+
+    /// Whether its values have a section such as `ingress` that isn't turned off.
+    pub(crate) fn has_ingress_in_values(&self) -> bool {
+        let mut is_found = false;
+        walk(&self.values, "", &mut |path, value| {
+            let name = field_name(path).to_lowercase();
+            let is_section = name.ends_with("ingress") || name.ends_with("ingresses");
+            let has_settings = value.as_object().is_some_and(|settings| !settings.is_empty());
+            let is_off = value.get("enabled") == Some(&Value::Bool(false));
+            is_found |= is_section && has_settings && !is_off && !path.to_lowercase().contains("networkpolic");
+        });
+        is_found
     }
 
     /// The first reason why its values or objects may be others, worded to follow "because".

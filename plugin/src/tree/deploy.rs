@@ -30,6 +30,8 @@ pub(super) struct Deployer<'t> {
     pub(super) variables: &'t Variables,
     /// The result for each directory with the fields that were added to it, since clusters often share those.
     pub(super) built: BTreeMap<(PathBuf, String), Content>,
+    /// See [`Content::is_for_ingresses`].
+    pub(super) is_for_ingresses: bool,
 }
 
 /// What an entry point deploys, by the cluster that Argo CD sends it to. Its own cluster has the empty name.
@@ -103,6 +105,9 @@ impl Deployer<'_> {
         // A spent budget refuses the whole tree.
         if !budget.is_spent() {
             progress.note_depth_limit();
+        }
+        for content in progress.deployed.values_mut() {
+            content.is_for_ingresses = self.is_for_ingresses;
         }
         progress.deployed
     }

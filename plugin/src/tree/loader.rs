@@ -57,6 +57,8 @@ pub(super) struct Loader<'a> {
     pub(super) inventory: Inventory,
     /// The input from stdin.
     pub(super) piped: Option<Arc<SourceFile>>,
+    /// See [`Content::is_for_ingresses`].
+    pub(super) is_for_ingresses: bool,
 }
 
 impl<'a> Loader<'a> {
@@ -74,6 +76,7 @@ impl<'a> Loader<'a> {
             skipped: Vec::new(),
             inventory: Inventory::new(request.root),
             piped: None,
+            is_for_ingresses: false,
         }
     }
 
@@ -100,8 +103,11 @@ impl<'a> Loader<'a> {
     }
 
     /// Adds a file that is named directly. Its paths aren't followed, since it is no tree.
-    fn add_file(&mut self, file: &Arc<SourceFile>) {
-        let mut content = Content::default();
+    pub(super) fn add_file(&mut self, file: &Arc<SourceFile>) {
+        let mut content = Content {
+            is_for_ingresses: self.is_for_ingresses,
+            ..Content::default()
+        };
         for mut document in self.split_named_file(file) {
             document.is_named = true;
             if !self.request.files.as_stored {
@@ -285,6 +291,7 @@ impl<'a> Loader<'a> {
             stage: Stage::new(files, &purpose, &root, flags.download),
             variables: &self.variables,
             built: BTreeMap::new(),
+            is_for_ingresses: self.is_for_ingresses,
         };
         work(&mut deployer)
     }

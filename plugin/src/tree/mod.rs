@@ -2,7 +2,7 @@
 //!
 //! `loader` reads what the command line names. `entry_points` finds what is deployed first, `deploy` renders it, and
 //! `clusters` sorts the results. `cluster` decodes the objects of one cluster, and `expected` adds those that something
-//! in the tree will create. `ledger` accounts for the files that weren't checked.
+//! in the tree will create. `ledger` accounts for the files that weren't checked. `ingresses` reads a tree for `convert`.
 
 mod budget;
 pub(crate) mod chart_values;
@@ -18,6 +18,7 @@ mod files;
 pub(crate) mod fixes;
 mod gitops;
 mod ignores;
+pub(crate) mod ingresses;
 pub(crate) mod ledger;
 mod loader;
 pub(crate) mod manifests;

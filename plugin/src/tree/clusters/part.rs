@@ -57,8 +57,11 @@ impl DeployedPart {
         }
     }
 
-    /// Whether it has a Gateway, Route or policy, or a release whose values have one.
+    /// Whether it has a Gateway, Route or policy, or a release whose values have one. In a conversion, only Ingresses do.
     pub(crate) fn is_about_routing(&self) -> bool {
+        if self.content.is_for_ingresses {
+            return self.content.has_ingress();
+        }
         let has_routes = |release: &Release| release.values.to_string().contains("parentRefs");
         self.content.documents.iter().any(Document::is_of_gateway) || self.content.releases.iter().any(has_routes)
     }

@@ -60,7 +60,7 @@ fn definitions_by_object(parts: &[DeployedPart]) -> Vec<Vec<Definition<'_>>> {
     let mut definitions: BTreeMap<[&str; 4], Vec<Definition<'_>>> = BTreeMap::new();
     for part in parts {
         for document in &part.content.documents {
-            if document.is_routing_object() && !document.name().is_empty() {
+            if part.content.identifies_cluster(document) && !document.name().is_empty() {
                 let namespace = first_non_empty([document.namespace(), "default"]);
                 let id = [part.destination.as_str(), &document.kind, namespace, document.name()];
                 definitions.entry(id).or_default().push(Definition { part, document });
@@ -268,9 +268,10 @@ impl Rivals {
 
     /// The contested directories whose Gateways, Routes, policies and Services are all partial.
     fn guessed_directories(&self, parts: &[DeployedPart]) -> BTreeSet<&Path> {
-        let is_certain = |document: &Document| document.partial.is_none() && document.is_routing_object();
         let mut guessed: BTreeSet<&Path> = self.by_directory.keys().map(PathBuf::as_path).collect();
         for part in parts {
+            let is_certain =
+                |document: &Document| document.partial.is_none() && part.content.identifies_cluster(document);
             if part.content.is_gitops || part.content.documents.iter().any(is_certain) {
                 for directory in self.contested_by(part) {
                     guessed.remove(directory);

@@ -20,6 +20,7 @@ pub(crate) use self::fields::{
 };
 pub(crate) use self::used_fields::unused_fields;
 pub(crate) use self::values_origin::ValuesOrigin;
+pub(crate) use self::written_type::names_kind;
 use super::budget::{RenderBudget, parsed_bytes, value_bytes};
 use crate::input::SourceFile;
 
@@ -337,6 +338,19 @@ impl Document {
     /// Whether it is a Gateway, Route, policy or Service.
     pub(crate) fn is_routing_object(&self) -> bool {
         self.is_of_gateway() || self.is("", "Service")
+    }
+
+    /// Whether it is, or is meant to be, an Ingress or a list with one.
+    pub(crate) fn has_ingress(&self) -> bool {
+        match self.kind.as_str() {
+            "Ingress" | "IngressList" => matches!(self.group(), "networking.k8s.io" | "extensions" | ""),
+            "List" if !self.is_unparsable() => {
+                let mut items = items_at(self.value(), "/items").iter();
+                items.any(|item| string_at(item, "/kind") == "Ingress")
+            }
+            "List" | "" => names_kind(self.source_text(), "Ingress") && self.is_unparsable(),
+            _ => false,
+        }
     }
 
     /// Whether it is, or is meant to be, an object to apply.

@@ -51,3 +51,17 @@ fn value_of<'t>(entry: &'t str, field: &str) -> Option<&'t str> {
     let word = rest.split_whitespace().next()?;
     Some(word.trim_matches(['"', '\'', ',', '}']))
 }
+
+/// Whether `text` gives a field `kind` this value, at any depth and in any language for configuration.
+pub(crate) fn names_kind(text: &str, kind: &str) -> bool {
+    for (start, _) in text.match_indices(kind) {
+        let Some((before, rest)) = text.split_at_checked(start) else {
+            continue;
+        };
+        let is_whole_word = !rest.trim_start_matches(kind).starts_with(char::is_alphanumeric);
+        if is_whole_word && before.trim_end_matches([' ', ':', '=', '"', '\'']).ends_with("kind") {
+            return true;
+        }
+    }
+    false
+}

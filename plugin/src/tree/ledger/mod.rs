@@ -5,6 +5,7 @@
 
 pub(crate) mod comparison;
 mod format;
+mod ingresses;
 mod mentions;
 mod outcome;
 mod reason;
@@ -19,6 +20,7 @@ use std::path::PathBuf;
 use gateway_shared::preview::report::{Coverage, UncheckedFiles};
 use gateway_shared::reports::words::list;
 
+pub(super) use self::ingresses::ReadFiles;
 pub(super) use self::outcome::Outcome;
 use self::outcome::{CheckedRoutes, Place};
 use self::reason::{Reason, Step};

@@ -12,6 +12,7 @@ use super::mentions::{self, Mention};
 use super::reason::Reason;
 use crate::input::{self, ReadError, SourceFile};
 use crate::tree::budget::VALUE_BYTES;
+use crate::tree::document::names_kind;
 use crate::tree::files::{self, Files, Unreadable};
 
 /// How much is searched of a file that is too large to check, or that is unlikely to have objects.
@@ -48,6 +49,8 @@ pub(super) struct SearchedFile {
     pub(super) imports: BTreeSet<String>,
     /// Whether it has an object of another project that targets a Gateway or a Route.
     pub(super) has_foreign_policy: bool,
+    /// Whether it seems to define an Ingress.
+    pub(super) has_ingress: bool,
     /// Why the loader doesn't find it by itself, or can't read it.
     pub(super) obstacle: Option<Reason>,
     /// The directory of the innermost chart that it is in.
@@ -75,6 +78,7 @@ impl SearchedFile {
             format,
             digest: hasher.finish(),
             has_foreign_policy: has_target && mentions.is_empty() && !text.contains("openAPIV3Schema"),
+            has_ingress: defines_ingress(text, format),
             mentions,
             imports,
             obstacle: None,
@@ -86,6 +90,15 @@ impl SearchedFile {
     pub(super) const fn is_unknown(&self) -> bool {
         matches!(self.obstacle, Some(Reason::Unreadable(_) | Reason::Submodule))
     }
+}
+
+/// Whether `text` has the kind Ingress as an object has it, or as a library of its language makes one.
+fn defines_ingress(text: &str, format: Format) -> bool {
+    if format.is_configuration_language() && (text.contains("kubernetes_ingress") || text.contains("ingress.new(")) {
+        return true;
+    }
+    // A reference, such as the target of a patch, has no `metadata`.
+    names_kind(text, "Ingress") && text.contains("metadata")
 }
 
 /// The files of a tree, by canonical path.

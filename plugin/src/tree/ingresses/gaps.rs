@@ -1,0 +1,90 @@
+//! What a conversion couldn't read, and which of the loader's notes matter for it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use gateway_shared::reports::findings::BUILD_FAILS;
+use gateway_shared::reports::words::list;
+
+use crate::tree::content::Content;
+use crate::tree::document::Document;
+
+/// The files, objects and releases that weren't read as they are deployed, by reason.
+#[derive(Default)]
+pub(crate) struct InputGaps(BTreeMap<String, BTreeSet<String>>);
+
+impl InputGaps {
+    pub(crate) fn add(&mut self, what: impl Into<String>, why: impl Into<String>) {
+        self.0.entry(why.into()).or_default().insert(what.into());
+    }
+
+    /// One sentence for each reason. Unless it `lists_all`, the tail of a long list is only counted.
+    pub(crate) fn sentences(&self, lists_all: bool) -> Vec<String> {
+        let mut sentences = Vec::new();
+        for (why, subjects) in &self.0 {
+            let subjects: Vec<&str> = subjects.iter().map(String::as_str).collect();
+            let listed = if lists_all {
+                subjects.join(", ")
+            } else {
+                list(subjects, "and")
+            };
+            sentences.push(format!("{listed}: {why}"));
+        }
+        sentences
+    }
+
+    /// Adds the sources that the loader couldn't follow or build for `content`.
+    pub(super) fn add_notes_of(&mut self, content: &Content) {
+        for (why, what) in &content.not_checked {
+            self.add(what, why);
+        }
+        for finding in &content.findings {
+            if finding.code == BUILD_FAILS.code() {
+                self.add(finding.object.to_string(), &finding.cause);
+            }
+        }
+        for source in &content.remote {
+            if !has_only_crds(source) {
+                let why = "not in this tree; pass --download for a remote base, or add a clone with -f";
+                self.add(source, why);
+            }
+        }
+    }
+}
+
+/// Whether the URL or path of the remote `source` says that it has only CRDs.
+fn has_only_crds(source: &str) -> bool {
+    let source = source.to_lowercase();
+    let mut words = source.split(|character: char| !character.is_ascii_alphanumeric());
+    words.any(|word| word == "crd" || word == "crds") || source.contains("kubernetes-sigs/gateway-api")
+}
+
+/// Whether `text` has one of the usual names of the controller.
+pub(super) fn names_controller(text: &str) -> bool {
+    let names = ["ingress-nginx", "nginx-ingress", "nginx-configuration"];
+    names.iter().any(|name| text.contains(name))
+}
+
+/// Whether `document` is, or may deploy, an Ingress or an object of the controller.
+pub(super) fn may_matter(document: &Document) -> bool {
+    let text = document.source_text();
+    let is_object = document.kind != "CustomResourceDefinition";
+    document.has_ingress()
+        || document.kind == "IngressClass"
+        || document.is_of_gitops()
+        || names_controller(document.name())
+        || (is_object && names_controller(text))
+}
+
+/// Removes the notes on what wasn't built from the `content` of an entry point that is known to have nothing to convert.
+pub(super) fn drop_irrelevant_notes(content: &mut Content) {
+    let is_known = !content.is_gitops
+        && !content.has_unknown_paths
+        && !content.has_unread_parts
+        && !content.leaves_tree
+        && content.releases.is_empty();
+    let has_objects = !content.documents.is_empty() || !content.unchecked.is_empty();
+    if is_known && has_objects && !content.documents.iter().chain(&content.unchecked).any(may_matter) {
+        content.not_checked.clear();
+        content.findings.clear();
+    }
+}
