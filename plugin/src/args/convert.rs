@@ -2,12 +2,12 @@
 
 use std::path::PathBuf;
 
-use clap::Args;
+use clap::{Arg, ArgAction, Args};
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 
 use super::connection::ConnectionFlags;
 use super::output::DocumentFormat;
-use super::source::KustomizeFlags;
+use super::source::{CONTROL_PLANE_NAMESPACE, TreeFlags};
 
 /// The arguments of `convert`.
 #[derive(Debug, Args)]
@@ -19,12 +19,16 @@ Examples:
   # Convert files, and write requests that test the result in CI:
   {name} convert -f manifests/ --cases requests.yaml > gateway.yaml
 
-  # Send those requests to ingress-nginx and to the new Gateway before you switch DNS:
+  # Convert one cluster of a Flux or Argo CD repository, into one file for each application:
+  {name} convert -f . --cluster production --output-dir gateway/
+
+  # Send the requests to ingress-nginx and to the new Gateway before you switch DNS:
   {name} convert --compare 203.0.113.10 203.0.113.20
 ")]
+#[command(mut_arg("gateway_class", class_of_new_gateways))]
 pub struct Convert {
-    /// Manifest file, directory or `-` for stdin, with the Ingresses and their Services. Can be repeated [default: the
-    /// Ingresses of all namespaces in the cluster]
+    /// Manifest file, Helm values file, repository directory or `-` for stdin, with the Ingresses, their Services and the
+    /// controller's settings. Can be repeated [default: the Ingresses of all namespaces in the cluster]
     #[arg(short = 'f', long = "filename", value_name = "PATH", group = "input")]
     pub filename: Vec<PathBuf>,
 
@@ -48,7 +52,11 @@ pub struct Convert {
     #[arg(long, value_name = "NAME")]
     pub ingress_class: Option<String>,
 
-    /// ConfigMap of the controller [default: the one with its name and labels]
+    /// Also convert the Ingresses without a class, as the controller's flag of this name does
+    #[arg(long)]
+    pub watch_ingress_without_class: bool,
+
+    /// ConfigMap of the controller [default: the one that its flags name, or that has its name and labels]
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub controller_config: Option<ObjectKey>,
 
@@ -60,13 +68,23 @@ pub struct Convert {
     #[arg(long, value_name = "NAMESPACE", default_value = "default", value_parser = parse_name)]
     pub gateway_namespace: String,
 
-    /// Existing GatewayClass to use [default: add the GatewayClass `ingress`]
-    #[arg(long, value_name = "NAME", value_parser = parse_name)]
-    pub gateway_class: Option<String>,
+    /// EnvoyGateway configuration of the agent. Forward authentication needs `enableLua` and `enableExtensionBackends` in
+    /// its `extensionApis` [default: the one in the files or in the cluster]
+    #[arg(long, value_name = "FILE")]
+    pub config: Option<PathBuf>,
+
+    /// Namespace of the agent in the cluster
+    #[arg(long, value_name = "NAMESPACE", default_value = CONTROL_PLANE_NAMESPACE)]
+    pub control_plane_namespace: String,
 
     /// Serve this Ingress even without a protection that can't be converted, instead of returning 500. Can be repeated
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub allow_unprotected: Vec<ObjectKey>,
+
+    /// Write the manifests to this directory instead of stdout: NAMESPACE/NAME.yaml for each Ingress, shared.yaml,
+    /// kustomization.yaml, and secrets.yaml for password hashes. Only unedited files of an earlier run are replaced
+    #[arg(long, value_name = "DIR", conflicts_with = "compare")]
+    pub output_dir: Option<PathBuf>,
 
     /// Write the derived requests to this file, for `trace --cases`
     #[arg(long, value_name = "FILE")]
@@ -74,10 +92,10 @@ pub struct Convert {
 
     /// Send the derived GET requests to both gateways, and print the differences instead of the manifests. An address is
     /// HOST or HOST:HTTP_PORT[:HTTPS_PORT]
-    #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], value_parser = GatewayAddress::parse, action = clap::ArgAction::Set)]
+    #[arg(long, num_args = 2, value_names = ["OLD", "NEW"], value_parser = GatewayAddress::parse, action = ArgAction::Set)]
     pub compare: Vec<GatewayAddress>,
 
-    /// Also list the annotations that are converted or not needed
+    /// Name all Ingresses and files of each note, and also list the annotations that are converted or not needed
     #[arg(long)]
     pub all: bool,
 
@@ -89,9 +107,18 @@ pub struct Convert {
     #[command(flatten)]
     pub connection: ConnectionFlags,
 
-    /// How `-k` is built.
+    /// How directories are rendered, and `--gateway-class`.
     #[command(flatten)]
-    pub build: KustomizeFlags,
+    pub tree: TreeFlags,
+}
+
+/// Gives `--gateway-class` of [`TreeFlags`] the meaning that it has for `convert`.
+fn class_of_new_gateways(flag: Arg) -> Arg {
+    flag.help("Existing GatewayClass to use [default: add the GatewayClass `ingress`]")
+        .help_heading(None)
+        .action(ArgAction::Set)
+        .value_delimiter(None)
+        .value_parser(parse_name)
 }
 
 /// Where a gateway listens.

@@ -6,6 +6,7 @@ mod chart_values;
 mod charts;
 mod clusters;
 mod containment;
+mod convert;
 mod expected;
 mod files;
 mod fixes;

@@ -1,12 +1,14 @@
 //! Sends the derived requests to the old and the new gateway, and compares their responses.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
+use gateway_shared::convert::conversion::Conversion;
 use gateway_shared::convert::proof::Proof;
-use gateway_shared::convert::proof::outcome::{Outcome, TestRequest};
+use gateway_shared::convert::proof::outcome::{KnownDifference, Outcome, ServerName, TestRequest};
 use gateway_shared::convert::proof::requests::Probe;
 use gateway_shared::reports::report::API_VERSION;
 use http_body_util::Empty;
@@ -17,7 +19,7 @@ use kube::client::ConfigExt as _;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::ServerName;
+use tokio_rustls::rustls::pki_types;
 
 use crate::args::convert::{Convert, GatewayAddress};
 use crate::args::output::DocumentFormat;
@@ -50,7 +52,6 @@ struct Difference {
 }
 
 /// The parts of a response that are compared.
-#[derive(PartialEq, Eq)]
 struct Response {
     status: u16,
     /// Absolute, and without the query, which often has a random state.
@@ -64,18 +65,27 @@ type Reply = Result<Response, String>;
 /// What the two gateways replied to one request.
 struct Replies<'r> {
     request: &'r TestRequest,
+    /// How the model of ingress-nginx expects them to differ.
+    known: Option<KnownDifference>,
     old: Reply,
     new: Reply,
 }
 
-/// Sends the requests of `probes` to the old and the new gateway at `addresses`, and prints the differences.
+/// Sends the requests of `conversion` to the old and the new gateway at `addresses`, and prints the differences.
 pub(super) fn run(
-    probes: &[Probe],
+    conversion: &Conversion,
     proof: &Proof,
     addresses: [&GatewayAddress; 2],
     args: &Convert,
     printer: &mut Printer<'_>,
 ) -> CommandResult {
+    if conversion.uses_proxy_protocol {
+        printer.warning(
+            "the controller uses the PROXY protocol, and this command sends no PROXY header; OLD and NEW must be the \
+             addresses of the load balancers",
+        );
+    }
+    let probes = &conversion.probes;
     let requests = comparable_requests(probes, proof);
     let replies = block_on(send_to_both(&requests, addresses, args.connection.request_timeout))?;
     let comparison = compare(replies, &hosts_with_client_certificates(probes));
@@ -91,7 +101,8 @@ pub(super) fn run(
 }
 
 /// The requests of `probes`, without those for which `proof` has a known difference.
-fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeSet<TestRequest> {
+/// Each has the known difference that a trace may not show.
+fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeMap<TestRequest, Option<KnownDifference>> {
     let known_differences: BTreeSet<&str> = proof
         .differences
         .iter()
@@ -99,7 +110,7 @@ fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeSet<TestRequest>
         .map(|difference| difference.request.as_str())
         .collect();
 
-    let mut requests = BTreeSet::new();
+    let mut requests = BTreeMap::new();
     let mut known_to_differ = BTreeSet::new();
     for probe in probes {
         // All requests come from this machine, so probes that differ only in their client become one request.
@@ -110,10 +121,11 @@ fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeSet<TestRequest>
         if known_differences.contains(probe.request.to_string().as_str()) {
             known_to_differ.insert(request);
         } else {
-            requests.insert(request);
+            let known: &mut Option<KnownDifference> = requests.entry(request).or_default();
+            *known = known.or(probe.prediction.known_difference);
         }
     }
-    requests.retain(|request| !known_to_differ.contains(request));
+    requests.retain(|request, _| !known_to_differ.contains(request));
     requests
 }
 
@@ -132,7 +144,7 @@ fn hosts_with_client_certificates(probes: &[Probe]) -> BTreeSet<&str> {
 
 /// Sends each request to the old gateway and then to the new one. `limit` is the timeout of one request.
 async fn send_to_both<'r>(
-    requests: &'r BTreeSet<TestRequest>,
+    requests: &'r BTreeMap<TestRequest, Option<KnownDifference>>,
     [old, new]: [&GatewayAddress; 2],
     limit: Duration,
 ) -> Result<Vec<Replies<'r>>, Failure> {
@@ -140,9 +152,10 @@ async fn send_to_both<'r>(
     require_reachable(old, limit).await?;
     require_reachable(new, limit).await?;
 
-    let exchanges = futures::stream::iter(requests).map(|request| async move {
+    let exchanges = futures::stream::iter(requests).map(|(request, known)| async move {
         Replies {
             request,
+            known: *known,
             old: within(limit, send(old, request, tls)).await,
             new: within(limit, send(new, request, tls)).await,
         }
@@ -173,7 +186,7 @@ fn compare(all_replies: Vec<Replies<'_>>, hosts_with_client_certificates: &BTree
     for replies in all_replies {
         let request = replies.request;
         let lacks_certificate = request.is_secure && hosts_with_client_certificates.contains(request.host.as_str());
-        if replies.are_equal() || (lacks_certificate && replies.both_refuse_the_client()) {
+        if replies.agree() || (lacks_certificate && replies.both_refuse_the_client()) {
             continue;
         }
 
@@ -187,8 +200,23 @@ fn compare(all_replies: Vec<Replies<'_>>, hosts_with_client_certificates: &BTree
 }
 
 impl Replies<'_> {
-    fn are_equal(&self) -> bool {
-        matches!((&self.old, &self.new), (Ok(old), Ok(new)) if old == new)
+    /// Whether both are the same response, but for a difference in the redirect that the summary names.
+    fn agree(&self) -> bool {
+        let (Ok(old), Ok(new)) = (&self.old, &self.new) else {
+            return false;
+        };
+        if old.status != new.status || old.certificate != new.certificate {
+            return false;
+        }
+        let (Some(old_url), Some(new_url)) = (&old.location, &new.location) else {
+            return old.location == new.location;
+        };
+
+        let old_url = without_port_of_www_redirect(old_url, &self.request.host);
+        let may_keep_slash = self.known == Some(KnownDifference::TrailingSlash);
+        old.location == new.location
+            || old_url == *new_url
+            || (may_keep_slash && new_url.strip_suffix('/') == Some(old_url.as_str()))
     }
 
     /// Whether both gateways refuse a client without a certificate. nginx responds to it, and Envoy ends the handshake.
@@ -213,6 +241,18 @@ impl Replies<'_> {
             new,
         }
     }
+}
+
+/// `url` without its port, if it adds `www.` to `host` or removes that. ingress-nginx writes the port that it listens on.
+fn without_port_of_www_redirect(url: &str, host: &str) -> String {
+    if let Some((scheme, rest)) = url.split_once("://")
+        && let Some((authority, path)) = rest.split_once('/')
+        && let Some((target, _port)) = authority.split_once(':')
+        && (target.strip_prefix("www.") == Some(host) || host.strip_prefix("www.") == Some(target))
+    {
+        return format!("{scheme}://{target}/{path}");
+    }
+    url.to_owned()
 }
 
 fn print(comparison: &Comparison, format: DocumentFormat, printer: &mut Printer<'_>) -> Result<(), Failure> {
@@ -285,8 +325,19 @@ async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnecto
     }
 
     let stream = connect(&address.host, address.https).await?;
-    let name = ServerName::try_from(request.host.clone()).map_err(|error| error.to_string())?;
+    let name = match &request.server_name {
+        ServerName::Host => pki_types::ServerName::try_from(request.host.clone()),
+        ServerName::Other(name) => pki_types::ServerName::try_from(name.clone()),
+        // The client sends no server name for an IP address.
+        ServerName::Absent => Ok(pki_types::ServerName::IpAddress(Ipv4Addr::UNSPECIFIED.into())),
+    };
+    let name = name.map_err(|error| error.to_string())?;
     let stream = tls.connect(name, stream).await.map_err(|error| error.to_string())?;
+    // For a name that it doesn't know, ingress-nginx presents a certificate that it has generated.
+    if request.server_name != ServerName::Host {
+        return exchange(Box::new(stream), request, None).await;
+    }
+
     let (_, session) = stream.get_ref();
     let chain = session.peer_certificates().unwrap_or_default();
     let certificate = chain.first().map(|certificate| certificate.to_vec());

@@ -3,52 +3,63 @@
 mod cases;
 mod cluster;
 mod compare;
+mod directory;
+
+use std::collections::BTreeMap;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::convert::conversion::convert;
-use gateway_shared::convert::input::{Input, SelectionError};
+use gateway_shared::convert::conversion::{Conversion, convert};
+use gateway_shared::convert::input::SelectionError;
 use gateway_shared::convert::options::Options;
-use gateway_shared::convert::proof::prove;
 use gateway_shared::convert::proof::stand_ins::StandInCertificate;
+use gateway_shared::convert::proof::{Proof, prove_with_progress};
 use gateway_shared::convert::report::ConversionReport;
+use gateway_shared::reports::words::list;
+use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::args::convert::Convert;
 use crate::args::output::DocumentFormat;
 use crate::args::source::FileFlags;
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
+use crate::offline::{self, Configuration};
 use crate::render::convert::manifests::manifests;
 use crate::render::convert::summary::summary;
 use crate::render::printer::Printer;
-use crate::tree;
+use crate::tree::TreeRequest;
+use crate::tree::ingresses::{self, ConversionInput};
 
 /// Converts files or the cluster's Ingresses.
 ///
 /// # Errors
 /// When the input can't be read, or has nothing to convert.
 pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> CommandResult {
-    let input = read_input(args, reader, printer)?;
-    let conversion = convert(&input, &options(args)).map_err(selection_failure)?;
+    let conversion = read_and_convert(args, reader, printer)?;
     if args.cases.is_some() || !args.compare.is_empty() {
         require_one_class(&conversion.gateways)?;
     }
 
-    let proof = prove(&conversion, &stand_in_certificate()?);
+    let proof = check(&conversion)?;
+    let mut written = Vec::new();
+    if let Some(path) = &args.output_dir {
+        written = directory::write(path, &conversion.manifests)?;
+    }
     if let Some(path) = &args.cases {
         std::fs::write(path, cases::file(&proof.expectations)?)
             .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display())))?;
     }
     if let [old, new] = args.compare.as_slice() {
-        return compare::run(&conversion.probes, &proof, [old, new], args, printer);
+        return compare::run(&conversion, &proof, [old, new], args, printer);
     }
 
     let report = ConversionReport::new(&conversion, &proof);
     match args.output {
+        DocumentFormat::Yaml if args.output_dir.is_some() => {}
         DocumentFormat::Yaml => printer.manifests(&manifests(&conversion.manifests)?)?,
         DocumentFormat::Json => printer.document(DocumentFormat::Json, &report)?,
     }
     let style = printer.style;
-    for line in summary(&report, args.all, &style) {
+    for line in summary(&report, &written, args.all, &style) {
         printer.note(&line);
     }
     Ok(if report.needs_decision {
@@ -58,15 +69,72 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
     })
 }
 
-fn options(args: &Convert) -> Options {
+fn read_and_convert(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Conversion, Failure> {
+    let named = match &args.config {
+        Some(path) => Some(offline::named_configuration(path, reader, printer)?),
+        None => None,
+    };
+    let ConversionInput {
+        mut input,
+        gaps,
+        releases_with_ingresses,
+        configuration,
+    } = read_input(args, named.as_ref(), reader, printer)?;
+    let gaps = gaps.sentences(args.all || args.output == DocumentFormat::Json);
+    for gap in &gaps {
+        input.add_unread(gap.clone());
+    }
+
+    let options = options(args, named.or(configuration).as_ref());
+    let error = match convert(&input, &options) {
+        Ok(conversion) => return Ok(conversion),
+        Err(error) => error,
+    };
+    // What is missing may be in what wasn't read.
+    let mut failure = selection_failure(error);
+    if !releases_with_ingresses.is_empty() {
+        failure = failure.hint(format!(
+            "{}: the values have an Ingress, but the chart wasn't rendered; pass --download or --chart-dir DIR",
+            list(&releases_with_ingresses, "and")
+        ));
+    }
+    for gap in gaps {
+        failure = failure.hint(gap);
+    }
+    Err(failure)
+}
+
+fn options(args: &Convert, configuration: Option<&Configuration>) -> Options {
+    let settings = configuration.map(|configuration| &configuration.settings);
     Options {
         ingress_class: args.ingress_class.clone(),
         controller_config: args.controller_config.clone(),
         gateway_namespace: args.gateway_namespace.clone(),
-        gateway_class: args.gateway_class.clone(),
+        gateway_class: args.tree.gateway_class.first().cloned(),
         default_certificate: args.default_certificate.clone(),
         allow_unprotected: args.allow_unprotected.clone(),
+        is_lua_enabled: settings.is_some_and(|settings| settings.lua_enabled && settings.extension_backends_enabled),
+        watches_ingress_without_class: args.watch_ingress_without_class,
     }
+}
+
+/// Checks `conversion` against the model of ingress-nginx. The progress bar is drawn only if stderr is a terminal.
+fn check(conversion: &Conversion) -> Result<Proof, Failure> {
+    let certificate = stand_in_certificate()?;
+    let bar = ProgressBar::new(conversion.probes.len() as u64);
+    // The template is a valid constant. The default style would work too.
+    if let Ok(style) = ProgressStyle::with_template("Checking requests [{bar:30}] {pos} of {len}") {
+        bar.set_style(style.progress_chars("=> "));
+    }
+    bar.tick();
+    let proof = prove_with_progress(conversion, &certificate, &mut |done, total| {
+        if bar.length() != Some(total as u64) {
+            bar.set_length(total as u64);
+        }
+        bar.set_position(done as u64);
+    });
+    bar.finish_and_clear();
+    Ok(proof)
 }
 
 /// Fails if a conversion has several `gateways`. It has one for each Ingress class.
@@ -83,7 +151,12 @@ fn require_one_class(gateways: &[ObjectKey]) -> Result<(), Failure> {
 }
 
 /// Reads the Ingresses and what they depend on: from `-f` or `-k`, or else from the cluster.
-fn read_input(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> Result<Input, Failure> {
+fn read_input(
+    args: &Convert,
+    configuration: Option<&Configuration>,
+    reader: &mut Reader<'_>,
+    printer: &mut Printer<'_>,
+) -> Result<ConversionInput, Failure> {
     let files = FileFlags {
         filename: args.filename.clone(),
         kustomize: args.kustomize.clone(),
@@ -94,17 +167,19 @@ fn read_input(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>
             let why = "the Ingresses of a host can be in several namespaces and protect each other's paths, so all are converted";
             return Err(Failure::usage("-n needs -f or -k").hint(why));
         }
-        return cluster::read(&args.connection, args.controller_config.as_ref(), printer);
+        return cluster::read(args, printer);
     }
 
-    let mut input = Input::default();
-    for file in tree::manifests::read(&files, &args.build, reader)? {
-        let namespace = args.namespace.as_deref().unwrap_or("default");
-        input
-            .add_file(&file.name, &file.text, namespace)
-            .map_err(|fault| Failure::new(Exit::BadInput, fault))?;
-    }
-    Ok(input)
+    let request = TreeRequest {
+        files: &files,
+        flags: &args.tree,
+        namespace: args.namespace.as_deref(),
+        configuration,
+        root: None,
+        work_tree: None,
+        edited: &BTreeMap::new(),
+    };
+    ingresses::read(request, args.connection.cluster.as_deref(), reader)
 }
 
 fn selection_failure(error: SelectionError) -> Failure {

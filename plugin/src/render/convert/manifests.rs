@@ -13,7 +13,7 @@ const COMMENT_WIDTH: usize = 100;
 ///
 /// # Errors
 /// When an object can't be encoded.
-pub fn manifests(manifests: &[Manifest]) -> Result<String, Failure> {
+pub fn manifests<'m>(manifests: impl IntoIterator<Item = &'m Manifest>) -> Result<String, Failure> {
     let mut text = String::new();
     for Manifest { comments, object, .. } in manifests {
         text.push_str("---\n");

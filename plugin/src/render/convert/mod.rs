@@ -1,4 +1,5 @@
 //! Renders a conversion.
 
+mod groups;
 pub mod manifests;
 pub mod summary;

@@ -1,11 +1,13 @@
 //! Renders the summary of a conversion.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_shared::convert::proof::{Difference, Proof};
 use gateway_shared::convert::report::ConversionReport;
-use gateway_shared::convert::summary::{IngressSummary, Note, Notes, Summary, Treatment};
+use gateway_shared::convert::summary::{IngressSummary, Notes, Summary, Treatment};
+use gateway_shared::reports::words::{count, list};
 
+use super::groups::{self, NoteGroup, NoteHeading};
 use crate::render::escape::line;
 use crate::render::style::{Mark, Style, Tone};
 use crate::render::text::wrap;
@@ -13,9 +15,17 @@ use crate::render::text::wrap;
 /// How many differences that need a decision are shown without `--all`.
 const SHOWN_DIFFERENCES: usize = 20;
 
-/// The lines of the summary. What needs a decision comes last, where it stays on the screen.
-pub fn summary(report: &ConversionReport<'_>, shows_all: bool, style: &Style) -> Vec<String> {
+/// How many Ingresses of a note are named without `--all`.
+const SHOWN_NAMES: usize = 3;
+
+/// How many notes on one subject that need no decision are shown without `--all`.
+const SHOWN_GROUPS: usize = 3;
+
+/// The lines of the summary. What the input lacks comes first, because all else depends on it. What else needs a
+/// decision comes last, where it stays on the screen. `files` are the sentences on what was written.
+pub fn summary(report: &ConversionReport<'_>, files: &[String], shows_all: bool, style: &Style) -> Vec<String> {
     let Summary {
+        input,
         ingresses,
         skipped,
         controller,
@@ -27,20 +37,55 @@ pub fn summary(report: &ConversionReport<'_>, shows_all: bool, style: &Style) ->
         style,
         shows_all,
     };
-    let skipped = skipped.iter().map(|(ingress, why)| format!("Ingress {ingress}: {why}"));
-    lines.list("Skipped", skipped);
-    lines.notes("Controller", controller);
-    let (undecided, ready): (Vec<_>, Vec<_>) = ingresses.iter().partition(|(_, ingress)| ingress.notes.need_decision());
-    for (name, ingress) in ready.iter().chain(&undecided) {
-        lines.notes(&format!("Ingress {name}"), &ingress.notes);
-    }
-    lines.list("Before you apply", prerequisites.iter().cloned());
-    lines.list("Different on Envoy Gateway", on_envoy_gateway.iter().cloned());
-    lines.proof(report.proof);
+    let groups = groups::by_cause(ingresses);
 
+    lines.section("Input", |lines| {
+        lines.notes(input, true);
+        lines.notes(input, false);
+    });
+    lines.section("Skipped", |lines| lines.skipped(skipped));
+    lines.section("Controller", |lines| lines.notes(controller, false));
+    lines.section("Ingresses", |lines| lines.groups(&groups, false));
+    lines.section("Before you apply", |lines| lines.sentences(prerequisites));
+    lines.section("Different on Envoy Gateway", |lines| lines.sentences(on_envoy_gateway));
+    lines.section("Files", |lines| lines.sentences(files));
+    lines.check(report.proof);
+    lines.section("Controller settings to decide on", |lines| {
+        lines.notes(controller, true)
+    });
+    lines.section("Ingresses to decide on", |lines| lines.groups(&groups, true));
+
+    let open = open_besides_ingresses(report);
     lines.push("", &treatment_totals(ingresses));
-    lines.push("", &ingress_totals(ingresses));
+    lines.push("", &ingress_totals(ingresses, open.is_empty()));
+    if !open.is_empty() {
+        lines.heading(&format!("Still to decide on: {}", list(open, "and")));
+    }
     lines.lines
+}
+
+/// The parts of `report` that need a decision and belong to no Ingress.
+fn open_besides_ingresses(report: &ConversionReport<'_>) -> Vec<&'static str> {
+    let mut open = Vec::new();
+    if report.summary.input.need_decision() {
+        open.push("what the input lacks (listed first)");
+    }
+    if report.summary.controller.need_decision() {
+        open.push("the controller's settings");
+    }
+    if !report.proof.holds() {
+        open.push("the result of the check");
+    }
+    open
+}
+
+/// `1 Ingress`, `2 Ingresses`.
+fn ingress_count(number: usize) -> String {
+    if number == 1 {
+        "1 Ingress".to_owned()
+    } else {
+        format!("{number} Ingresses")
+    }
 }
 
 /// `Annotations and fields: 7 converted, 2 not needed, …`.
@@ -60,16 +105,17 @@ fn treatment_totals(ingresses: &BTreeMap<String, IngressSummary>) -> String {
     format!("Annotations and fields: {}", totals.join(", "))
 }
 
-/// `Ingresses: 5 ready, 2 to decide on, 1 of them with 500`.
-fn ingress_totals(ingresses: &BTreeMap<String, IngressSummary>) -> String {
+/// `Ingresses: 5 ready, 2 to decide on, 1 of them with 500`. None is ready unless `is_rest_settled`.
+fn ingress_totals(ingresses: &BTreeMap<String, IngressSummary>, is_rest_settled: bool) -> String {
     let (undecided, ready): (Vec<&Notes>, Vec<&Notes>) = ingresses
         .values()
         .map(|ingress| &ingress.notes)
         .partition(|notes| notes.need_decision());
     let returns_500 = |notes: &Notes| notes.0.iter().any(|note| note.returns_500);
     let closed = undecided.iter().filter(|notes| returns_500(notes)).count();
+    let state = if is_rest_settled { "ready" } else { "converted" };
     format!(
-        "Ingresses: {} ready, {} to decide on, {closed} of them with 500",
+        "Ingresses: {} {state}, {} to decide on, {closed} of them with 500",
         ready.len(),
         undecided.len()
     )
@@ -101,58 +147,119 @@ impl Lines<'_> {
     }
 
     fn marked(&mut self, mark: Mark, text: &str) {
-        self.lines
-            .push(format!("  {} {}", self.style.painted_sign(mark), line(text)));
+        let mut start = format!("  {} ", self.style.painted_sign(mark));
+        for part in wrap(text, self.style.width.saturating_sub(4).max(20)) {
+            self.lines.push(format!("{start}{part}"));
+            start = "    ".to_owned();
+        }
     }
 
-    fn list(&mut self, heading: &str, items: impl ExactSizeIterator<Item = String>) {
-        if items.len() > 0 {
-            self.heading(heading);
-            for item in items {
-                self.push("  ", &item);
-            }
+    /// Adds the lines of `write` below `heading`, if there are any.
+    fn section(&mut self, heading: &str, write: impl FnOnce(&mut Self)) {
+        self.heading(heading);
+        let length = self.lines.len();
+        write(self);
+        if self.lines.len() == length {
+            self.lines.pop();
+        } else {
             self.lines.push(String::new());
         }
     }
 
-    fn notes(&mut self, heading: &str, notes: &Notes) {
-        let shown: Vec<&Note> = notes
-            .0
-            .iter()
-            .filter(|note| self.shows_all || note.treatment >= Treatment::Approximated)
-            .collect();
-        if shown.is_empty() {
-            return;
+    fn sentences(&mut self, sentences: &[String]) {
+        for sentence in sentences {
+            self.push("  ", sentence);
         }
-        self.heading(heading);
-        for note in shown {
-            self.note(note);
-        }
-        self.lines.push(String::new());
     }
 
-    fn note(&mut self, note: &Note) {
-        let Note {
-            subject,
-            treatment,
-            details,
+    /// `Ingress a/b`, or `5 Ingresses: a/b, c/d, e/f and 2 more`.
+    fn names(&self, ingresses: &[&str]) -> String {
+        if let [only] = ingresses {
+            return format!("Ingress {only}");
+        }
+        let total = ingress_count(ingresses.len());
+        match ingresses.split_at_checked(SHOWN_NAMES) {
+            Some((shown, rest)) if !self.shows_all && !rest.is_empty() => {
+                format!("{total}: {} and {} more", shown.join(", "), rest.len())
+            }
+            _ => format!("{total}: {}", ingresses.join(", ")),
+        }
+    }
+
+    fn skipped(&mut self, skipped: &BTreeMap<String, String>) {
+        let mut by_reason: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+        for (ingress, why) in skipped {
+            by_reason.entry(why).or_default().push(ingress);
+        }
+        for (why, ingresses) in by_reason {
+            self.push("  ", &format!("{}: {why}", self.names(&ingresses)));
+        }
+    }
+
+    /// Whether `heading` is shown among the notes that do, or don't, need a decision.
+    fn is_shown(&self, heading: &NoteHeading<'_>, needs_decision: bool) -> bool {
+        let is_notable = heading.needs_decision || heading.treatment >= Treatment::Approximated;
+        heading.needs_decision == needs_decision && (self.shows_all || is_notable)
+    }
+
+    fn notes(&mut self, notes: &Notes, needs_decision: bool) {
+        for note in &notes.0 {
+            let heading = NoteHeading::of(note);
+            if !self.is_shown(&heading, needs_decision) {
+                continue;
+            }
+            self.note_heading(&heading, "");
+            for detail in &note.details {
+                self.push("      ", detail);
+            }
+        }
+    }
+
+    fn groups(&mut self, by_heading: &BTreeMap<NoteHeading<'_>, Vec<NoteGroup<'_>>>, needs_decision: bool) {
+        let limit = if self.shows_all || needs_decision {
+            usize::MAX
+        } else {
+            SHOWN_GROUPS
+        };
+        for (heading, groups) in by_heading {
+            if !self.is_shown(heading, needs_decision) {
+                continue;
+            }
+            for NoteGroup { details, ingresses } in groups.iter().take(limit) {
+                self.note_heading(heading, &format!(" ({})", self.names(ingresses)));
+                for detail in details {
+                    self.push("      ", detail);
+                }
+            }
+            if groups.len() > limit {
+                let rest: BTreeSet<&&str> = groups.iter().skip(limit).flat_map(|group| &group.ingresses).collect();
+                let notes = count(groups.len() - limit, "more note");
+                self.note_heading(
+                    heading,
+                    &format!(" ({notes} for {}; --all lists them)", ingress_count(rest.len())),
+                );
+            }
+        }
+    }
+
+    fn note_heading(&mut self, heading: &NoteHeading<'_>, suffix: &str) {
+        let NoteHeading {
             needs_decision,
             returns_500,
-        } = note;
+            treatment,
+            subject,
+        } = *heading;
         let mark = match treatment {
-            _ if *needs_decision => Mark::No,
+            _ if needs_decision => Mark::No,
             Treatment::NotNeeded => Mark::NotReached,
             Treatment::Converted => Mark::Yes,
             Treatment::Approximated | Treatment::NotConverted => Mark::Warning,
         };
-        let effect = if *returns_500 { ", returns 500" } else { "" };
-        self.marked(mark, &format!("{subject}: {}{effect}", word(*treatment)));
-        for detail in details {
-            self.push("      ", detail);
-        }
+        let effect = if returns_500 { ", returns 500" } else { "" };
+        self.marked(mark, &format!("{subject}: {}{effect}{suffix}", word(treatment)));
     }
 
-    fn proof(&mut self, proof: &Proof) {
+    fn check(&mut self, proof: &Proof) {
         let Proof {
             requests,
             closed,
@@ -161,10 +268,10 @@ impl Lines<'_> {
             expectations: _,
         } = proof;
         let alike = requests.saturating_sub(closed + differences.len());
-        self.heading(&format!(
-            "Traced {requests} requests: {alike} as in ingress-nginx, {closed} with 500, {} different",
-            differences.len()
-        ));
+        self.heading("Check against our model of ingress-nginx");
+        let different = differences.len();
+        let totals = format!("Traced {requests} requests: {alike} alike, {closed} with 500, {different} different");
+        self.push("  ", &totals);
 
         self.known_differences(differences);
         self.unexplained_differences(differences);
@@ -216,7 +323,7 @@ impl Lines<'_> {
             converted,
             known: _,
         } = difference;
-        self.push("      ", &format!("ingress-nginx: {ingress_nginx}"));
+        self.push("      ", &format!("model of ingress-nginx: {ingress_nginx}"));
         self.push("      ", &format!("converted: {converted}"));
     }
 }
