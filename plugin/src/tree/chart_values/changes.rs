@@ -54,6 +54,8 @@ pub(crate) struct ChartValues {
     pub(crate) files: BTreeSet<PathBuf>,
     /// The values that matter, by the namespace and name of the release, and the name of the chart.
     releases: BTreeMap<[String; 3], ReleaseValues>,
+    /// Whether a chart or a dependency isn't in the tree. Otherwise Helm has all charts, and fails on them.
+    pub(crate) lacks_chart: bool,
 }
 
 struct ReleaseValues {

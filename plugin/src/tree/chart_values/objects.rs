@@ -25,9 +25,6 @@ use crate::tree::document::{
 use crate::tree::render::go_yaml;
 use crate::tree::variables::placeholder;
 
-/// What the user can do to have the real objects checked.
-const TO_RENDER: &str = "to render the chart, pass --download or --chart-dir DIR";
-
 /// Adds the approximate objects to `content`. `namespace` is that of objects that have none.
 pub(crate) fn add_approximate(content: &mut Content, namespace: Option<&str>, budget: &RenderBudget) -> ChartValues {
     let is_unknown =
@@ -41,6 +38,7 @@ pub(crate) fn add_approximate(content: &mut Content, namespace: Option<&str>, bu
         hostnames: BTreeSet::new(),
         values: ChartValues::default(),
     };
+    approximation.values.lacks_chart = releases.iter().any(|release| release.chart.directory.is_none());
     let blocks = approximation.find_blocks(&releases);
     let services = ServicesInValues::new(&releases);
     if blocks.is_empty() && services.is_empty() {
@@ -183,7 +181,8 @@ impl Approximation<'_> {
         self.values.unread_routes += usize::from(block.is_route());
         let place = document(release, Value::Null, vec![(String::new(), block.path.clone())]).location("");
         let what = format!("`{}` in the values of release {} ({place})", block.path, release.name);
-        self.content.leave_unchecked(what, format!("{why}; {TO_RENDER}"));
+        let step = self.values.step_to_render();
+        self.content.leave_unchecked(what, format!("{why}; {step}"));
     }
 
     /// Adds a whole manifest of another kind than a Route.
@@ -369,6 +368,16 @@ impl ChartValues {
     /// The sentence on the approximate Routes; `None` if there are none.
     pub(crate) fn assumption(&self) -> Option<String> {
         let names = list(self.routes.keys().map(|(kind, key)| format!("{kind} {key}")), "and");
-        (!self.routes.is_empty()).then(|| format!("{names}: approximate, from the values of a chart; {TO_RENDER}"))
+        let step = self.step_to_render();
+        (!self.routes.is_empty()).then(|| format!("{names}: approximate, from the values of a chart; {step}"))
+    }
+
+    /// What the user can do to have the real objects checked.
+    const fn step_to_render(&self) -> &'static str {
+        if self.lacks_chart {
+            "to render the chart, pass --download or --chart-dir DIR"
+        } else {
+            "to render the chart, fix what stops Helm, or give it values with --values FILE"
+        }
     }
 }

@@ -14,6 +14,8 @@ pub(super) enum Reason {
     OtherFormat,
     /// It is a template that renders nothing with its chart's default values.
     OffByDefault,
+    /// It is a template that renders an invalid object with its chart's default values.
+    InvalidByDefault,
     /// It is a template that renders nothing with the values that its chart is deployed with, or that Helm ignores.
     OffInReleases,
     ChartFails,
@@ -69,7 +71,7 @@ impl Reason {
             | Self::UnfollowedRelease
             | Self::BuildFails
             | Self::Undecoded => Some(Step::Render),
-            Self::OffByDefault => Some(Step::Set),
+            Self::OffByDefault | Self::InvalidByDefault => Some(Step::Set),
             Self::ChartFails => Some(Step::Values),
             Self::Ignored | Self::Hidden => Some(Step::NameFiles),
             Self::Unplaced | Self::Replaced => Some(Step::NameDirectory),
@@ -98,6 +100,7 @@ impl fmt::Display for Reason {
             Self::Program => "the plugin doesn't run programs",
             Self::OtherFormat => "not a *.yaml, *.yml or *.json file",
             Self::OffByDefault => "turned off in the chart's default values",
+            Self::InvalidByDefault => "invalid with the chart's default values",
             Self::OffInReleases => "turned off or ignored in every release of the chart",
             Self::ChartFails => "the chart wasn't rendered",
             Self::BuildFails => "the kustomization wasn't built",

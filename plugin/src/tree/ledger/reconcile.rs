@@ -64,6 +64,9 @@ pub(super) fn unchecked_files(inventory: &Inventory, outcome: &Outcome) -> BTree
     let mut entries = BTreeMap::new();
     for (path, file) in &inventory.files {
         let entry = match dropped.get(path.as_path()) {
+            Some((Reason::Undecoded, subjects)) if outcome.chart_use(path) == Some(ChartUse::Guessed) => {
+                Some(Entry::new(Reason::InvalidByDefault, subjects))
+            }
             Some((reason, subjects)) => Some(Entry::new((*reason).clone(), subjects)),
             None => reconciler.entry(path, file),
         };
@@ -199,7 +202,7 @@ impl Reconciler<'_> {
     /// `entry` with helmfile as its reason, if that is likely to render `file`.
     fn with_helmfile(&self, path: &Path, file: &SearchedFile, mut entry: Entry) -> Entry {
         let is_input = match entry.reason {
-            Reason::OffByDefault | Reason::ChartFails | Reason::UnusedValues => true,
+            Reason::OffByDefault | Reason::InvalidByDefault | Reason::ChartFails | Reason::UnusedValues => true,
             Reason::Undecoded => file.chart.is_some(),
             Reason::Template => path.extension().is_some_and(|extension| extension == "gotmpl"),
             _ => false,

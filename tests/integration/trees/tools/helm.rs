@@ -173,6 +173,33 @@ fn route_without_an_obvious_switch_is_listed_until_values_turn_it_on() {
 }
 
 #[test]
+fn chart_that_needs_values_for_its_route_has_no_finding_and_asks_for_them() {
+    let route = |hostname: &str| only_if(".Values.route.enabled", &ROUTE.replace("shop.example.com", hostname));
+    let required = "{{ required \"set a domain\" .Values.domain }}";
+    let set_values = "to check more, pass --set KEY=VALUE or --values FILE";
+    for (values, hostname, step) in [
+        ("route: {enabled: false}", required, set_values),
+        ("route: {enabled: false}", "'shop.{{ .Values.domain }}'", set_values),
+        ("route: {enabled: true}", "'{{ .Values.domain }}'", set_values),
+        (
+            "route: {enabled: true, hostnames: [a.example.com]}",
+            required,
+            "to check more, fix what stops Helm, or give it values with --values FILE",
+        ),
+    ] {
+        let repository = undeployed(values, &route(hostname));
+        repository
+            .analyze()
+            .is(Exit::Undetermined, &[step])
+            .lacks("warning")
+            .lacks("--download");
+        repository
+            .run("analyze TREE --set route.enabled=true --set domain=example.com")
+            .is_clean(&[]);
+    }
+}
+
+#[test]
 fn values_that_no_chart_gets_are_reported() {
     deployed("{}")
         .run("analyze TREE --set port=8181")

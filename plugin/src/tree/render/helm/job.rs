@@ -81,12 +81,19 @@ impl HelmOutput {
         }
     }
 
+    /// The number of its Routes that need no further values.
     fn route_count(&self) -> usize {
         let values = self.objects.iter().flatten().filter_map(|object| object.value.as_ref());
         values
-            .filter(|value| string_at(value, "/kind").ends_with("Route"))
+            .filter(|value| string_at(value, "/kind").ends_with("Route") && !lacks_hostname(value))
             .count()
     }
+}
+
+/// Whether only the hostnames of `route` are invalid. A chart leaves its domain to the user, and so renders `app.`.
+fn lacks_hostname(route: &Value) -> bool {
+    let errors = decode::applied("", &route.to_string()).errors;
+    !errors.is_empty() && errors.iter().all(|error| error.path.starts_with("spec.hostnames"))
 }
 
 impl HelmJob {
