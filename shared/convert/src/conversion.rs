@@ -1,56 +1,77 @@
 //! The steps of a conversion, in order.
 
+use std::collections::BTreeMap;
+
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::annotations::ConfiguredIngress;
 use crate::controller::Controller;
 use crate::input::{Input, SelectionError};
+use crate::manifests::gateway::GatewaySettings;
 use crate::manifests::objects::{Manifest, Objects};
 use crate::options::Options;
-use crate::proof::requests::{self, Probe};
+use crate::proof::requests::{self, Probe, ProbeBatch};
+use crate::proof::stand_ins::KnownParts;
 use crate::summary::Summary;
-use crate::{manifests, nginx};
+use crate::{installation, manifests, nginx};
 
 /// The result of a conversion.
 #[derive(Clone, Debug)]
 pub struct Conversion {
     /// The objects to apply.
     pub manifests: Vec<Manifest>,
-    /// The Gateways among them, one for each Ingress class.
+    /// The Gateways among them, one for each controller.
     pub gateways: Vec<ObjectKey>,
     /// What became of each Ingress and annotation.
     pub summary: Summary,
     /// Requests, with what ingress-nginx does with them.
     pub probes: Vec<Probe>,
+    /// Whether a Gateway expects the PROXY protocol.
+    pub uses_proxy_protocol: bool,
+    pub(crate) batches: Vec<ProbeBatch>,
+    pub(crate) known_parts: KnownParts,
 }
 
-/// Converts the Ingresses of `input`. Each class gets its own Gateway, since classes often separate networks.
+/// Converts the Ingresses of `input`. Each controller gets its own Gateway, since controllers often separate networks.
 ///
 /// # Errors
 /// When `options` name something that `input` lacks, or it is unclear which ConfigMap belongs to a class.
 pub fn convert(input: &Input, options: &Options) -> Result<Conversion, SelectionError> {
     let mut summary = Summary::default();
-    let classes = input.select(options, &mut summary)?;
-    let mut objects = Objects::default();
-    for ingress in classes.values().flatten() {
-        objects.reserve_name(&ingress.key);
+    let installations = installation::select(input, options, &mut summary)?;
+    let mut applications = BTreeMap::new();
+    for ingress in installations.iter().flat_map(|installation| &installation.ingresses) {
+        applications.insert(
+            ingress.key.clone(),
+            ObjectKey::new(&ingress.key.namespace, &ingress.application),
+        );
     }
+    let mut objects = Objects::new(applications);
 
     let mut gateways = Vec::new();
     let mut probes = Vec::new();
-    for (class, ingresses) in &classes {
-        let controller = Controller::read(input.controller_config(class, options)?, &mut summary);
+    let mut batches = Vec::new();
+    let mut uses_proxy_protocol = false;
+    for installation in &installations {
+        let controller = Controller::read(&installation.settings, &mut summary.controller);
         let mut configured = Vec::new();
-        for ingress in ingresses {
+        for ingress in &installation.ingresses {
             let (with_settings, notes) = ConfiguredIngress::read(ingress, input, &controller, options);
-            summary.add_ingress(&ingress.key, class, notes);
+            summary.add_ingress(&ingress.key, &installation.class, notes);
             configured.push(with_settings);
         }
 
         let servers = nginx::merge::merge(&configured, input, &mut summary);
-        let gateway = manifests::write(class, &servers, &controller, options, &mut objects, &mut summary);
-        probes.extend(requests::derive(&gateway, &servers, &controller));
+        let settings = GatewaySettings {
+            class: &installation.class,
+            envoy_service: installation.envoy_service.as_ref(),
+            controller: &controller,
+            options,
+        };
+        let gateway = manifests::write(&settings, &servers, &mut objects, &mut summary);
+        batches.extend(requests::derive(&gateway, &servers, &controller, &mut probes));
         gateways.push(gateway.key);
+        uses_proxy_protocol |= controller.client_address.uses_proxy_protocol;
     }
     summary.finish();
     Ok(Conversion {
@@ -58,5 +79,8 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
         gateways,
         summary,
         probes,
+        uses_proxy_protocol,
+        batches,
+        known_parts: KnownParts::of(input),
     })
 }

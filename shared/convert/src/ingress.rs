@@ -13,12 +13,18 @@ pub(crate) const PREFIX: &str = "nginx.ingress.kubernetes.io/";
 /// The annotation that selected the class before `ingressClassName`.
 pub(crate) const CLASS_ANNOTATION: &str = "kubernetes.io/ingress.class";
 
+/// The labels that name an application, the most specific first.
+const APPLICATION_LABELS: [&str; 3] = ["app.kubernetes.io/instance", "app.kubernetes.io/name", "app"];
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Ingress {
     pub(crate) key: ObjectKey,
     /// When it was created, in seconds. Files usually don't say.
     pub(crate) created: Option<i64>,
-    pub(crate) class: Option<String>,
+    /// `spec.ingressClassName`.
+    pub(crate) class_name: Option<String>,
+    /// The name of the application that it belongs to, by its labels or else its own.
+    pub(crate) application: String,
     pub(crate) annotations: BTreeMap<String, String>,
     pub(crate) default_backend: Option<Backend>,
     pub(crate) tls: Vec<Tls>,
@@ -48,8 +54,8 @@ pub(crate) struct Path {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Backend {
-    Numbered(ObjectKey, u16),
-    Named(ObjectKey, String),
+    /// A Service, and the number or name of its port.
+    Service(ObjectKey, String),
     /// A `resource`, or a Service without a valid port.
     Unsupported,
 }
@@ -104,8 +110,8 @@ impl Backend {
         let service = ObjectKey::new(namespace, &name);
         let number = port.number.and_then(|number| u16::try_from(number).ok());
         match (number, port.name) {
-            (Some(number @ 1..), _) => Self::Numbered(service, number),
-            (_, Some(port_name)) => Self::Named(service, port_name),
+            (Some(number @ 1..), _) => Self::Service(service, number.to_string()),
+            (_, Some(port_name)) => Self::Service(service, port_name),
             (_, None) => Self::Unsupported,
         }
     }
@@ -120,10 +126,17 @@ impl Ingress {
             tls,
         } = ingress.spec.unwrap_or_default();
         let annotations = ingress.metadata.annotations.unwrap_or_default();
+        let labels = ingress.metadata.labels.unwrap_or_default();
+        let application = APPLICATION_LABELS
+            .iter()
+            .find_map(|name| labels.get(*name))
+            .filter(|name| !name.is_empty())
+            .cloned();
         let namespace = &*key.namespace;
         Self {
             created: ingress.metadata.creation_timestamp.map(|time| time.0.as_second()),
-            class: ingress_class_name.or_else(|| annotations.get(CLASS_ANNOTATION).cloned()),
+            class_name: ingress_class_name,
+            application: application.unwrap_or_else(|| key.name.to_string()),
             annotations,
             default_backend: default_backend.map(|backend| Backend::new(backend, namespace)),
             tls: tls
@@ -138,6 +151,32 @@ impl Ingress {
                 .collect(),
             key,
         }
+    }
+
+    /// The class that it names, in either way.
+    pub(crate) fn class(&self) -> Option<&str> {
+        let annotation = self.annotations.get(CLASS_ANNOTATION);
+        self.class_name.as_ref().or(annotation).map(String::as_str)
+    }
+
+    /// The Ingress as a controller with this `--annotations-prefix` reads it.
+    pub(crate) fn with_annotation_prefix(mut self, prefix: &str) -> Self {
+        let prefix = format!("{prefix}/");
+        if prefix == PREFIX {
+            return self;
+        }
+        let mut annotations = BTreeMap::new();
+        for (name, value) in self.annotations {
+            if let Some(bare) = name.strip_prefix(&prefix) {
+                annotations.insert(format!("{PREFIX}{bare}"), value);
+            } else if let Some(bare) = name.strip_prefix(PREFIX) {
+                annotations.insert(format!("unread.{PREFIX}{bare}"), value);
+            } else {
+                annotations.insert(name, value);
+            }
+        }
+        self.annotations = annotations;
+        self
     }
 
     /// The value of an annotation of ingress-nginx.

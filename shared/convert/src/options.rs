@@ -7,7 +7,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 pub struct Options {
     /// The only Ingress class to convert; `None` for all those of ingress-nginx.
     pub ingress_class: Option<String>,
-    /// The controller's ConfigMap; `None` to find it by its labels or name.
+    /// The controller's ConfigMap; `None` to find it by its flags, labels, name or keys.
     pub controller_config: Option<ObjectKey>,
     /// The namespace of the Gateways.
     pub gateway_namespace: String,
@@ -17,6 +17,10 @@ pub struct Options {
     pub default_certificate: Option<ObjectKey>,
     /// The Ingresses that are served even without a protection that can't be converted.
     pub allow_unprotected: Vec<ObjectKey>,
+    /// Whether the controller is known to serve the Ingresses that name no class.
+    pub watches_ingress_without_class: bool,
+    /// Whether the control plane is known to allow Lua scripts that call backends. Forward authentication needs them.
+    pub is_lua_enabled: bool,
 }
 
 impl Default for Options {
@@ -28,6 +32,8 @@ impl Default for Options {
             gateway_class: None,
             default_certificate: None,
             allow_unprotected: Vec::new(),
+            watches_ingress_without_class: false,
+            is_lua_enabled: false,
         }
     }
 }

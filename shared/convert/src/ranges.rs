@@ -25,6 +25,15 @@ impl Range {
         })
     }
 
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.contains(other.first) || other.contains(self.first)
+    }
+
+    /// Whether it has every IPv4 address.
+    pub(crate) const fn is_all_of_ipv4(&self) -> bool {
+        self.length == 0 && self.first.is_ipv4()
+    }
+
     pub(crate) fn contains(&self, address: IpAddr) -> bool {
         let range = AddressRange {
             address: self.first,

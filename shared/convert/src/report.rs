@@ -21,7 +21,7 @@ pub struct ConversionReport<'a> {
     pub needs_decision: bool,
     /// What became of the input.
     pub summary: &'a Summary,
-    /// The comparison with what ingress-nginx does.
+    /// The check against our model of ingress-nginx.
     pub proof: &'a Proof,
     /// The objects to apply.
     pub manifests: Vec<&'a Value>,
@@ -29,22 +29,14 @@ pub struct ConversionReport<'a> {
 
 impl<'a> ConversionReport<'a> {
     /// The report of `conversion` and its `proof`.
-    pub fn new(
-        Conversion {
-            manifests,
-            gateways: _,
-            summary,
-            probes: _,
-        }: &'a Conversion,
-        proof: &'a Proof,
-    ) -> Self {
+    pub fn new(conversion: &'a Conversion, proof: &'a Proof) -> Self {
         Self {
             api_version: API_VERSION,
             kind: "Conversion",
-            needs_decision: summary.needs_decision() || !proof.holds(),
-            summary,
+            needs_decision: conversion.summary.needs_decision() || !proof.holds(),
+            summary: &conversion.summary,
             proof,
-            manifests: manifests.iter().map(|manifest| &manifest.object).collect(),
+            manifests: conversion.manifests.iter().map(|manifest| &manifest.object).collect(),
         }
     }
 }

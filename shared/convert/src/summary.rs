@@ -5,6 +5,8 @@ use std::collections::BTreeMap;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use serde::Serialize;
 
+use crate::compared::is_compared;
+
 /// How an annotation or a setting was carried over. A later variant needs more attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -12,7 +14,7 @@ use serde::Serialize;
 pub enum Treatment {
     /// It has no effect in ingress-nginx, or Envoy doesn't need it.
     NotNeeded,
-    /// The manifests have the same effect, according to our model of ingress-nginx.
+    /// The manifests have the same effect, and a test compares that with responses of ingress-nginx.
     Converted,
     /// The manifests have a similar effect.
     Approximated,
@@ -68,8 +70,16 @@ impl Notes {
         self.0.iter().any(|note| note.subject == subject)
     }
 
+    /// Notes a setting without a known difference. It counts as converted only if a test compares it.
     pub(crate) fn converted(&mut self, subject: &str) {
-        self.add(subject, Treatment::Converted, "", false, false);
+        if is_compared(subject) {
+            self.add(subject, Treatment::Converted, "", false, false);
+        } else if !self.has(subject) {
+            self.approximated(
+                subject,
+                "no difference is known, but no test compares it with ingress-nginx",
+            );
+        }
     }
 
     pub(crate) fn not_needed(&mut self, subject: &str, why: &str) {
@@ -127,7 +137,9 @@ pub struct Summary {
     pub ingresses: BTreeMap<String, IngressSummary>,
     /// The reason for each Ingress that was left out, by `namespace/name`.
     pub skipped: BTreeMap<String, String>,
-    /// The controller's ConfigMap and defaults.
+    /// What the input lacks: the controller's settings, and Ingresses that could not be read or assigned to a controller.
+    pub input: Notes,
+    /// The controller's ConfigMap, flags, Service and defaults.
     pub controller: Notes,
     /// What the cluster needs before the manifests work.
     pub prerequisites: Vec<String>,
@@ -138,7 +150,9 @@ pub struct Summary {
 impl Summary {
     /// Whether someone has to act before the switch.
     pub fn needs_decision(&self) -> bool {
-        self.controller.need_decision() || self.ingresses.values().any(|ingress| ingress.notes.need_decision())
+        self.input.need_decision()
+            || self.controller.need_decision()
+            || self.ingresses.values().any(|ingress| ingress.notes.need_decision())
     }
 
     pub(crate) fn add_ingress(&mut self, key: &ObjectKey, class: &str, notes: Notes) {

@@ -1,5 +1,7 @@
 //! The simple values of annotations and manifests.
 
+use std::collections::BTreeMap;
+
 use serde_json::Value;
 
 /// The largest number in a Gateway API duration.
@@ -7,7 +9,7 @@ const MAX_DURATION_NUMBER: u32 = 99_999;
 
 /// Parses a boolean as Go does.
 pub(crate) fn boolean(text: &str) -> Option<bool> {
-    match text.trim() {
+    match text {
         "1" | "t" | "T" | "true" | "TRUE" | "True" => Some(true),
         "0" | "f" | "F" | "false" | "FALSE" | "False" => Some(false),
         _ => None,
@@ -17,6 +19,38 @@ pub(crate) fn boolean(text: &str) -> Option<bool> {
 /// The string at `pointer` in `object`; empty if there is none.
 pub(crate) fn text_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
     object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// The items of the list at `pointer` in `object`; empty if there is none.
+pub(crate) fn items_at<'v>(object: &'v Value, pointer: &str) -> &'v [Value] {
+    match object.pointer(pointer) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
+    }
+}
+
+/// The map at `pointer` in `object`, with its numbers and booleans as text. A null removes its key, as in Helm.
+pub(crate) fn texts_by_name(object: &Value, pointer: &str) -> BTreeMap<String, String> {
+    let mut texts = BTreeMap::new();
+    for (name, value) in object.pointer(pointer).and_then(Value::as_object).into_iter().flatten() {
+        let text = match value {
+            Value::Null => continue,
+            Value::String(text) => text.clone(),
+            other => other.to_string(),
+        };
+        texts.insert(name.clone(), text);
+    }
+    texts
+}
+
+/// Whether `name` is one of `names`, which are separated by whitespace.
+pub(crate) fn is_one_of(name: &str, names: &str) -> bool {
+    names.split_whitespace().any(|listed| listed == name)
+}
+
+/// Whether `text` contains one of `parts`, which are separated by whitespace.
+pub(crate) fn contains_any(text: &str, parts: &str) -> bool {
+    parts.split_whitespace().any(|part| text.contains(part))
 }
 
 /// The items of a list with commas.

@@ -19,7 +19,7 @@ pub(crate) struct BasicAuth {
 
 pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<BasicAuth> {
     let kind = annotations.take("auth-type");
-    let secret = annotations.secret("auth-secret", Closure::Paths);
+    let secret = annotations.reference("auth-secret", Closure::Paths);
     let has_key_per_user = annotations.take("auth-secret-type") == Some("auth-map");
     if annotations.take("auth-realm").is_some() {
         annotations

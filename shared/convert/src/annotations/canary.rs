@@ -41,6 +41,10 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
         annotations.ignore("canary-", "it has no effect without `canary: true`");
         return None;
     }
+    if annotations.ingress.default_backend.is_some() {
+        let closest = "a canary's default backend isn't converted; add a weighted backend to the rule without a host";
+        annotations.notes.not_converted("canary", closest);
+    }
     let header = annotations.valid("canary-by-header", is_header_name).map(str::to_owned);
     let value = header_value(annotations);
     let (weight, total) = weight_and_total(annotations);

@@ -22,6 +22,9 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
         return None;
     }
     let is_public = origins == ["*"];
+    let difference = "Envoy responds only to a real preflight request, with 200; it names the request's origin in place of *, \
+                      and sends the allowed methods and headers only in that response";
+    annotations.notes.approximated("enable-cors", difference);
 
     let mut cors = Map::new();
     cors.insert("allowOrigins".to_owned(), json!(origins));
@@ -70,7 +73,13 @@ fn allowed_origins(annotations: &mut Annotations<'_>) -> Vec<String> {
 
     let mut origins = Vec::new();
     for entry in list(text) {
-        if is_origin(entry) {
+        if is_origin(entry) && entry.contains("*.") {
+            let why = format!(
+                "{entry:?} is left out, because in allowOrigins of a SecurityPolicy a wildcard covers any number of labels, \
+                 not only one; add it if that is safe"
+            );
+            notes.not_converted(ALLOW_ORIGIN, &why);
+        } else if is_origin(entry) {
             notes.converted(ALLOW_ORIGIN);
             origins.push(entry.to_ascii_lowercase());
         } else if entry == "null" {
@@ -88,9 +97,6 @@ fn allowed_origins(annotations: &mut Annotations<'_>) -> Vec<String> {
         }
     }
 
-    if origins.iter().any(|origin| origin.contains("*.")) {
-        notes.approximated(ALLOW_ORIGIN, "a wildcard covers any number of labels, not only one");
-    }
     origins
 }
 

@@ -1,39 +1,60 @@
 //! Forward authentication: `auth-url`, and the redirect to a sign-in page.
+//!
+//! `extAuth` of a SecurityPolicy asks with the client's method and Host, and accepts only 200. So the settings here are
+//! those of a script that asks as nginx does, `manifests/forward_auth.lua`. Their texts may have nginx variables.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::reader::Annotations;
-use crate::ingress::{Ingress, Path};
+use crate::ingress::Backend;
 use crate::input::Input;
+use crate::input::services::Endpoint;
 use crate::nginx::directives;
-use crate::nginx::url::Url;
-use crate::nginx::variables::{self, ORIGINAL_URL};
-use crate::syntax::{is_header_name, list};
+use crate::nginx::url::{Url, is_hostname};
+use crate::nginx::variables;
+use crate::syntax::{boolean, is_header_name, is_one_of, list};
 
-/// The headers that the listeners set for the service, and the values that a snippet may give them to the same effect.
-const KNOWN_HEADERS: &[(&str, &[&str])] = &[
-    ("x-forwarded-method", &["$request_method"]),
-    ("x-original-method", &["$request_method"]),
-    ("x-forwarded-host", &["$host", "$http_host", "$best_http_host"]),
-    ("x-forwarded-proto", &["$scheme", "$pass_access_scheme"]),
-    ("x-forwarded-uri", &["$request_uri"]),
-    (
-        "x-original-url",
-        &["$scheme://$http_host$request_uri", "$scheme://$host$request_uri"],
-    ),
-    ("x-forwarded-for", &["$remote_addr"]),
-];
+/// The variables that the script knows, besides those for request headers.
+const VARIABLES: &str = "host http_host best_http_host scheme pass_access_scheme request_uri escaped_request_uri \
+    request_method remote_addr req_id ssl_client_verify ssl_client_s_dn ssl_client_i_dn ssl_client_escaped_cert";
+
+const METHODS: &str = "GET HEAD POST PUT PATCH DELETE OPTIONS TRACE";
+
+/// The response headers that would select another route, with other protections.
+const ROUTING_HEADERS: &str = "host x-forwarded-proto";
+
+/// The path that the service gets if the URL has none. nginx has the location's path in it, here `/`.
+const INTERNAL_PATH: &str = "/_external-auth-Lw-Prefix";
 
 #[derive(Debug)]
 pub(crate) struct ForwardAuth {
-    pub(crate) service: ObjectKey,
-    pub(crate) port: u16,
-    pub(crate) uses_tls: bool,
-    pub(crate) path: String,
-    /// The headers of the service's response that the backend gets.
+    pub(crate) server: AuthServer,
+    /// The URL, with the path that the service gets.
+    pub(crate) url: Url,
+    pub(crate) method: Option<String>,
+    /// The further headers of the request to the service, by their names in lower case. An empty one is removed.
+    pub(crate) request_headers: BTreeMap<String, String>,
+    /// The headers of the service's response that the backend gets, in lower case.
     pub(crate) response_headers: Vec<String>,
-    /// Where a 401 sends the client, as an Envoy format string.
+    /// Where a 401 sends the client.
     pub(crate) sign_in: Option<String>,
+    /// Whether the service's cookies also reach the client with an error.
+    pub(crate) always_sets_cookie: bool,
+    /// Whether no other 2xx than 200 allows a request.
+    pub(crate) needs_200: bool,
+}
+
+/// Where the requests to the service go.
+#[derive(Debug)]
+pub(crate) enum AuthServer {
+    Service(Endpoint),
+    /// A DNS name or an IP address.
+    Address(String),
+    /// The host of the client's request.
+    RequestHost,
 }
 
 /// Where the settings of forward authentication come from.
@@ -61,7 +82,7 @@ impl Origin {
     }
 }
 
-pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<ForwardAuth> {
+pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, is_lua_enabled: bool) -> Option<ForwardAuth> {
     let own_url = annotations.take_own("auth-url");
     let allows_global = annotations.flag("enable-global-auth", true);
     let (origin, url) = match own_url {
@@ -69,248 +90,130 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<F
         None if allows_global => (Origin::ConfigMap, annotations.global("global-auth-url")?),
         None => return None,
     };
+    let subject = origin.subject("auth-url");
 
-    let headers = origin.take(annotations, "auth-response-headers");
-    let sign_in_url = origin.take(annotations, "auth-signin");
-    let sign_in_parameter = origin.take(annotations, "auth-signin-redirect-param").unwrap_or("rd");
-    read_request_settings(annotations, origin);
-
-    let response_headers: Vec<String> = list(headers.unwrap_or_default()).map(str::to_owned).collect();
-    if !response_headers.iter().all(|name| is_header_name(name)) {
+    let method = origin.take(annotations, "auth-method");
+    let request_headers = request_headers(annotations, origin, method.is_some(), input);
+    let response_headers = response_headers(annotations, origin);
+    let sign_in = sign_in_url(annotations, origin);
+    let always_sets_cookie = origin.take(annotations, "auth-always-set-cookie").and_then(boolean) == Some(true);
+    if origin.take(annotations, "auth-cache-key").is_some() {
+        let difference = "Envoy asks the service for every request";
+        annotations
+            .notes
+            .approximated(&origin.subject("auth-cache-key"), difference);
+    }
+    if method.is_some_and(|method| !is_one_of(method, METHODS)) {
         annotations.close(
-            &origin.subject("auth-response-headers"),
-            "it isn't a list of header names; correct it",
+            &origin.subject("auth-method"),
+            "Envoy can't ask with this method; use GET",
         );
         return None;
     }
 
-    if let Some(url) = sign_in_url {
-        note_sign_in(annotations, &origin.subject("auth-signin"), url);
-    }
-
-    let subject = origin.subject("auth-url");
-    let endpoint = match endpoint(url, annotations, input) {
-        Ok(endpoint) => endpoint,
+    let (server, mut url) = match server_and_url(url, annotations, input) {
+        Ok(found) => found,
         Err(why) => {
             annotations.close(&subject, &why);
             return None;
         }
     };
-    note_service_differences(annotations, &subject, &endpoint.path);
+    if url.rest.is_empty() {
+        INTERNAL_PATH.clone_into(&mut url.rest);
+        let difference =
+            format!("the URL has no path, so the service gets {INTERNAL_PATH}, whatever the Ingress's path");
+        annotations.notes.approximated(&subject, &difference);
+    }
+    note_script(annotations, &subject, is_lua_enabled);
 
+    // With kept connections, ingress-nginx asks from Lua code of its own, which accepts only 200.
+    let keeps_connections =
+        matches!(origin, Origin::Annotations) && annotations.number("auth-keepalive").is_some_and(|count| count > 0);
     Some(ForwardAuth {
+        needs_200: keeps_connections && !url.host.contains('$'),
+        server,
+        url,
+        method: method.map(str::to_owned),
+        request_headers,
         response_headers,
-        sign_in: sign_in_url.map(|url| sign_in_location(url, sign_in_parameter)),
-        ..endpoint
+        sign_in,
+        always_sets_cookie,
     })
 }
 
-/// Reads the settings that change the request to the authorization service.
-fn read_request_settings(annotations: &mut Annotations<'_>, origin: Origin) {
-    for (name, difference) in [
-        ("auth-method", "Envoy uses the method of the client's request"),
-        ("auth-cache-key", "Envoy asks the service for every request"),
-    ] {
-        if origin.take(annotations, name).is_some() {
-            annotations.notes.approximated(&origin.subject(name), difference);
-        }
+fn note_script(annotations: &mut Annotations<'_>, subject: &str, is_lua_enabled: bool) {
+    if is_lua_enabled {
+        return annotations.notes.converted(subject);
     }
-    if annotations.take_own("auth-proxy-set-headers").is_some() {
-        let why = "the service may decide by these headers; set them with headers.earlyRequestHeaders of a \
-                   ClientTrafficPolicy, and list them in extAuth.headersToExtAuth";
-        annotations.close("auth-proxy-set-headers", why);
+    let why = "it becomes a Lua script, because extAuth of a SecurityPolicy differs from nginx in the method, the Host, the \
+               allowing statuses (any 2xx, such as 202), Set-Cookie and the escaping of the sign-in URL; the routes return \
+               500 until the control plane has extensionApis.enableLua and enableExtensionBackends; turn them on, and pass \
+               that configuration with --config";
+    annotations.notes.not_converted(subject, why);
+}
+
+/// The headers that the settings add to those that the script always sends.
+fn request_headers(
+    annotations: &mut Annotations<'_>,
+    origin: Origin,
+    has_method: bool,
+    input: &Input,
+) -> BTreeMap<String, String> {
+    let mut headers = BTreeMap::new();
+    let mut set = |name: &str, value: &str| headers.insert(name.to_ascii_lowercase(), value.to_owned());
+    if annotations.controller.client_address.forwards_all_addresses {
+        set("x-forwarded-for", "$http_x_forwarded_for");
+    }
+    if has_method {
+        set("x-original-uri", "$request_uri");
+        set("x-scheme", "$pass_access_scheme");
+    }
+
+    let mut written = Vec::new();
+    if let Some(url) = origin.take(annotations, "auth-request-redirect") {
+        written.push((
+            "auth-request-redirect",
+            "x-auth-request-redirect".to_owned(),
+            url.to_owned(),
+        ));
+    }
+    if matches!(origin, Origin::Annotations) {
+        for (name, value) in annotations
+            .config_map("auth-proxy-set-headers", input)
+            .unwrap_or_default()
+        {
+            written.push(("auth-proxy-set-headers", name, value));
+        }
     }
     if let Some(snippet) = origin.take(annotations, "auth-snippet") {
-        read_snippet(annotations, &origin.subject("auth-snippet"), snippet);
-    }
-}
-
-/// Notes how the redirect to the sign-in page at `url` differs.
-fn note_sign_in(annotations: &mut Annotations<'_>, subject: &str, url: &str) {
-    let difference = "the original URL isn't escaped, so its query can be cut at the first &";
-    annotations.notes.approximated(subject, difference);
-    if variables::format(url) != Some(variables::format_leniently(url)) {
-        annotations.notes.not_converted(
-            subject,
-            "a variable or character that Envoy can't use is left out; edit the Location",
-        );
-    }
-}
-
-/// Notes how Envoy's exchange with the service at `path` differs.
-fn note_service_differences(annotations: &mut Annotations<'_>, subject: &str, path: &str) {
-    let difference = "only 200 allows a request; the service gets the client's method and Host, and only the listed headers; \
-                      its Set-Cookie doesn't reach an admitted client";
-    annotations.notes.approximated(subject, difference);
-    if without_query(path).ends_with("/oauth2/auth") {
-        let closest = "oauth2-proxy allows with 202, so signed-in users are refused; run it with --upstream=static://200 \
-                       and set pathOverride to /, or use oidc of a SecurityPolicy";
-        annotations.notes.not_converted(subject, closest);
-    }
-}
-
-fn without_query(target: &str) -> &str {
-    target.split_once('?').map_or(target, |(path, _)| path)
-}
-
-/// The Service behind `url`. Envoy sends the client's Host, so a server that selects by Host could admit everyone.
-fn endpoint(url: &str, annotations: &Annotations<'_>, input: &Input) -> Result<ForwardAuth, String> {
-    let Url {
-        is_secure,
-        host,
-        port,
-        rest,
-    } = Url::parse(url).ok_or("it isn't a valid http:// or https:// URL; correct it")?;
-    if rest.contains('$') {
-        return Err("Envoy can't put variables in the path; use a fixed one".to_owned());
-    }
-    let path = if rest.starts_with('/') {
-        rest
-    } else {
-        format!("/{rest}")
-    };
-
-    if let Some(service) = cluster_service(&host, annotations.ingress, input) {
-        return Ok(ForwardAuth {
-            service,
-            port: port.unwrap_or(if is_secure { 443 } else { 80 }),
-            uses_tls: is_secure,
-            path,
-            response_headers: Vec::new(),
-            sign_in: None,
-        });
-    }
-
-    let is_controller_port = matches!(port, None | Some(80 | 443));
-    if is_controller_port && let Some((service, port)) = service_behind_controller(&host, &path, annotations, input) {
-        return Ok(ForwardAuth {
-            service,
-            port,
-            uses_tls: false,
-            path,
-            response_headers: Vec::new(),
-            sign_in: None,
-        });
-    }
-
-    Err(format!(
-        "Envoy can't send {host} as the Host; use the service's address in the cluster \
-         (NAME.NAMESPACE.svc), or add the Ingress of {host} to the input"
-    ))
-}
-
-/// The Service whose DNS name in the cluster is `host`.
-fn cluster_service(host: &str, ingress: &Ingress, input: &Input) -> Option<ObjectKey> {
-    let labels: Vec<&str> = host.trim_end_matches('.').split('.').collect();
-    match labels.as_slice() {
-        [name, namespace, "svc", ..] => ingress.reference(&format!("{namespace}/{name}")),
-        // Two labels can also be a public domain, so the Service has to be in the input.
-        [name, namespace] => {
-            let service = ObjectKey::new(namespace, name);
-            input.services.contains_key(&service).then_some(service)
-        }
-        _ => None,
-    }
-}
-
-/// The Service and port that the controller sends `path` of `host` to. If `host` is a variable for the request's host,
-/// all hosts of the Ingress have to lead to the same one.
-fn service_behind_controller(
-    host: &str,
-    path: &str,
-    annotations: &Annotations<'_>,
-    input: &Input,
-) -> Option<(ObjectKey, u16)> {
-    let has_global_auth = annotations.global("global-auth-url").is_some();
-    if !["$host", "$http_host", "$best_http_host"].contains(&host) {
-        return published_service(host, path, has_global_auth, input);
-    }
-
-    let (first_rule, other_rules) = annotations.ingress.rules.split_first()?;
-    let service = published_service(&first_rule.host, path, has_global_auth, input)?;
-    for rule in other_rules {
-        if published_service(&rule.host, path, has_global_auth, input)? != service {
-            return None;
+        for (name, value) in snippet_headers(annotations, &origin.subject("auth-snippet"), snippet) {
+            written.push(("auth-snippet", name, value));
         }
     }
-    Some(service)
-}
 
-/// The Service that an Ingress publishes `path` of `host` with, if it passes the request on unchanged and unchecked.
-fn published_service(host: &str, path: &str, has_global_auth: bool, input: &Input) -> Option<(ObjectKey, u16)> {
-    let mut candidates = paths_of_host(host, input);
-    let changes_routing = ["use-regex", "rewrite-target", "server-snippet", "canary"];
-    if candidates.iter().any(|(ingress, _)| has_any(ingress, &changes_routing)) {
-        return None;
-    }
-
-    candidates.retain(|(_, candidate)| covers(candidate, without_query(path)));
-    let rank = |path: &Path| (path.is_exact, path.path.len());
-    let (ingress, best) = candidates.iter().max_by_key(|(_, candidate)| rank(candidate))?;
-    let is_ambiguous = candidates
-        .iter()
-        .any(|(_, other)| rank(other) == rank(best) && other.backend != best.backend);
-    if is_ambiguous || !forwards_unchanged(ingress, has_global_auth) {
-        return None;
-    }
-    input.resolve(&best.backend)
-}
-
-/// The paths that all Ingresses have for `host`.
-fn paths_of_host<'i>(host: &str, input: &'i Input) -> Vec<(&'i Ingress, &'i Path)> {
-    let mut paths = Vec::new();
-    for ingress in input.ingresses.values() {
-        for rule in ingress.rules.iter().filter(|rule| rule.host == host) {
-            paths.extend(rule.paths.iter().map(|path| (ingress, path)));
+    for (setting, name, value) in written {
+        let is_text = value.chars().all(|c| c == ' ' || c.is_ascii_graphic());
+        if is_header_name(&name) && is_text && has_known_variables(&value) {
+            set(&name, &value);
+        } else {
+            let why =
+                format!("the service may decide by the header {name}, whose value Envoy can't make; use a fixed one");
+            annotations.close(&origin.subject(setting), &why);
         }
     }
-    paths
+    headers
 }
 
-/// Whether the path of an Ingress matches the path of a request.
-fn covers(path: &Path, requested: &str) -> bool {
-    if path.is_exact {
-        return path.path == requested;
-    }
-    let below = requested.strip_prefix(path.path.trim_end_matches('/'));
-    below.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-}
-
-/// Whether `ingress` sends requests to its backend over plain HTTP, unchanged and without authentication.
-fn forwards_unchanged(ingress: &Ingress, has_global_auth: bool) -> bool {
-    let uses_global_auth = has_global_auth && ingress.annotation("enable-global-auth") != Some("false");
-    let uses_plain_http = ingress
-        .annotation("backend-protocol")
-        .is_none_or(|protocol| protocol.eq_ignore_ascii_case("http"));
-    let changes_request = [
-        "auth-url",
-        "auth-type",
-        "configuration-snippet",
-        "upstream-vhost",
-        "permanent-redirect",
-        "temporal-redirect",
-    ];
-    !uses_global_auth && uses_plain_http && !has_any(ingress, &changes_request)
-}
-
-fn has_any(ingress: &Ingress, annotations: &[&str]) -> bool {
-    annotations.iter().any(|name| ingress.annotation(name).is_some())
-}
-
-/// Whether the listeners already give the header `name` this value.
-fn is_known_header(name: &str, value: &str) -> bool {
-    KNOWN_HEADERS
-        .iter()
-        .any(|(known, values)| known.eq_ignore_ascii_case(name) && values.contains(&value))
-}
-
-fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str) {
+/// The headers that `auth-snippet` sets. Any other directive closes the Ingress.
+fn snippet_headers(annotations: &mut Annotations<'_>, subject: &str, snippet: &str) -> Vec<(String, String)> {
+    let mut headers = Vec::new();
     let Some(directives) = directives::parse(snippet) else {
-        return annotations.close(subject, "it isn't valid nginx configuration");
+        annotations.close(subject, "it isn't valid nginx configuration");
+        return headers;
     };
     for directive in directives {
         match directive.words().as_slice() {
-            ["proxy_set_header", name, value] if is_known_header(name, value) => annotations.notes.converted(subject),
+            ["proxy_set_header", name, value] => headers.push(((*name).to_owned(), (*value).to_owned())),
             ["auth_request_set", variable, _] => {
                 annotations
                     .notes
@@ -318,23 +221,116 @@ fn read_snippet(annotations: &mut Annotations<'_>, subject: &str, snippet: &str)
             }
             _ => annotations.close(
                 subject,
-                &format!("`{directive}` may change the decision; see extAuth of a SecurityPolicy"),
+                &format!("`{directive}` may change the decision; add it to the Lua script"),
             ),
         }
     }
+    headers
 }
 
-/// The Location of the redirect to `url`, which gets the original URL in `parameter` unless it has that already.
-fn sign_in_location(url: &str, parameter: &str) -> String {
-    let location = variables::format_leniently(url);
+fn response_headers(annotations: &mut Annotations<'_>, origin: Origin) -> Vec<String> {
+    let text = origin.take(annotations, "auth-response-headers").unwrap_or_default();
+    let names: Vec<String> = list(text).map(str::to_ascii_lowercase).collect();
+    if names
+        .iter()
+        .any(|name| !is_header_name(name) || is_one_of(name, ROUTING_HEADERS))
+    {
+        let why = "it isn't a list of header names, or has Host or X-Forwarded-Proto; correct it";
+        annotations.close(&origin.subject("auth-response-headers"), why);
+    }
+    names
+}
+
+/// The URL of the sign-in page, which gets the original URL in a parameter unless it has that already.
+fn sign_in_url(annotations: &mut Annotations<'_>, origin: Origin) -> Option<String> {
+    let parameter = origin.take(annotations, "auth-signin-redirect-param").unwrap_or("rd");
+    let url = origin.take(annotations, "auth-signin")?;
+    let subject = origin.subject("auth-signin");
+    if !url.chars().chain(parameter.chars()).all(|c| c.is_ascii_graphic()) {
+        annotations.close(&subject, "it isn't a valid URL; correct it");
+        return None;
+    }
+    if !has_known_variables(url) {
+        annotations.notes.not_converted(
+            &subject,
+            "it has a variable that the Lua script leaves empty; edit signIn",
+        );
+    }
+
     let separator = match url.split_once('?') {
-        Some((_, query)) if has_parameter(query, parameter) => return location,
-        Some(_) => '&',
-        None => '?',
+        Some((_, query)) if has_parameter(query, parameter) => return Some(url.to_owned()),
+        Some((_, query)) if !query.is_empty() => '&',
+        _ => '?',
     };
-    format!("{location}{separator}{}={ORIGINAL_URL}", variables::literal(parameter))
+    Some(format!(
+        "{url}{separator}{parameter}=$pass_access_scheme://$http_host$escaped_request_uri"
+    ))
 }
 
 fn has_parameter(query: &str, name: &str) -> bool {
-    query.split('&').any(|pair| pair.split('=').next() == Some(name))
+    let mut pairs = query.split('&').filter_map(|pair| pair.split_once('='));
+    pairs.any(|(key, value)| key == name && !value.is_empty())
+}
+
+fn has_known_variables(text: &str) -> bool {
+    variables::names(text).all(|name| is_one_of(name, VARIABLES) || name.starts_with("http_"))
+}
+
+/// The server of the URL `text`, and its parts.
+fn server_and_url(text: &str, annotations: &Annotations<'_>, input: &Input) -> Result<(AuthServer, Url), String> {
+    let mut url = Url::parse(text).ok_or("it isn't a valid http:// or https:// URL; correct it")?;
+    if !has_known_variables(&url.rest) {
+        return Err("its path has a variable that Envoy lacks; use a fixed one".to_owned());
+    }
+    if url.rest.starts_with(['?', '#']) {
+        url.rest.insert(0, '/');
+    }
+
+    let host = url.host.trim_end_matches('.');
+    let server = if is_one_of(host, "$host $http_host $best_http_host") {
+        let ingress = annotations.ingress;
+        let has_open_host = ingress
+            .rules
+            .iter()
+            .any(|rule| rule.host.is_empty() || rule.host.starts_with('*'));
+        if has_open_host
+            || ingress.rules.is_empty()
+            || ingress
+                .annotation("server-alias")
+                .is_some_and(|names| names.contains('*'))
+        {
+            return Err("the client would choose the server, because a host isn't fixed; name the server".to_owned());
+        }
+        AuthServer::RequestHost
+    } else if let Some(endpoint) = cluster_endpoint(host, url.port_or_default(), annotations, input) {
+        AuthServer::Service(endpoint)
+    } else if is_remote_address(host) {
+        AuthServer::Address(host.to_owned())
+    } else {
+        return Err(format!(
+            "Envoy can't call {host}; use a Service (NAME.NAMESPACE.svc.cluster.local) or a DNS name"
+        ));
+    };
+    Ok((server, url))
+}
+
+/// Whether a Backend can have `host`. It can't be the proxy's own pod.
+fn is_remote_address(host: &str) -> bool {
+    match host.parse::<IpAddr>() {
+        Ok(address) => !address.is_loopback() && !address.is_unspecified(),
+        Err(_) => is_hostname(host) && host.contains('.') && !host.starts_with('*'),
+    }
+}
+
+/// The Service whose DNS name in the cluster is `host`, if a client of that name reaches its pods on `port`.
+fn cluster_endpoint(host: &str, port: u16, annotations: &Annotations<'_>, input: &Input) -> Option<Endpoint> {
+    let labels: Vec<&str> = host.split('.').collect();
+    let service = match labels.as_slice() {
+        [name, namespace, "svc", ..] => annotations.ingress.reference(&format!("{namespace}/{name}"))?,
+        // Two labels can also be a public domain, so the Service has to be in the input.
+        [name, namespace] => Some(ObjectKey::new(namespace, name)).filter(|key| input.services.contains_key(key))?,
+        _ => return None,
+    };
+    let endpoint = input.resolve(&Backend::Service(service, port.to_string())).ok()?;
+    (endpoint.dns_port == port).then_some(endpoint)
 }

@@ -2,18 +2,19 @@
 
 pub(crate) mod address_lists;
 pub(crate) mod basic_auth;
-mod bodies;
 pub(crate) mod canary;
 pub(crate) mod client_certificates;
 mod cors;
+mod custom_headers;
 pub(crate) mod forward_auth;
-mod rate_limits;
+mod limits;
 pub(crate) mod reader;
 pub(crate) mod redirects;
 pub(crate) mod remaining;
 pub(crate) mod rewrites;
 pub(crate) mod snippets;
 pub(crate) mod upstream;
+mod validation;
 
 use serde_json::{Map, Value};
 
@@ -33,11 +34,18 @@ use crate::input::Input;
 use crate::options::Options;
 use crate::summary::Notes;
 
+/// The beginnings of the annotations that redirect or rewrite.
+const ROUTING: &str = "app-root force-ssl-redirect from-to-www-redirect permanent-redirect rewrite-target ssl-redirect \
+    temporal-redirect use-regex";
+
 /// An Ingress with the meaning of its annotations.
 #[derive(Debug)]
 pub(crate) struct ConfiguredIngress<'a> {
     pub(crate) ingress: &'a Ingress,
+    pub(crate) controller: &'a Controller,
     pub(crate) settings: Settings,
+    /// Whether ingress-nginx ignores it. It then has no settings, and affects no other Ingress.
+    pub(crate) is_dropped: bool,
     /// What returns 500, because a protection can't be converted.
     pub(crate) closure: Closure,
 }
@@ -70,22 +78,38 @@ impl<'a> ConfiguredIngress<'a> {
     pub(crate) fn read(
         ingress: &'a Ingress,
         input: &Input,
-        controller: &Controller,
+        controller: &'a Controller,
         options: &Options,
     ) -> (Self, Notes) {
         let mut annotations = Annotations::new(ingress, controller, options.allow_unprotected.contains(&ingress.key));
-        let settings = match canary::read(&mut annotations) {
+        let is_dropped = validation::check(&mut annotations) && !annotations.may_be_unprotected;
+        let mut settings = match canary::read(&mut annotations) {
             Some(canary) => Settings {
                 canary: Some(canary),
                 ..Settings::default()
             },
-            None => settings(&mut annotations, input),
+            None => settings(&mut annotations, input, options),
         };
         remaining::note(&mut annotations, settings.canary.is_some());
-        let (notes, closure) = annotations.finish();
+
+        let (notes, mut closure) = annotations.finish();
+        if is_dropped {
+            // An earlier version may still protect the whole host.
+            if settings.client_certificates.is_some()
+                || settings.server_snippet.as_ref().is_some_and(Snippet::may_restrict)
+            {
+                closure = Closure::Hosts;
+            }
+            settings = Settings {
+                canary: settings.canary,
+                ..Settings::default()
+            };
+        }
         let configured = Self {
             ingress,
+            controller,
             settings,
+            is_dropped,
             closure,
         };
         (configured, notes)
@@ -107,7 +131,11 @@ impl<'a> ConfiguredIngress<'a> {
             snippet,
             ..
         } = &self.settings;
-        let authenticates = basic_auth.is_some() || forward_auth.is_some() || client_certificates.is_some();
+        let authenticates = basic_auth.is_some()
+            || forward_auth.is_some()
+            || client_certificates
+                .as_ref()
+                .is_some_and(|certificates| certificates.is_required);
         authenticates
             || blocked.is_some()
             || !addresses.is_empty()
@@ -116,9 +144,19 @@ impl<'a> ConfiguredIngress<'a> {
     }
 }
 
-fn settings(annotations: &mut Annotations<'_>, input: &Input) -> Settings {
+fn settings(annotations: &mut Annotations<'_>, input: &Input, options: &Options) -> Settings {
+    if annotations.ingress.rules.is_empty() {
+        for name in ROUTING.split_whitespace() {
+            annotations.ignore(
+                name,
+                "ingress-nginx neither redirects nor rewrites for an Ingress without rules",
+            );
+        }
+    }
+
     let mut traffic = Map::new();
-    let (snippet, server_snippet) = snippets::read(annotations);
+    let (mut snippet, server_snippet) = snippets::read(annotations);
+    snippet.response.set.extend(custom_headers::read(annotations, input));
     let settings = Settings {
         canary: None,
         redirects: redirects::read(annotations),
@@ -126,20 +164,39 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input) -> Settings {
         blocked: address_lists::blocked(annotations),
         addresses: address_lists::read(annotations, &snippet.addresses),
         basic_auth: basic_auth::read(annotations, input),
-        forward_auth: forward_auth::read(annotations, input),
+        forward_auth: forward_auth::read(annotations, input, options.is_lua_enabled),
         client_certificates: client_certificates::read(annotations, input),
         cors: cors::read(annotations),
         upstream: upstream::read(annotations, input, &mut traffic),
         snippet,
         server_snippet,
         aliases: redirects::aliases(annotations),
-        passes_tls_through: annotations.flag("ssl-passthrough", false),
+        passes_tls_through: passes_tls_through(annotations),
         traffic: Map::new(),
     };
     note_satisfy(annotations, &settings);
-    bodies::read(annotations);
-    rate_limits::read(annotations, &mut traffic);
+    limits::read(annotations, &mut traffic);
     Settings { traffic, ..settings }
+}
+
+fn passes_tls_through(annotations: &mut Annotations<'_>) -> bool {
+    const NAME: &str = "ssl-passthrough";
+    if !annotations.flag(NAME, false) {
+        return false;
+    }
+    let controller = annotations.controller;
+    if !controller.has_known_flags {
+        let assumption = "this assumes that the controller has --enable-ssl-passthrough; add its Deployment or its chart's \
+                          values to the input";
+        annotations.notes.not_converted(NAME, assumption);
+        return true;
+    }
+    if !controller.passes_tls_through {
+        annotations
+            .notes
+            .not_needed(NAME, "the controller runs without --enable-ssl-passthrough");
+    }
+    controller.passes_tls_through
 }
 
 /// `satisfy: any` admits a request that passes one of several checks. Envoy requires all of them.

@@ -6,6 +6,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::controller::Controller;
 use crate::ingress::{Ingress, PREFIX};
+use crate::input::Input;
 use crate::summary::Notes;
 use crate::syntax::boolean;
 
@@ -26,7 +27,7 @@ pub(crate) struct Annotations<'a> {
     /// The annotations of ingress-nginx that haven't been read, without their prefix.
     pub(super) unread: BTreeMap<&'a str, &'a str>,
     closure: Closure,
-    may_be_unprotected: bool,
+    pub(super) may_be_unprotected: bool,
 }
 
 impl<'a> Annotations<'a> {
@@ -91,13 +92,37 @@ impl<'a> Annotations<'a> {
         self.parsed(name, |text| text.parse().ok())
     }
 
-    /// The Secret that `name` refers to. An invalid reference closes `scope`.
-    pub(super) fn secret(&mut self, name: &str, scope: Closure) -> Option<ObjectKey> {
-        let secret = self.ingress.reference(self.take(name)?);
-        if secret.is_none() {
-            self.close_scope(scope, name, "it isn't the name of a Secret; use NAME or NAMESPACE/NAME");
+    /// The object that `name` refers to, if ingress-nginx accepts the reference. Otherwise `scope` is closed.
+    pub(super) fn reference(&mut self, name: &str, scope: Closure) -> Option<ObjectKey> {
+        let text = self.take_own(name)?;
+        // Only this annotation may leave out the namespace.
+        let is_complete = text.contains('/') || name == "auth-secret";
+        let why = match self.ingress.reference(text) {
+            Some(key) if is_complete => {
+                let is_allowed = self.controller.admission.allows_other_namespaces || name == "custom-headers";
+                if is_allowed || key.namespace == self.ingress.key.namespace {
+                    return Some(key);
+                }
+                "ingress-nginx refuses the requests, because the object is in another namespace and \
+                 allow-cross-namespace-resources of the ConfigMap is off"
+            }
+            _ => "ingress-nginx refuses the requests, because the reference is invalid; use NAMESPACE/NAME",
+        };
+        self.close_scope(scope, name, why);
+        None
+    }
+
+    /// The data of the ConfigMap that `name` refers to. If that is unknown, the Ingress is closed.
+    pub(super) fn config_map(&mut self, name: &str, input: &Input) -> Option<BTreeMap<String, String>> {
+        let key = self.reference(name, Closure::Paths)?;
+        let data = input.config_data(&key);
+        if data.is_none() {
+            self.close(
+                name,
+                &format!("ConfigMap {key} isn't in the input; add it, and convert again"),
+            );
         }
-        secret
+        data
     }
 
     /// Notes that the unread annotations that begin with `beginning` have no effect.
@@ -143,7 +168,7 @@ pub(super) fn read_annotations<T>(pairs: &[(&str, &str)], read: impl FnOnce(&mut
             .annotations
             .insert(format!("{PREFIX}{name}"), (*value).to_owned());
     }
-    let controller = Controller::read(None, &mut crate::summary::Summary::default());
+    let controller = Controller::read(&Default::default(), &mut Notes::default());
     let mut annotations = Annotations::new(&ingress, &controller, false);
     let result = read(&mut annotations);
     (result, annotations.finish().0)

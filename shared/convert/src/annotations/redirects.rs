@@ -1,8 +1,9 @@
 //! Redirects: to HTTPS, to a fixed URL, from the root, and between hostnames.
 
 use super::reader::Annotations;
-use crate::nginx::reply::{Kept, Reply};
-use crate::nginx::url::{Url, is_hostname};
+use crate::ingress::Ingress;
+use crate::nginx::reply::Reply;
+use crate::nginx::url::is_hostname;
 use crate::syntax::list;
 
 const KEEPS_QUERY: &str = "the redirect keeps the request's query";
@@ -21,44 +22,73 @@ pub(crate) struct Redirects {
 }
 
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Redirects {
-    let temporal = fixed(annotations, "temporal", 302);
-    let permanent = fixed(annotations, "permanent", 301);
-    let app_root = annotations.valid("app-root", is_fixed_path);
-    if app_root.is_some() {
-        annotations.notes.approximated("app-root", KEEPS_QUERY);
+    if let Some(name) = unusable_setting(annotations.ingress) {
+        let why = format!(
+            "ingress-nginx ignores all fixed redirects of the Ingress, because {name} is empty or has no http scheme"
+        );
+        for beginning in ["temporal-redirect", "permanent-redirect", "from-to-www-redirect"] {
+            annotations.ignore(beginning, &why);
+        }
     }
+    let temporal = fixed(annotations, "temporal", 302, 307);
+    let permanent = fixed(annotations, "permanent", 301, 308);
+    // The server for all other hosts ignores the controller's defaults too.
+    let has_rules = !annotations.ingress.rules.is_empty();
     Redirects {
-        to_tls: annotations.flag("ssl-redirect", true),
-        forces_tls: annotations.flag("force-ssl-redirect", false),
+        to_tls: has_rules && annotations.flag("ssl-redirect", true),
+        forces_tls: has_rules && annotations.flag("force-ssl-redirect", false),
         keeps_trailing_slash: annotations.flag("preserve-trailing-slash", false),
         fixed: temporal.or(permanent),
-        app_root: app_root.map(str::to_owned),
+        app_root: app_root(annotations),
         from_www: annotations.flag("from-to-www-redirect", false),
     }
 }
 
-/// Whether `text` is a path on the same host, without variables.
-fn is_fixed_path(text: &str) -> bool {
-    text.starts_with('/') && !text.starts_with("//") && !text.contains(['$', ' '])
+/// The first annotation that ingress-nginx can't read. It then reads no other fixed redirect either.
+fn unusable_setting(ingress: &Ingress) -> Option<&'static str> {
+    let mut names = vec!["from-to-www-redirect", "relative-redirects", "temporal-redirect"];
+    match ingress.annotation("temporal-redirect") {
+        Some(url) if !url.to_ascii_lowercase().starts_with("http") || !url.contains(':') => {
+            return Some("temporal-redirect");
+        }
+        Some(_) => names.push("temporal-redirect-code"),
+        None => names.extend(["permanent-redirect", "permanent-redirect-code"]),
+    }
+    names.into_iter().find(|name| ingress.annotation(name) == Some(""))
 }
 
-/// The redirect of the annotation `temporal-redirect` or `permanent-redirect`.
-fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16) -> Option<Reply> {
+fn app_root(annotations: &mut Annotations<'_>) -> Option<String> {
+    const NAME: &str = "app-root";
+    let path = annotations.valid(NAME, |text| text.starts_with('/'))?;
+    if path.starts_with("//") || path.contains(['$', ' ']) {
+        annotations.notes.not_converted(
+            NAME,
+            "it isn't a plain path; add a rule for / with a RequestRedirect filter",
+        );
+        return None;
+    }
+    annotations.notes.approximated(NAME, KEEPS_QUERY);
+    Some(path.to_owned())
+}
+
+/// The response of the annotation `temporal-redirect` or `permanent-redirect`.
+fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16, max_status: u16) -> Option<Reply> {
     let name = format!("{kind}-redirect");
-    let is_redirect = |status: &u16| (300..=308).contains(status);
-    let status = annotations.parsed(&format!("{name}-code"), |text| text.parse().ok().filter(is_redirect));
+    let is_allowed = |status: &u16| (300..=max_status).contains(status);
+    let status = annotations.parsed(&format!("{name}-code"), |text| text.parse().ok().filter(is_allowed));
     let url = annotations.take(&name)?;
 
-    if Url::parse(url).is_some()
-        && let Some(reply) = Reply::redirect(status.unwrap_or(default_status), url, Kept::Nothing)
-    {
+    // ingress-nginx writes a `return` directive.
+    if let Some(reply) = Reply::from_return(&[&status.unwrap_or(default_status).to_string(), url], None) {
         if reply.adds_query() {
             annotations.notes.approximated(&name, KEEPS_QUERY);
         }
         return Some(reply);
     }
-    let why = "the URL is invalid or has variables; use a RequestRedirect filter";
-    annotations.notes.closed(&name, why);
+    annotations.notes.closed(
+        &name,
+        "the URL is invalid or has variables; use a RequestRedirect filter",
+    );
     Some(Reply::Closed)
 }
 

@@ -2,19 +2,25 @@
 
 use super::reader::Annotations;
 use crate::ingress::{CLASS_ANNOTATION, PREFIX};
-use crate::syntax::{boolean, look_up_by_beginning, starts_with_any};
+use crate::syntax::{boolean, contains_any, look_up_by_beginning, starts_with_any};
 
 /// The beginnings of annotations that only tune nginx.
 const TUNING: &str = "proxy-buffer proxy-busy-buffers-size proxy-request-buffering proxy-max-temp-file-size \
-    client-body-buffer-size proxy-http-version http2-push-preload enable-rewrite-log auth-keepalive auth-cache-duration \
-    use-port-in-redirects ssl-prefer-server-ciphers connection-proxy-header modsecurity-transaction-id relative-redirects \
-    disable-proxy-intercept-errors";
+    client-body-buffer-size http2-push-preload enable-rewrite-log auth-keepalive auth-cache-duration \
+    ssl-prefer-server-ciphers modsecurity-transaction-id disable-proxy-intercept-errors";
 
 /// The beginnings of annotations whose absence changes little, and the difference.
 const APPROXIMATED: &[(&str, &str)] = &[
     (
         "enable-access-log",
         "the Gateway logs all routes; telemetry.accessLog.settings[].matches of an EnvoyProxy selects some",
+    ),
+    ("proxy-http-version", "backends get HTTP/1.1"),
+    ("connection-proxy-header", "Envoy manages the Connection header itself"),
+    ("relative-redirects", "the Location of a redirect is always absolute"),
+    (
+        "use-port-in-redirects",
+        "redirects don't get the port of the controller's container",
     ),
     ("limit-burst-multiplier", "Envoy's burst is the limit for one minute"),
     (
@@ -58,14 +64,9 @@ const CLOSEST: &[(&str, &str)] = &[
         "edit the response header with Lua in an EnvoyExtensionPolicy",
     ),
     ("mirror-", "use a RequestMirror filter"),
-    ("custom-headers", "use a ResponseHeaderModifier filter"),
     (
         "enable-opentelemetry opentelemetry-",
         "set telemetry.tracing in an EnvoyProxy",
-    ),
-    (
-        "auth-always-set-cookie auth-request-redirect",
-        "extAuth of a SecurityPolicy has no such option",
     ),
     ("stream-snippet", "use a TCPRoute or a UDPRoute"),
     ("upstream-hash-by-subset", "Envoy hashes to one endpoint"),
@@ -75,6 +76,14 @@ const CLOSEST: &[(&str, &str)] = &[
 /// Annotations that protect an Ingress if the controller runs with another `--annotations-prefix`.
 const PROTECTIONS: &str = "auth-url auth-type auth-tls-secret whitelist-source-range allowlist-source-range \
     denylist-source-range configuration-snippet server-snippet";
+
+/// Parts of the annotation prefixes of other Ingress controllers.
+const OTHER_CONTROLLERS: &str = "traefik alb.ingress konghq haproxy nginx.org nginx.com projectcontour apisix appgw.ingress \
+    ingress.cilium pomerium higress zalando.org/skipper";
+
+/// Parts of the names with which those controllers restrict access.
+const OTHER_PROTECTIONS: &str = "middleware auth plugin whitelist allowlist allow-list allow_ denylist deny-list blacklist \
+    blocklist cidr snippet waf jwt polic filter predicate security tls.options";
 
 /// Whether cert-manager issues the certificates of an object with the annotation `name`, or configures that.
 pub(crate) fn is_of_cert_manager(name: &str) -> bool {
@@ -98,9 +107,21 @@ pub(super) fn note(annotations: &mut Annotations<'_>, is_canary: bool) {
 fn note_foreign(annotations: &mut Annotations<'_>, name: &str) {
     let (prefix, bare) = name.split_once('/').unwrap_or(("", name));
     let is_protection = prefix.contains("ingress") && PROTECTIONS.split(' ').any(|protection| protection == bare);
-    if is_protection && annotations.ingress.annotation(bare).is_none() {
+    // With known flags, the controller's own prefix has become the usual one.
+    let may_be_prefix = !annotations.controller.has_known_flags;
+    if is_protection && may_be_prefix && annotations.ingress.annotation(bare).is_none() {
         let why = format!("it works only with --annotations-prefix; remove it, or use the prefix {PREFIX}");
         annotations.close(name, &why);
+        return;
+    }
+
+    if contains_any(name, OTHER_CONTROLLERS)
+        && contains_any(name, OTHER_PROTECTIONS)
+        && !annotations.controller.is_confirmed
+    {
+        let why = "it is a protection of another controller, which may serve this class; remove it, or add the IngressClass \
+                   of ingress-nginx to the input";
+        annotations.close(name, why);
         return;
     }
 
@@ -172,10 +193,16 @@ fn only_logs(snippet: &str) -> bool {
     turns_blocking_off
 }
 
-/// Notes the annotations that no group has read, and two defaults from the ConfigMap that none reads either.
+/// Notes the annotations that no group has read, and the defaults from the ConfigMap that none reads either.
 fn note_unread(annotations: &mut Annotations<'_>) {
     let mut unread = std::mem::take(&mut annotations.unread);
-    for name in ["custom-http-errors", "limit-rate"] {
+    for name in [
+        "custom-http-errors",
+        "limit-rate",
+        "relative-redirects",
+        "service-upstream",
+        "use-port-in-redirects",
+    ] {
         if let Some(value) = annotations.global(name) {
             unread.entry(name).or_insert(value);
         }
@@ -206,6 +233,7 @@ fn note_unread(annotations: &mut Annotations<'_>) {
 fn is_default(name: &str, value: &str) -> bool {
     match name {
         "enable-access-log" => boolean(value) == Some(true),
+        "proxy-http-version" => value == "1.1",
         _ => ["", "0", "off", "false"].contains(&value) && !name.starts_with("proxy-next-upstream"),
     }
 }

@@ -43,24 +43,33 @@ fn is_valid_target(text: &str) -> bool {
 
 /// The response that `target` causes; `None` if it is a path for the backend.
 fn reply_for_target(annotations: &mut Annotations<'_>, target: &str) -> Option<Reply> {
-    let why = if Url::parse(target).is_some() {
+    if Url::parse(target).is_some() {
+        if let Some(origin) = target.strip_suffix("$request_uri").or(target.strip_suffix("$uri"))
+            && let Some(redirect) = Reply::redirect(302, origin, Kept::PathAndQuery)
+        {
+            annotations
+                .notes
+                .approximated("rewrite-target", "the redirect has the request's path and query once");
+            return Some(redirect);
+        }
         if let Some(redirect) = Reply::redirect(302, target, Kept::Query) {
             return Some(redirect);
         }
-        "a RequestRedirect filter can't use groups; use its ReplacePrefixMatch with a PathPrefix match"
-    } else if is_path_with_groups(target) {
+        if has_only_groups(target) {
+            return Some(Reply::RedirectByPattern { url: target.to_owned() });
+        }
+    } else if target.starts_with(['/', '$']) && has_only_groups(target) {
         return None;
-    } else {
-        "it has variables or isn't a path; use replaceRegexMatch of an HTTPRouteFilter"
-    };
+    }
+    let why = "it has variables or isn't a path; use replaceRegexMatch of an HTTPRouteFilter";
     annotations.notes.closed("rewrite-target", why);
     Some(Reply::Closed)
 }
 
-/// Whether `target` is a path whose only variables are `$1` to `$9`.
-fn is_path_with_groups(target: &str) -> bool {
+/// Whether the only variables of `target` are `$1` to `$9`.
+fn has_only_groups(target: &str) -> bool {
     let is_group = |after_dollar: &str| after_dollar.starts_with(|c: char| ('1'..='9').contains(&c));
-    target.starts_with(['/', '$']) && target.split('$').skip(1).all(is_group)
+    target.split('$').skip(1).all(is_group)
 }
 
 /// The Host that the backend gets in place of the client's.

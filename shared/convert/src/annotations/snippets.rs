@@ -2,9 +2,8 @@
 
 use gateway_ir::values::regular_expression::RegularExpression;
 
-use super::address_lists::AddressRule;
+use super::address_lists::{self, AddressRule};
 use super::reader::{Annotations, Closure};
-use crate::controller::ClientAddress;
 use crate::nginx::directives::{self, Directive};
 use crate::nginx::reply::Reply;
 use crate::nginx::url::is_plain_path;
@@ -38,6 +37,10 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     ("log_format", "set telemetry.accessLog in an EnvoyProxy"),
 ];
+
+/// The beginnings of variables that nginx or the controller reads.
+const USED_VARIABLES: &str = "$proxy_ $pass_ $best_http_host $http_ $arg $limit_ $auth $force_ $ssl_ $cors $target $preserve_ \
+    $use_port $redirect_to $balancer_ $cache_key $tmp_cache_key $escaped_request_uri $req_id $block_";
 
 /// Request headers that Envoy manages itself.
 const MANAGED_HEADERS: &str = "upgrade connection x-forwarded-for";
@@ -155,8 +158,11 @@ impl SnippetReader<'_, '_> {
         let name = words.first().copied().unwrap_or_default();
         let subject = self.subject;
         let is_default = matches!(words.as_slice(), ["proxy_ssl_verify" | "auth_basic", "off"]);
+        // Whatever reads such a variable is reported itself.
+        let sets_own_variable =
+            matches!(words.as_slice(), ["set", variable, _] if !starts_with_any(variable, USED_VARIABLES));
 
-        if is_default || starts_with_any(name, TUNING) {
+        if is_default || sets_own_variable || starts_with_any(name, TUNING) {
             self.annotations.notes.not_needed(subject, "");
         } else if let Some(closest) = look_up_by_beginning(HARMLESS, name) {
             self.annotations
@@ -186,7 +192,10 @@ impl SnippetReader<'_, '_> {
             ["allow", range] => self.add_address_rule(true, range),
             ["deny", range] => self.add_address_rule(false, range),
             ["proxy_set_header" | "grpc_set_header", name, value] => self.set_request_header(name, value),
-            ["add_header", name, value] | ["add_header", name, value, "always"] => {
+            ["add_header", name, value, "always"] => self.add_response_header(name, value),
+            ["add_header", name, value] => {
+                let difference = "add_header also applies to responses with an error status";
+                self.annotations.notes.approximated(self.subject, difference);
                 self.add_response_header(name, value)
             }
             ["more_set_headers", headers @ ..] => self.set_response_headers(headers),
@@ -215,13 +224,15 @@ impl SnippetReader<'_, '_> {
     }
 
     fn add_address_rule(&mut self, allows: bool, range: &str) -> Option<()> {
-        let ranges = if range == "all" {
-            None
-        } else if self.annotations.controller.client_address == ClientAddress::Unconverted {
-            return None;
-        } else {
-            Some(ranges(std::iter::once(range))?)
+        let ranges = match range {
+            "all" => None,
+            range => Some(ranges(std::iter::once(range))?),
         };
+        if let Some(ranges) = &ranges
+            && !address_lists::can_check(self.annotations, self.subject, allows, ranges)
+        {
+            return Some(());
+        }
         self.snippet.addresses.push(AddressRule { allows, ranges });
         Some(())
     }

@@ -47,6 +47,12 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, traffic: &m
         "HTTPS" | "GRPCS" => Some(tls(annotations, input)),
         _ => None,
     };
+    // An invalid reference makes ingress-nginx refuse the requests, whatever the protocol.
+    if annotations.reference("proxy-ssl-secret", Closure::Paths).is_some() {
+        annotations
+            .notes
+            .not_needed("proxy-ssl-secret", "the backend doesn't use TLS");
+    }
     annotations.ignore(
         "proxy-ssl-",
         "it has no effect without TLS to the backend and proxy-ssl-secret",
@@ -56,11 +62,13 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, traffic: &m
 
 /// `tls` of a Backend.
 fn tls(annotations: &mut Annotations<'_>, input: &Input) -> Value {
-    let secret = annotations.secret("proxy-ssl-secret", Closure::Paths);
-    let mut tls = server_verification(annotations, secret.as_ref());
+    let secret = annotations.reference("proxy-ssl-secret", Closure::Paths);
+    let Some(secret) = secret else {
+        return json!({"insecureSkipVerify": true});
+    };
+    let mut tls = server_verification(annotations, &secret);
 
-    if let Some(secret) = &secret
-        && let Some(certificate) = client_certificate(annotations, input, secret)
+    if let Some(certificate) = client_certificate(annotations, input, &secret)
         && let Some(fields) = tls.as_object_mut()
     {
         fields.insert("clientCertificateRef".to_owned(), certificate);
@@ -77,13 +85,11 @@ fn tls(annotations: &mut Annotations<'_>, input: &Input) -> Value {
 }
 
 /// The fields of `tls` that name and verify the backend. `secret` has the CA.
-fn server_verification(annotations: &mut Annotations<'_>, secret: Option<&ObjectKey>) -> Value {
+fn server_verification(annotations: &mut Annotations<'_>, secret: &ObjectKey) -> Value {
     let server_name = annotations.valid("proxy-ssl-name", |name| is_hostname(name) && !name.starts_with('*'));
     let sends_name = annotations.take("proxy-ssl-server-name") == Some("on");
 
-    if let Some(secret) = secret
-        && annotations.take("proxy-ssl-verify") == Some("on")
-    {
+    if annotations.take("proxy-ssl-verify") == Some("on") {
         if let Some(name) = server_name
             && secret.namespace == annotations.ingress.key.namespace
         {
@@ -176,8 +182,15 @@ fn hash_by_cookie(annotations: &mut Annotations<'_>) -> Option<Value> {
     annotations.valid("affinity", |kind| kind == "cookie")?;
     annotations.notes.approximated(
         "affinity",
-        "existing sessions can move to another pod once, at the switch",
+        "existing sessions can move to another pod once, at the switch; the cookie has the path / by default, and is Secure \
+         if the Ingress has a certificate",
     );
+    if annotations.flag("session-cookie-conditional-samesite-none", false) {
+        let difference = "old browsers get SameSite=None too";
+        annotations
+            .notes
+            .approximated("session-cookie-conditional-samesite-none", difference);
+    }
     if annotations.take("affinity-mode") == Some("persistent") {
         annotations.notes.approximated(
             "affinity-mode",

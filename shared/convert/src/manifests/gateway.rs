@@ -11,7 +11,7 @@ use super::objects::{Kind, Objects, without_empty};
 use crate::annotations::remaining::is_of_cert_manager;
 use crate::controller::Controller;
 use crate::ingress::Ingress;
-use crate::nginx::servers::{Server, Servers, Source, is_below_wildcard};
+use crate::nginx::servers::{Server, Servers, Source, wildcards_above};
 use crate::options::Options;
 use crate::summary::Summary;
 
@@ -19,22 +19,51 @@ pub(super) const HTTP: &str = "http";
 const HTTPS: &str = "https";
 const MAX_LISTENERS: usize = 64;
 
+/// The most hostnames that a route can have.
+pub(super) const MAX_HOSTNAMES: usize = 16;
+
 /// The Secret that is referenced if a default certificate is needed and none was named.
 const DEFAULT_CERTIFICATE: &str = "default-certificate";
+
+/// What a Gateway takes over from its controller and from the user.
+pub(crate) struct GatewaySettings<'a> {
+    pub(crate) class: &'a str,
+    /// `envoyService` of its EnvoyProxy; `None` if it needs none.
+    pub(crate) envoy_service: Option<&'a Value>,
+    pub(crate) controller: &'a Controller,
+    pub(crate) options: &'a Options,
+}
 
 #[derive(Debug)]
 pub(crate) struct Gateway {
     pub(crate) key: ObjectKey,
     /// Whether it has a listener with the default certificate.
     has_default_listener: bool,
-    /// The ListenerSet and the listener of each host that has its own.
-    pub(super) listeners: BTreeMap<String, (ObjectKey, String)>,
+    /// The listener of each host that has its own.
+    pub(super) listeners: BTreeMap<String, SetListener>,
+    /// For each host, the hosts whose listeners serve it. The empty name stands for the default listener.
+    serving_listeners: BTreeMap<String, Vec<String>>,
+}
+
+/// A listener in a ListenerSet.
+#[derive(Debug)]
+pub(super) struct SetListener {
+    pub(super) set: ObjectKey,
+    pub(super) name: String,
+    /// The Ingress that the ListenerSet comes from.
+    pub(super) source: ObjectKey,
 }
 
 impl Gateway {
     /// Whether `host` answers on port 443.
     pub(crate) fn serves_tls(&self, host: &str) -> bool {
-        self.has_default_listener || self.listeners.contains_key(host)
+        self.serving_listeners
+            .get(host)
+            .is_some_and(|listeners| !listeners.is_empty())
+    }
+
+    pub(crate) fn has_own_listener(&self, host: &str) -> bool {
+        self.listeners.contains_key(host)
     }
 
     /// The parentRef of a route in `namespace` to the HTTP listener.
@@ -42,13 +71,50 @@ impl Gateway {
         parent(None, &self.key, HTTP, namespace)
     }
 
-    /// The parentRef of a route in `namespace` to the TLS listener of `host`.
-    pub(super) fn tls_parent(&self, host: &str, namespace: &str) -> Option<Value> {
-        match self.listeners.get(host) {
-            Some((set, listener)) => Some(parent(Some("ListenerSet"), set, listener, namespace)),
-            None if self.has_default_listener => Some(parent(None, &self.key, HTTPS, namespace)),
-            None => None,
+    /// The parentRef of a route in `namespace` to the listener with the default certificate.
+    pub(super) fn default_tls_parent(&self, namespace: &str) -> Option<Value> {
+        self.has_default_listener
+            .then(|| parent(None, &self.key, HTTPS, namespace))
+    }
+
+    /// The parentRefs of a route in `namespace` to the TLS listeners that serve `hosts`.
+    pub(super) fn tls_parents(&self, hosts: &[&str], namespace: &str) -> Vec<Value> {
+        let mut parents = Vec::new();
+        for owner in hosts
+            .iter()
+            .filter_map(|host| self.serving_listeners.get(*host))
+            .flatten()
+        {
+            let reference = match self.listeners.get(owner) {
+                Some(SetListener { set, name, source: _ }) => parent(Some("ListenerSet"), set, name, namespace),
+                None => parent(None, &self.key, HTTPS, namespace),
+            };
+            if !parents.contains(&reference) {
+                parents.push(reference);
+            }
         }
+        parents
+    }
+
+    /// nginx selects a server by the Host, whatever the server name. So a host is also served by the listeners that other
+    /// names select, unless its own listener checks clients or passes them through.
+    fn listeners_for(&self, host: &str, server: &Server<'_>, servers: &Servers<'_>) -> Vec<String> {
+        let mut owners = Vec::new();
+        if self.has_own_listener(host) {
+            owners.push(host.to_owned());
+            if server.required_certificates().is_some() || server.passthrough().is_some() {
+                return owners;
+            }
+        }
+        for (wildcard, above) in wildcards_above(host, servers) {
+            if self.has_own_listener(wildcard) && above.passthrough().is_none() {
+                owners.push(wildcard.to_owned());
+            }
+        }
+        if self.has_default_listener {
+            owners.push(String::new());
+        }
+        owners
     }
 }
 
@@ -69,20 +135,18 @@ fn parent(kind: Option<&str>, key: &ObjectKey, listener: &str, from: &str) -> Va
 }
 
 pub(super) fn write(
-    class: &str,
+    settings: &GatewaySettings<'_>,
     servers: &Servers<'_>,
-    controller: &Controller,
-    options: &Options,
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Gateway {
-    let default_certificate = default_certificate(servers, controller, options, summary);
+    let default_certificate = default_certificate(servers, settings.controller, settings.options, summary);
     let mut gateway = Gateway {
-        key: write_gateway(class, default_certificate.as_ref(), options, objects),
+        key: write_gateway(settings, default_certificate.as_ref(), objects),
         has_default_listener: default_certificate.is_some(),
         listeners: BTreeMap::new(),
+        serving_listeners: BTreeMap::new(),
     };
-    note_wildcards(servers, summary);
 
     let mut by_ingress: BTreeMap<&ObjectKey, Vec<HostListener<'_, '_>>> = BTreeMap::new();
     for (host, server) in servers {
@@ -97,6 +161,11 @@ pub(super) fn write(
         }
     }
 
+    for (host, server) in servers {
+        let owners = gateway.listeners_for(host, server, servers);
+        gateway.serving_listeners.insert(host.clone(), owners);
+    }
+
     if !gateway.listeners.is_empty() {
         summary
             .prerequisites
@@ -105,13 +174,18 @@ pub(super) fn write(
     gateway
 }
 
-/// Adds the Gateway of `class`, and a GatewayClass unless `options` name one. Returns the Gateway's key.
+/// Adds the Gateway, and a GatewayClass unless the options name one. Returns the Gateway's key.
 fn write_gateway(
-    class: &str,
+    settings: &GatewaySettings<'_>,
     default_certificate: Option<&ObjectKey>,
-    options: &Options,
     objects: &mut Objects,
 ) -> ObjectKey {
+    let GatewaySettings {
+        class,
+        envoy_service,
+        controller: _,
+        options,
+    } = *settings;
     let wanted = ObjectKey::new(&options.gateway_namespace, &gateway_name(class));
     let class_name = match &options.gateway_class {
         Some(name) => name.clone(),
@@ -128,7 +202,14 @@ fn write_gateway(
         listeners.push(json!({"name": HTTPS, "protocol": "HTTPS", "port": 443, "tls": tls, "allowedRoutes": from_all}));
     }
 
-    let spec = json!({"gatewayClassName": class_name, "allowedListeners": from_all, "listeners": listeners});
+    let infrastructure =
+        envoy_service.map(|service| json!({"parametersRef": write_envoy_proxy(&wanted, service, objects)}));
+    let spec = without_empty(json!({
+        "gatewayClassName": class_name,
+        "infrastructure": infrastructure,
+        "allowedListeners": from_all,
+        "listeners": listeners,
+    }));
     let name = objects.add(Kind::Gateway, &wanted, None, spec);
     objects.add_comment(
         Kind::Gateway,
@@ -139,6 +220,24 @@ fn write_gateway(
     ObjectKey::new(&wanted.namespace, &name)
 }
 
+/// Adds the EnvoyProxy with the settings of the controller's Service, and returns the reference to it.
+fn write_envoy_proxy(gateway: &ObjectKey, service: &Value, objects: &mut Objects) -> Value {
+    let provider = json!({"type": "Kubernetes", "kubernetes": {"envoyService": service}});
+    let name = objects.add(
+        Kind::EnvoyProxy,
+        gateway,
+        None,
+        json!({"mergeType": "StrategicMerge", "provider": provider}),
+    );
+    objects.add_comment(
+        Kind::EnvoyProxy,
+        &gateway.namespace,
+        &name,
+        "From the controller's Service".to_owned(),
+    );
+    Kind::EnvoyProxy.reference(&name)
+}
+
 /// `class` as a valid name of an object.
 fn gateway_name(class: &str) -> String {
     let name = class
@@ -147,17 +246,6 @@ fn gateway_name(class: &str) -> String {
     match name.trim_matches(['-', '.']) {
         "" => "nginx".to_owned(),
         name => name.to_owned(),
-    }
-}
-
-fn note_wildcards(servers: &Servers<'_>, summary: &mut Summary) {
-    let difference = "a wildcard covers any number of labels, not only one";
-    for (_, server) in servers.iter().filter(|(host, _)| host.starts_with('*')) {
-        for source in &server.sources {
-            summary
-                .notes_for(&source.ingress.key)
-                .approximated("spec.rules[].host", difference);
-        }
     }
 }
 
@@ -175,10 +263,10 @@ fn host_listener<'s, 'a>(
         (source, None)
     } else if let Some((source, secret)) = &server.certificate {
         (*source, Some(secret))
-    } else if let Some((source, _)) = server.client_certificates() {
-        (source, default_certificate)
-    } else if default_certificate.is_some() && is_below_wildcard(host, servers) {
-        // Otherwise the wildcard's listener would take its connections.
+    } else if server.required_certificates().is_some()
+        || (default_certificate.is_some() && !wildcards_above(host, servers).is_empty())
+    {
+        // Only a listener of its own can ask for certificates, or keep its connections from that of a wildcard.
         (*server.sources.first()?, default_certificate)
     } else {
         return None;
@@ -198,37 +286,42 @@ fn default_certificate(
     options: &Options,
     summary: &mut Summary,
 ) -> Option<ObjectKey> {
-    if options.default_certificate.is_some() {
-        return options.default_certificate.clone();
+    if let Some(named) = options
+        .default_certificate
+        .as_ref()
+        .or(controller.default_certificate.as_ref())
+    {
+        return Some(named.clone());
     }
 
     let placeholder = ObjectKey::new(&options.gateway_namespace, DEFAULT_CERTIFICATE);
     let mut is_needed = false;
-    for (host, server) in servers {
+    for server in servers.values() {
         if server.certificate.is_some() || server.passthrough().is_some() {
             continue;
         }
         // Behind a load balancer that terminates TLS, the redirect leads to that.
-        let redirects = !controller.trusts_forwarded_headers
+        let redirects = !controller.client_address.trusts_forwarded_headers
             && server
                 .locations
                 .iter()
                 .any(|location| server.redirects_to_tls(location));
-        let host = if host.is_empty() { "a rule without a host" } else { host };
-        if server.has_tls || redirects || server.client_certificates().is_some() {
+        if server.has_tls || redirects || server.required_certificates().is_some() {
             is_needed = true;
             let closest = format!(
-                "{host} needs the default certificate; pass --default-certificate, or create Secret {placeholder}"
+                "a host needs the default certificate; pass --default-certificate, or create Secret {placeholder}"
             );
             for source in &server.sources {
                 summary
                     .notes_for(&source.ingress.key)
                     .not_converted("spec.tls", &closest);
             }
-        } else {
-            let difference = "hosts without spec.tls don't answer on port 443, unless you pass --default-certificate";
-            summary.controller.approximated("default certificate", difference);
         }
+    }
+    if !is_needed {
+        let difference = "hosts without spec.tls don't answer on port 443, and a client without SNI or with an unknown one can't \
+                          connect, unless you pass --default-certificate";
+        summary.controller.approximated("default certificate", difference);
     }
     is_needed.then_some(placeholder)
 }
@@ -253,7 +346,12 @@ fn write_listener_set(gateway: &mut Gateway, hosts: &[HostListener<'_, '_>], obj
     copy_cert_manager_annotations(ingress, &set, objects);
 
     for (host, name) in hosts.iter().zip(names) {
-        gateway.listeners.insert(host.host.to_owned(), (set.clone(), name));
+        let listener = SetListener {
+            set: set.clone(),
+            name,
+            source: ingress.key.clone(),
+        };
+        gateway.listeners.insert(host.host.to_owned(), listener);
     }
 }
 
@@ -284,7 +382,9 @@ fn listener(name: &str, host: &HostListener<'_, '_>, objects: &mut Objects) -> V
     let has_other_namespaces = sources
         .iter()
         .any(|source| source.ingress.key.namespace != key.namespace);
-    let allowed_routes = has_other_namespaces.then(|| json!({"namespaces": {"from": "All"}}));
+    // A wildcard's listener also has the routes of the hosts below it.
+    let allowed_routes =
+        (has_other_namespaces || host.host.starts_with('*')).then(|| json!({"namespaces": {"from": "All"}}));
     without_empty(json!({
         "name": name,
         "hostname": host.host,

@@ -2,9 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::gateway::{Gateway, HTTP};
+use super::gateway::{Gateway, HTTP, SetListener};
+use super::headers::CLIENT_ADDRESS;
 use super::objects::{Kind, Objects, suffixed, without_empty};
-use crate::controller::{ClientAddress, Controller};
+use super::route_policies::default_authorization;
+use crate::annotations::client_certificates::CHAIN_HEADER;
+use crate::controller::Controller;
 use crate::nginx::servers::{Server, Servers};
 use crate::summary::Summary;
 use crate::syntax::duration;
@@ -12,13 +15,9 @@ use crate::syntax::duration;
 /// nginx has no limit on parallel requests, and Envoy's default is 1,024.
 const MAX_PARALLEL: u32 = 65_536;
 
-/// The headers with which ingress-nginx describes a client certificate. A client must not be able to send them.
-const CERTIFICATE_HEADERS: [&str; 4] = [
-    "ssl-client-verify",
-    "ssl-client-subject-dn",
-    "ssl-client-issuer-dn",
-    "ssl-client-cert",
-];
+/// The protocols that a client may upgrade to. nginx passes any on, and Envoy only those that it is given: here those of
+/// browsers, `kubectl exec`, Tailscale and Docker.
+const UPGRADES: [&str; 5] = ["websocket", "spdy/3.1", "tailscale-control-protocol", "derp", "tcp"];
 
 const DEFAULTS: &str = "The defaults of ingress-nginx";
 
@@ -32,7 +31,6 @@ pub(super) fn write(
     let client = ClientSettings {
         controller,
         has_paths: servers.values().any(has_several_paths),
-        has_forward_auth: servers.values().any(has_forward_auth),
     };
 
     // nginx matches the decoded path. If a host has several, an escaped slash must not select another one than there.
@@ -43,6 +41,14 @@ pub(super) fn write(
         "backends get the path with merged slashes and without dot segments"
     };
     summary.controller.approximated("request path", difference);
+    let upgrades = format!(
+        "an Upgrade to another protocol than {} gets 403; add it to httpUpgrade",
+        UPGRADES.join(", ")
+    );
+    summary.controller.approximated("Upgrade", &upgrades);
+    summary
+        .controller
+        .approximated("TRACE", "a TRACE request gets 403, not 405");
 
     write_defaults(gateway, &client, objects);
     write_client_validation(gateway, servers, &client, objects);
@@ -50,13 +56,6 @@ pub(super) fn write(
 
 fn has_several_paths(server: &Server<'_>) -> bool {
     server.locations.len() > 1 || !server.snippet_locations().is_empty()
-}
-
-fn has_forward_auth(server: &Server<'_>) -> bool {
-    server
-        .sources
-        .iter()
-        .any(|source| source.settings.forward_auth.is_some())
 }
 
 /// Adds the policies of the whole Gateway, and the one of its HTTP listener.
@@ -84,6 +83,11 @@ fn write_defaults(gateway: &Gateway, client: &ClientSettings<'_>, objects: &mut 
         key,
         backend_spec(&whole_gateway, client.controller),
     );
+    add(
+        Kind::SecurityPolicy,
+        key,
+        json!({"targetRefs": [whole_gateway], "authorization": default_authorization()}),
+    );
 }
 
 /// Adds a policy for each listener whose host requires client certificates.
@@ -93,8 +97,16 @@ fn write_client_validation(
     client: &ClientSettings<'_>,
     objects: &mut Objects,
 ) {
-    for (host, (set, listener)) in &gateway.listeners {
-        let Some((source, certificates)) = servers.get(host).and_then(Server::client_certificates) else {
+    for (
+        host,
+        SetListener {
+            set,
+            name: listener,
+            source,
+        },
+    ) in &gateway.listeners
+    {
+        let Some(certificates) = servers.get(host).and_then(Server::required_certificates) else {
             continue;
         };
 
@@ -102,7 +114,7 @@ fn write_client_validation(
         let secret = objects.refer(
             Kind::ClientTrafficPolicy,
             set,
-            Some(set),
+            Some(source),
             "Secret",
             &certificates.secret,
         );
@@ -110,12 +122,9 @@ fn write_client_validation(
         let validation = without_empty(json!({"caCertificateRefs": [secret], "crl": crl}));
         let target = section(Kind::ListenerSet.reference(&set.name), listener);
         let spec = client.spec(target, true, Some(validation));
-        let name = objects.add(Kind::ClientTrafficPolicy, set, Some(set), spec);
+        let name = objects.add(Kind::ClientTrafficPolicy, set, Some(source), spec);
 
-        let comment = format!(
-            "The client certificates of Ingress {}. It replaces the Gateway's policy.",
-            source.ingress.key
-        );
+        let comment = format!("The client certificates of {host}. It replaces the Gateway's policy.");
         objects.add_comment(Kind::ClientTrafficPolicy, &set.namespace, &name, comment);
     }
 }
@@ -138,6 +147,7 @@ fn backend_spec(target: &Value, controller: &Controller) -> Value {
         },
         "retry": {"numRetries": 2, "retryOn": {"triggers": ["connect-failure", "refused-stream", "reset-before-request"]}},
         "loadBalancer": {"type": "RoundRobin"},
+        "httpUpgrade": UPGRADES.map(|protocol| json!({"type": protocol})),
         "circuitBreaker": {"maxConnections": MAX_PARALLEL, "maxPendingRequests": MAX_PARALLEL, "maxParallelRequests": MAX_PARALLEL},
     })
 }
@@ -145,7 +155,6 @@ fn backend_spec(target: &Value, controller: &Controller) -> Value {
 struct ClientSettings<'a> {
     controller: &'a Controller,
     has_paths: bool,
-    has_forward_auth: bool,
 }
 
 impl ClientSettings<'_> {
@@ -165,61 +174,67 @@ impl ClientSettings<'_> {
             "lateResponseHeaders": response_headers,
         });
 
-        let detection = match &controller.client_address {
-            ClientAddress::ForwardedFor(trusted) => Some(json!({"xForwardedFor": {"trustedCIDRs": trusted}})),
-            ClientAddress::Connection | ClientAddress::ProxyProtocol | ClientAddress::Unconverted => None,
-        };
+        let client = &controller.client_address;
+        let trusted: Vec<String> = client.trusted_proxies.iter().map(ToString::to_string).collect();
+        let detection = (!trusted.is_empty()).then(|| json!({"xForwardedFor": {"trustedCIDRs": trusted}}));
+        // A load balancer that terminates TLS names port 443 in the PROXY header.
+        let schemes = (!is_secure).then(|| json!({"httpsDestinationPorts": [443]}));
+        let proxy_protocol = without_empty(json!({"optional": false, "forwardProtoConfig": schemes}));
         without_empty(json!({
             "targetRefs": [target],
             "tls": validation.map(|validation| json!({"clientValidation": validation})),
-            "proxyProtocol": (controller.client_address == ClientAddress::ProxyProtocol).then(|| json!({"optional": false})),
+            "proxyProtocol": client.uses_proxy_protocol.then_some(proxy_protocol),
             "clientIPDetection": detection,
             "headers": without_empty(headers),
             "path": {"escapedSlashesAction": if self.has_paths { "UnescapeAndForward" } else { "KeepUnchanged" }},
-            "http1": {"http10": {}},
+            "http1": {"http10": {}, "ignoredUpgradeTypes": [{"type": "Prefix", "value": "TLS/"}]},
             "timeout": {"http": {"idleTimeout": duration(controller.keep_alive_seconds.max(1))}},
         }))
     }
 
+    /// The changes before routing. Those that depend on a proxy in front are filters of the routes.
     fn request_headers(&self, is_secure: bool, has_certificates: bool) -> Value {
-        let controller = self.controller;
-        let (own_scheme, port) = if is_secure { ("https", "443") } else { ("http", "80") };
-        // Behind a load balancer that terminates TLS, only its header tells the scheme.
-        let scheme = if controller.trusts_forwarded_headers && !is_secure {
-            "%REQ(X-FORWARDED-PROTO)%"
-        } else {
-            own_scheme
+        let client = &self.controller.client_address;
+        let reads_header = !client.trusted_proxies.is_empty();
+        let scheme = if is_secure { "https" } else { "http" };
+        let port = match (client.uses_proxy_protocol, is_secure) {
+            (true, _) => "%DOWNSTREAM_LOCAL_PORT%",
+            (false, true) => "443",
+            (false, false) => "80",
         };
-        let url = format!("{scheme}://%REQ(:AUTHORITY)%%REQ(:PATH)%");
 
-        let mut set = vec![
-            ("X-Real-IP", "%DOWNSTREAM_REMOTE_ADDRESS_WITHOUT_PORT%"),
-            ("X-Forwarded-Scheme", scheme),
-            ("X-Scheme", scheme),
+        let originals = [
+            ("X-Original-Forwarded-For", "%REQ(X-FORWARDED-FOR)%"),
+            ("X-Original-Forwarded-Host", "%REQ(X-FORWARDED-HOST)%"),
         ];
+        let mut set = originals.to_vec();
         let mut if_absent = vec![("X-Forwarded-Host", "%REQ(:AUTHORITY)%"), ("X-Forwarded-Port", port)];
-        if !controller.trusts_forwarded_headers {
+        if !client.trusts_forwarded_headers {
             set.append(&mut if_absent);
         }
-        if self.has_forward_auth {
-            set.extend([
-                ("X-Original-URL", url.as_str()),
-                ("X-Original-Method", "%REQ(:METHOD)%"),
-                ("X-Forwarded-Method", "%REQ(:METHOD)%"),
-                ("X-Forwarded-Uri", "%REQ(:PATH)%"),
-                ("X-Auth-Request-Redirect", "%REQ(:PATH)%"),
-            ]);
+        if !client.has_forwarded_scheme() {
+            set.extend([("X-Forwarded-Scheme", scheme), ("X-Scheme", scheme)]);
+            // Envoy keeps this header of every client once it reads X-Forwarded-For.
+            if reads_header {
+                set.push(("X-Forwarded-Proto", scheme));
+            }
+        }
+        if has_certificates {
+            set.push((CHAIN_HEADER, "%DOWNSTREAM_PEER_CHAIN_SERIALS%"));
         }
 
         let mut remove = vec!["Proxy"];
-        if !matches!(controller.client_address, ClientAddress::ForwardedFor(_)) {
+        if !reads_header {
+            set.push(("X-Real-IP", CLIENT_ADDRESS));
             remove.push("X-Forwarded-For");
         }
-        if has_certificates {
-            remove.extend(CERTIFICATE_HEADERS);
-        }
-
-        without_empty(json!({"set": header_list(&set), "addIfAbsent": header_list(&if_absent), "remove": remove}))
+        without_empty(json!({
+            // Envoy doesn't set an empty value, so the client's own is removed first.
+            "mutations": originals.map(|(name, _)| json!({"remove": name})),
+            "set": header_list(&set),
+            "addIfAbsent": header_list(&if_absent),
+            "remove": remove,
+        }))
     }
 }
 

@@ -1,32 +1,31 @@
 //! Writes the objects that behave like nginx's servers.
 
 mod backends;
+mod forward_auth;
 pub(crate) mod gateway;
 mod gateway_policies;
+mod headers;
 pub mod objects;
 mod ranking;
 mod route_policies;
 mod routes;
 mod rules;
+mod shared_routes;
 
-use self::gateway::Gateway;
+use self::gateway::{Gateway, GatewaySettings};
 use self::objects::Objects;
-use crate::controller::Controller;
 use crate::nginx::servers::Servers;
-use crate::options::Options;
 use crate::summary::Summary;
 
-/// Adds the objects for the servers of the Ingress class `class`.
+/// Adds the objects for the `servers` of one controller.
 pub(crate) fn write(
-    class: &str,
+    settings: &GatewaySettings<'_>,
     servers: &Servers<'_>,
-    controller: &Controller,
-    options: &Options,
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Gateway {
-    let gateway = gateway::write(class, servers, controller, options, objects, summary);
-    gateway_policies::write(&gateway, servers, controller, objects, summary);
-    routes::write(&gateway, servers, controller, objects, summary);
+    let gateway = gateway::write(settings, servers, objects, summary);
+    gateway_policies::write(&gateway, servers, settings.controller, objects, summary);
+    routes::write(&gateway, servers, settings.controller, objects, summary);
     gateway
 }

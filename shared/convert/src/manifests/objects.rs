@@ -16,6 +16,10 @@ pub struct Manifest {
     pub comments: Vec<String>,
     /// The object.
     pub object: Value,
+    /// The namespace and name of the application whose Ingresses it comes from; `None` if it is shared.
+    pub application: Option<ObjectKey>,
+    /// The Ingresses that need it; empty for the objects of a Gateway.
+    pub(crate) sources: BTreeSet<ObjectKey>,
     /// For a Backend, the Service that it stands for: `namespace/name:port`.
     pub(crate) stands_for: Option<String>,
 }
@@ -24,14 +28,17 @@ pub struct Manifest {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Kind {
     GatewayClass,
+    EnvoyProxy,
     Gateway,
     ReferenceGrant,
     Secret,
+    ConfigMap,
     ClientTrafficPolicy,
     ListenerSet,
     Backend,
     HttpRouteFilter,
     SecurityPolicy,
+    EnvoyExtensionPolicy,
     BackendTrafficPolicy,
     HttpRoute,
     TlsRoute,
@@ -42,6 +49,9 @@ impl Kind {
     const fn names(self) -> (&'static str, &'static str, &'static str) {
         match self {
             Self::GatewayClass => (GATEWAY_API, "v1", "GatewayClass"),
+            Self::EnvoyProxy => (ENVOY_GATEWAY, "v1alpha1", "EnvoyProxy"),
+            Self::ConfigMap => ("", "v1", "ConfigMap"),
+            Self::EnvoyExtensionPolicy => (ENVOY_GATEWAY, "v1alpha1", "EnvoyExtensionPolicy"),
             Self::Gateway => (GATEWAY_API, "v1", "Gateway"),
             Self::ReferenceGrant => (GATEWAY_API, "v1beta1", "ReferenceGrant"),
             Self::Secret => ("", "v1", "Secret"),
@@ -59,7 +69,7 @@ impl Kind {
     /// The top-level field with the content of an object.
     const fn content_field(self) -> &'static str {
         match self {
-            Self::Secret => "data",
+            Self::Secret | Self::ConfigMap => "data",
             _ => "spec",
         }
     }
@@ -87,41 +97,36 @@ impl Kind {
 }
 
 #[derive(Debug)]
-struct Entry {
-    /// The Ingress that it comes from; `None` for the objects of a Gateway.
-    source: Option<ObjectKey>,
-    manifest: Manifest,
-}
-
-#[derive(Debug, Default)]
 pub(crate) struct Objects {
-    entries: BTreeMap<(Kind, ObjectKey), Entry>,
-    /// The names of Ingresses. Only an Ingress's own objects get its name.
-    reserved: BTreeSet<ObjectKey>,
+    manifests: BTreeMap<(Kind, ObjectKey), Manifest>,
+    /// The application of each Ingress. Only an Ingress's own routes get its name.
+    applications: BTreeMap<ObjectKey, ObjectKey>,
 }
 
 impl Objects {
-    pub(crate) fn reserve_name(&mut self, ingress: &ObjectKey) {
-        self.reserved.insert(ingress.clone());
+    pub(crate) const fn new(applications: BTreeMap<ObjectKey, ObjectKey>) -> Self {
+        Self {
+            manifests: BTreeMap::new(),
+            applications,
+        }
     }
 
     /// Adds an object with `spec` under the name `wanted`, or with a number if another one has that name. An equal object
     /// is reused. Returns the name.
     pub(crate) fn add(&mut self, kind: Kind, wanted: &ObjectKey, source: Option<&ObjectKey>, spec: Value) -> String {
         let key = self.free_key(kind, wanted, source, &spec);
-        let comments = match source {
-            Some(source) => vec![format!("From Ingress {source}")],
-            None => Vec::new(),
-        };
-        let manifest = Manifest {
-            comments,
+        let application = source.and_then(|source| self.applications.get(source));
+        let manifest = self.manifests.entry((kind, key.clone())).or_insert_with(|| Manifest {
+            comments: Vec::from_iter(source.map(|source| format!("From Ingress {source}"))),
             object: kind.object(&key, &spec),
+            application: application.cloned(),
+            sources: BTreeSet::new(),
             stands_for: None,
-        };
-        self.entries.entry((kind, key.clone())).or_insert(Entry {
-            source: source.cloned(),
-            manifest,
         });
+        manifest.sources.extend(source.cloned());
+        if manifest.application.as_ref() != application {
+            manifest.application = None;
+        }
         key.name.to_string()
     }
 
@@ -140,10 +145,10 @@ impl Objects {
     }
 
     fn is_free(&self, kind: Kind, key: &ObjectKey, source: Option<&ObjectKey>, spec: &Value) -> bool {
-        if let Some(entry) = self.entries.get(&(kind, key.clone())) {
-            return entry.manifest.object.get(kind.content_field()) == Some(spec);
+        if let Some(manifest) = self.manifests.get(&(kind, key.clone())) {
+            return manifest.object.get(kind.content_field()) == Some(spec);
         }
-        let is_name_of_other_ingress = self.reserved.contains(key) && source != Some(key);
+        let is_name_of_other_ingress = self.applications.contains_key(key) && source != Some(key);
         kind != Kind::HttpRoute || !is_name_of_other_ingress
     }
 
@@ -152,10 +157,18 @@ impl Objects {
         self.edit(kind, namespace, name, |manifest| manifest.comments.push(line));
     }
 
+    /// Makes an object that was added a shared one, however many applications use it today.
+    pub(crate) fn share(&mut self, kind: Kind, namespace: &str, name: &str, comment: &str) {
+        self.edit(kind, namespace, name, |manifest| {
+            manifest.application = None;
+            manifest.comments = vec![comment.to_owned()];
+        });
+    }
+
     /// Changes an object that was added.
     pub(crate) fn edit(&mut self, kind: Kind, namespace: &str, name: &str, edit: impl FnOnce(&mut Manifest)) {
-        if let Some(entry) = self.entries.get_mut(&(kind, ObjectKey::new(namespace, name))) {
-            edit(&mut entry.manifest);
+        if let Some(manifest) = self.manifests.get_mut(&(kind, ObjectKey::new(namespace, name))) {
+            edit(manifest);
         }
     }
 
@@ -187,11 +200,11 @@ impl Objects {
         reference
     }
 
-    /// The objects of the Gateways, and then those of each Ingress.
+    /// The shared objects, and then those of each application.
     pub(crate) fn into_manifests(self) -> Vec<Manifest> {
-        let mut entries: Vec<Entry> = self.entries.into_values().collect();
-        entries.sort_by(|a, b| a.source.cmp(&b.source));
-        entries.into_iter().map(|entry| entry.manifest).collect()
+        let mut manifests: Vec<Manifest> = self.manifests.into_values().collect();
+        manifests.sort_by(|a, b| a.application.cmp(&b.application));
+        manifests
     }
 }
 

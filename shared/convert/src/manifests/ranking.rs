@@ -81,7 +81,7 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
 /// The matches for the `location` blocks of the server snippet, and for the exact paths that rank above them.
 fn snippet_matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler<'s, 'a>)> {
     let mut matches = Vec::new();
-    let Some((source, snippet)) = server.snippet() else {
+    let Some((source, snippet)) = server.snippet else {
         return matches;
     };
 
@@ -179,7 +179,7 @@ fn handles_alike(a: &Handler<'_, '_>, b: &Handler<'_, '_>) -> bool {
     let Handler::Location(a) = a else { return false };
     let Handler::Location(b) = b else { return false };
     let is_plain =
-        |location: &Location<'_>| location.source.settings.rewrites.target.is_none() && !location.is_acme_challenge();
+        |location: &Location<'_>| location.source.settings.rewrites.target.is_none() && !location.has_exemption();
     a.source.ingress.key == b.source.ingress.key && a.target == b.target && is_plain(a) && is_plain(b)
 }
 
@@ -201,7 +201,7 @@ fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, '
         }
         source = source.or(Some(location.source));
     }
-    if let Some((owner, snippet)) = server.snippet() {
+    if let Some((owner, snippet)) = server.snippet {
         for (path, _) in snippet.locations.iter().filter(|(_, reply)| reply.denies()) {
             match path {
                 SnippetPath::Exact(path) | SnippetPath::Beginning(path) => bytes.extend(path.bytes()),

@@ -1,31 +1,31 @@
-//! The SecurityPolicy and the BackendTrafficPolicy of a location, without their targets.
+//! The policies of a location, without their targets.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::{Map, Value, json};
 
-use super::backends;
-use super::objects::{Kind, Objects, without_empty};
+use super::forward_auth;
+use super::objects::{Kind, Objects};
 use crate::annotations::address_lists::AddressRule;
 use crate::annotations::basic_auth::{BasicAuth, USERS_KEY};
-use crate::annotations::forward_auth::ForwardAuth;
-use crate::nginx::servers::{Endpoint, Location, Server};
+use crate::annotations::client_certificates::CHAIN_HEADER;
+use crate::nginx::servers::{Location, Server};
 use crate::summary::Summary;
 
-/// What an authorization service gets besides Host and Authorization. ingress-nginx sends it all headers.
-const HEADERS_TO_SERVICE: &str = "cookie accept user-agent x-requested-with x-request-id x-real-ip x-forwarded-for \
-    x-forwarded-host x-forwarded-proto x-forwarded-method x-forwarded-uri x-original-url x-original-method \
-    x-auth-request-redirect";
+/// Matches a request whose X-Forwarded-For has a port. Envoy would take the proxy in front for the client.
+const HAS_FORWARDED_PORT: &str = "request.headers['x-forwarded-for'].matches('[.][0-9]+:|]')";
 
-/// The fields of the two policies. A policy without fields isn't written.
+/// The fields of each policy. A policy without fields isn't written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RoutePolicies {
     pub(super) security: Map<String, Value>,
+    pub(super) extension: Map<String, Value>,
     pub(super) traffic: Map<String, Value>,
 }
 
 pub(super) fn for_location<'a>(
+    host: &str,
     server: &Server<'a>,
     location: &Location<'a>,
     objects: &mut Objects,
@@ -33,55 +33,70 @@ pub(super) fn for_location<'a>(
 ) -> RoutePolicies {
     let source = &location.source.ingress.key;
     let settings = &location.source.settings;
-    let authenticates = !location.is_acme_challenge();
-    let mut security = Map::new();
-    let mut traffic = settings.traffic.clone();
+    let mut policies = RoutePolicies {
+        traffic: settings.traffic.clone(),
+        ..RoutePolicies::default()
+    };
 
-    if let Some(authorization) = authorization(&server.addresses(location)) {
-        security.insert("authorization".to_owned(), authorization);
-    }
-    if authenticates && let Some(auth) = &settings.basic_auth {
-        security.insert("basicAuth".to_owned(), basic_auth(auth, source, objects));
-    }
-    if authenticates && let Some(auth) = &settings.forward_auth {
-        security.insert("extAuth".to_owned(), ext_auth(auth, source, objects, summary));
-        if let Some(sign_in_url) = &auth.sign_in {
-            traffic.insert("responseOverride".to_owned(), redirect_to_sign_in(sign_in_url));
+    if location.authenticates() {
+        if let Some(auth) = &settings.basic_auth {
+            policies
+                .security
+                .insert("basicAuth".to_owned(), basic_auth(auth, source, objects));
+        }
+        if let Some(auth) = &settings.forward_auth {
+            policies.extension =
+                forward_auth::policy(auth, host, server.client_certificates(), source, objects, summary);
         }
     }
     if let Some(cors) = &settings.cors {
-        security.insert("cors".to_owned(), cors.clone());
+        policies.security.insert("cors".to_owned(), cors.clone());
     }
-    RoutePolicies { security, traffic }
+
+    // A route's policy replaces the Gateway's, so it repeats that one's rule.
+    let own_rules = authorization(server, location);
+    if !policies.security.is_empty() || own_rules != default_authorization() {
+        policies.security.insert("authorization".to_owned(), own_rules);
+    }
+    policies
 }
 
-/// The `responseOverride` that turns Envoy's own 401 into a redirect to `url`.
-fn redirect_to_sign_in(url: &str) -> Value {
-    json!([{
-        "match": {"statusCodes": [{"type": "Value", "value": 401}]},
-        "source": "Local",
-        "response": {"statusCode": 302, "header": {"set": [{"name": "Location", "value": url}]}},
-    }])
+/// The `authorization` that refuses only what nginx refuses everywhere.
+pub(super) fn default_authorization() -> Value {
+    json!({"defaultAction": "Allow", "rules": [trace_rule()]})
 }
 
-fn authorization(rules: &[AddressRule]) -> Option<Value> {
+fn trace_rule() -> Value {
+    json!({"action": "Deny", "operation": {"methods": ["TRACE"]}})
+}
+
+fn authorization<'a>(server: &Server<'a>, location: &Location<'a>) -> Value {
+    let mut rules = vec![trace_rule()];
+    if let Some(certificates) = server.required_certificates() {
+        // The header has one item for the client's certificate, and one for each intermediate.
+        let is_too_long = format!(
+            "request.headers['{CHAIN_HEADER}'].matches('^([^,]*,){{{}}}')",
+            certificates.depth + 1
+        );
+        rules.push(json!({"name": "chain-too-long", "action": "Deny", "cel": is_too_long}));
+    }
+    let addresses = server.addresses(location);
+    let reads_header = !location.source.controller.client_address.trusted_proxies.is_empty();
+    if reads_header && addresses.iter().any(|rule| rule.ranges.is_some()) {
+        rules.push(json!({"name": "unreadable-client-address", "action": "Deny", "cel": HAS_FORWARDED_PORT}));
+    }
+
     let action = |allows| if allows { "Allow" } else { "Deny" };
-    let mut listed = Vec::new();
     let mut allows_others = true;
-    for AddressRule { allows, ranges } in rules {
+    for AddressRule { allows, ranges } in addresses {
         let Some(ranges) = ranges else {
-            allows_others = *allows;
+            allows_others = allows;
             break;
         };
         let ranges: Vec<String> = ranges.iter().map(ToString::to_string).collect();
-        listed.push(json!({"action": action(*allows), "principal": {"clientCIDRs": ranges}}));
+        rules.push(json!({"action": action(allows), "principal": {"clientCIDRs": ranges}}));
     }
-    if listed.is_empty() && allows_others {
-        return None;
-    }
-    Some(without_empty(
-        json!({"defaultAction": action(allows_others), "rules": listed}),
-    ))
+    json!({"defaultAction": action(allows_others), "rules": rules})
 }
 
 fn basic_auth(BasicAuth { secret, new_users }: &BasicAuth, source: &ObjectKey, objects: &mut Objects) -> Value {
@@ -94,31 +109,4 @@ fn basic_auth(BasicAuth { secret, new_users }: &BasicAuth, source: &ObjectKey, o
         None => secret.clone(),
     };
     json!({"users": objects.refer(Kind::SecurityPolicy, source, Some(source), "Secret", &secret)})
-}
-
-fn ext_auth(auth: &ForwardAuth, source: &ObjectKey, objects: &mut Objects, summary: &mut Summary) -> Value {
-    let ForwardAuth {
-        service,
-        port,
-        uses_tls,
-        path,
-        response_headers,
-        sign_in: _,
-    } = auth;
-    let endpoint = Endpoint {
-        service: service.clone(),
-        port: *port,
-        external_name: None,
-    };
-    let tls = uses_tls.then(|| json!({"insecureSkipVerify": true}));
-    let backend = backends::reference(Kind::SecurityPolicy, source, &endpoint, tls.as_ref(), objects, summary);
-    if !response_headers.is_empty() {
-        let difference = "extAuth.http.headersToBackend: if the service omits a header, the client's value reaches the backend; \
-                          remove these headers with headers.earlyRequestHeaders of the ClientTrafficPolicies";
-        summary.on_envoy_gateway.push(difference.to_owned());
-    }
-    json!({
-        "http": without_empty(json!({"backendRefs": [backend], "pathOverride": path, "headersToBackend": response_headers})),
-        "headersToExtAuth": HEADERS_TO_SERVICE.split(' ').collect::<Vec<_>>(),
-    })
 }

@@ -3,20 +3,22 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_ir::values::regular_expression::quoted;
 use serde_json::{Map, Value, json};
 
-use super::backends;
-use super::gateway::Gateway;
+use super::gateway::{Gateway, MAX_HOSTNAMES};
 use super::objects::{Kind, Objects, suffixed, without_empty};
 use super::ranking::PathMatch;
 use super::route_policies::RoutePolicies;
 use super::rules::{self, Purpose, Rule, RuleWriter, Schemes};
+use super::{backends, shared_routes};
 use crate::controller::Controller;
-use crate::nginx::servers::{Endpoint, Servers, is_below_wildcard};
+use crate::input::services::Endpoint;
+use crate::nginx::servers::Servers;
 use crate::summary::Summary;
 
 // The limits of the HTTPRoute CRD: a route has at most 128 matches.
-const MAX_HOSTNAMES: usize = 16;
+const MAX_PARENTS: usize = 32;
 const MAX_RULES: usize = 16;
 const MAX_MATCHES: usize = 8;
 
@@ -76,9 +78,10 @@ pub(super) fn write(
     summary: &mut Summary,
 ) {
     let mut routes_by_ingress: BTreeMap<&ObjectKey, Vec<Route<'_>>> = BTreeMap::new();
-    let mut has_shared_redirect = false;
+    let mut redirected_hosts = Vec::new();
     for (host, server) in servers {
         let mut writer = RuleWriter {
+            host,
             controller,
             objects,
             summary,
@@ -86,24 +89,34 @@ pub(super) fn write(
         let mut rules = writer.rules(server);
 
         if let Some((source, endpoint)) = server.passthrough()
-            && gateway.listeners.contains_key(host)
+            && gateway.has_own_listener(host)
         {
             write_tls_route(gateway, host, &source.ingress.key, endpoint, objects, summary);
             keep_only_plain_http(&mut rules);
         }
 
-        // The routes of a wildcard, or those without a host, would take the requests of a host that has none.
-        let may_share = !servers.contains_key("") && !is_below_wildcard(host, servers);
-        has_shared_redirect |= simplify_redirects(&mut rules, may_share);
+        let is_plain_name = !host.is_empty() && !host.starts_with('*');
+        if simplify_redirects(&mut rules, is_plain_name)
+            && let Some(source) = server.sources.first()
+        {
+            redirected_hosts.push((host.as_str(), &source.ingress.key));
+        }
+        if !server.is_alias {
+            limit_to_one_label(host, &mut rules);
+        }
 
         for (source, body) in bodies(rules) {
-            add_to_routes(routes_by_ingress.entry(source).or_default(), host, body, servers);
+            add_to_routes(
+                routes_by_ingress.entry(source).or_default(),
+                host,
+                body,
+                gateway,
+                servers,
+            );
         }
     }
 
-    if has_shared_redirect {
-        write_shared_redirect(gateway, controller, objects);
-    }
+    shared_routes::write(gateway, servers, &redirected_hosts, controller, objects);
     for (source, mut routes) in routes_by_ingress {
         // The route with the backends gets the name of the Ingress.
         routes.sort_by_key(|route| (!route.body.forwards(), route.body.schemes));
@@ -121,9 +134,19 @@ fn write_tls_route(
     summary: &mut Summary,
 ) {
     let backend = backends::reference(Kind::TlsRoute, source, endpoint, None, objects, summary);
-    let parents = [gateway.tls_parent(host, &source.namespace)];
+    let parents = gateway.tls_parents(&[host], &source.namespace);
     let spec = json!({"parentRefs": parents, "hostnames": [host], "rules": [{"backendRefs": [backend]}]});
-    objects.add(Kind::TlsRoute, source, Some(source), spec);
+    let name = objects.add(Kind::TlsRoute, source, Some(source), spec);
+
+    let spec = json!({"targetRefs": [Kind::TlsRoute.reference(&name)], "authorization": {"defaultAction": "Allow"}});
+    let policy = objects.add(
+        Kind::SecurityPolicy,
+        &suffixed(source, "passthrough"),
+        Some(source),
+        spec,
+    );
+    let comment = "Replaces the Gateway's policy, whose rule for HTTP methods would refuse every connection".to_owned();
+    objects.add_comment(Kind::SecurityPolicy, &source.namespace, &policy, comment);
 }
 
 fn keep_only_plain_http(rules: &mut Vec<Rule<'_>>) {
@@ -133,20 +156,34 @@ fn keep_only_plain_http(rules: &mut Vec<Rule<'_>>) {
     }
 }
 
-/// Adds the Gateway's route that redirects every host to HTTPS.
-fn write_shared_redirect(gateway: &Gateway, controller: &Controller, objects: &mut Objects) {
-    let namespace = &*gateway.key.namespace;
-    let spec = json!({"parentRefs": [gateway.http_parent(namespace)], "rules": [rules::redirect_to_tls(controller)]});
-    let name = objects.add(Kind::HttpRoute, &suffixed(&gateway.key, "to-https"), None, spec);
-    let comment = "Redirects the hosts that have no other route on port 80".to_owned();
-    objects.add_comment(Kind::HttpRoute, namespace, &name, comment);
+/// Keeps the `rules` of a wildcard from the names with several labels in its place, which it doesn't cover in nginx.
+fn limit_to_one_label(host: &str, rules: &mut [Rule<'_>]) {
+    let Some(domain) = host.strip_prefix('*') else { return };
+    let condition = rules::regex_header("Host", &format!("(?i)[^.]+{}(:[0-9]+)?", quoted(domain)));
+    for rule in rules {
+        if let Some(fields) = rule.matched.as_object_mut()
+            && let Value::Array(headers) = fields.entry("headers").or_insert_with(|| json!([]))
+        {
+            headers.push(condition.clone());
+        }
+    }
 }
 
 /// Adds `host` to a route with an equal body, or else starts a new route.
-fn add_to_routes<'s>(routes: &mut Vec<Route<'s>>, host: &'s str, body: RouteBody, servers: &Servers<'_>) {
+fn add_to_routes<'s>(
+    routes: &mut Vec<Route<'s>>,
+    host: &'s str,
+    body: RouteBody,
+    gateway: &Gateway,
+    servers: &Servers<'_>,
+) {
     let can_join = |route: &Route<'_>| {
         route.body == body
             && route.hosts.len() < MAX_HOSTNAMES
+            && gateway
+                .tls_parents(&[route.hosts.as_slice(), &[host]].concat(), "")
+                .len()
+                < MAX_PARENTS
             && !needs_own_route(host, servers)
             && !route.hosts.iter().any(|other| needs_own_route(other, servers))
     };
@@ -165,7 +202,7 @@ fn needs_own_route(host: &str, servers: &Servers<'_>) -> bool {
     host.is_empty()
         || servers
             .get(host)
-            .is_some_and(|server| server.client_certificates().is_some())
+            .is_some_and(|server| server.required_certificates().is_some())
 }
 
 /// Replaces the redirects of a host that does nothing else on port 80 by one, or by none if it `may_share` the
@@ -253,7 +290,12 @@ fn write_routes(
             comment_on_closed_route(source, &name, objects, summary);
         }
 
-        let RoutePolicies { security, traffic } = route.body.policies;
+        let RoutePolicies {
+            security,
+            extension,
+            traffic,
+        } = route.body.policies;
+        attach_policy(&mut policies, Kind::EnvoyExtensionPolicy, extension, &name);
         attach_policy(&mut policies, Kind::SecurityPolicy, security, &name);
         attach_policy(&mut policies, Kind::BackendTrafficPolicy, traffic, &name);
     }
@@ -276,13 +318,7 @@ fn route_spec(gateway: &Gateway, route: &Route<'_>, namespace: &str) -> Option<V
         parents.push(gateway.http_parent(namespace));
     }
     if route.body.schemes != Schemes::Http {
-        for host in &route.hosts {
-            if let Some(parent) = gateway.tls_parent(host, namespace)
-                && !parents.contains(&parent)
-            {
-                parents.push(parent);
-            }
-        }
+        parents.extend(gateway.tls_parents(&route.hosts, namespace));
     }
     if parents.is_empty() {
         return None;

@@ -4,16 +4,16 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::values::regular_expression::quoted;
 use serde_json::{Map, Value, json};
 
-use super::backends;
 use super::objects::{Kind, Objects, suffixed, without_empty};
 use super::ranking::{self, Handler, PathMatch};
 use super::route_policies::{self, RoutePolicies};
+use super::{backends, headers};
 use crate::annotations::canary::{Canary, HeaderValue};
-use crate::annotations::snippets::HeaderChanges;
 use crate::controller::Controller;
-use crate::nginx::patterns::whole;
+use crate::input::services::Endpoint;
+use crate::nginx::patterns::{substitution, whole};
 use crate::nginx::reply::{RedirectParts, Reply};
-use crate::nginx::servers::{Endpoint, Location, Server, Source, Target};
+use crate::nginx::servers::{Location, Server, Source, Target};
 use crate::nginx::variables;
 use crate::summary::Summary;
 
@@ -53,6 +53,7 @@ struct BackendChoice {
 }
 
 pub(super) struct RuleWriter<'w> {
+    pub(super) host: &'w str,
     pub(super) controller: &'w Controller,
     pub(super) objects: &'w mut Objects,
     pub(super) summary: &'w mut Summary,
@@ -67,12 +68,33 @@ impl RuleWriter<'_> {
             match handler {
                 Handler::Reply(source, reply) => rules.push(self.reply(source, &path, &reply)),
                 Handler::Location(location) => match location.reply() {
-                    Some(reply) => rules.push(self.reply(location.source, &path, reply)),
+                    Some(reply) => rules.push(self.location_reply(server, location, &path, &reply)),
                     None => rules.extend(self.location(server, location, &path, is_only)),
                 },
             }
         }
         rules
+    }
+
+    /// The rule for a location that responds itself.
+    fn location_reply<'a>(
+        &mut self,
+        server: &Server<'a>,
+        location: &Location<'a>,
+        path: &PathMatch,
+        reply: &Reply,
+    ) -> Rule<'a> {
+        let source = &location.source.ingress.key;
+        let filter = match reply {
+            Reply::Closed => return self.reply(location.source, path, reply),
+            Reply::RedirectByPattern { url } => {
+                self.redirect_with_location(source, 302, &location_format(location, url))
+            }
+            Reply::Redirect { .. } | Reply::Respond { .. } => self.reply_filter(source, reply),
+        };
+        let mut filters = Vec::from_iter(headers::response_filter(server, location));
+        filters.push(filter);
+        reply_rule(location.source, Purpose::Reply, path, &filters)
     }
 
     fn location<'a>(
@@ -85,7 +107,8 @@ impl RuleWriter<'_> {
         let source = location.source;
         let redirects = server.redirects_to_tls(location);
         // Behind a load balancer that terminates TLS, requests arrive over HTTP with X-Forwarded-Proto: https.
-        let trusts_header = self.controller.trusts_forwarded_headers && server.client_certificates().is_none();
+        let trusts_header =
+            self.controller.client_address.has_forwarded_scheme() && server.required_certificates().is_none();
         let schemes = if redirects && !trusts_header {
             Schemes::Https
         } else {
@@ -95,11 +118,11 @@ impl RuleWriter<'_> {
         let mut rules = match &location.target {
             Target::Service(main) => self.forwarding_rules(server, location, main, path, schemes),
             // Without any rule, the requests of the host would go to the rules of a wildcard.
-            Target::NotFound | Target::Unconverted if is_only => {
+            Target::NotFound | Target::Unconverted | Target::Unusable if is_only => {
                 let not_found = self.reply(source, path, &Reply::status(404));
                 vec![Rule { schemes, ..not_found }]
             }
-            Target::NotFound | Target::Unconverted => Vec::new(),
+            Target::NotFound | Target::Unconverted | Target::Unusable => Vec::new(),
         };
 
         if redirects {
@@ -125,7 +148,7 @@ impl RuleWriter<'_> {
         path: &PathMatch,
         schemes: Schemes,
     ) -> Vec<Rule<'a>> {
-        let policies = route_policies::for_location(server, location, self.objects, self.summary);
+        let policies = route_policies::for_location(self.host, server, location, self.objects, self.summary);
         let filters = self.filters(server, location);
         let mut rules = Vec::new();
         for BackendChoice { header, backends } in self.backends(location, main) {
@@ -157,13 +180,7 @@ impl RuleWriter<'_> {
     }
 
     fn filters(&mut self, server: &Server<'_>, location: &Location<'_>) -> Vec<Value> {
-        let mut filters = Vec::new();
-        if let Some(modifier) = header_modifier(request_headers(location)) {
-            filters.push(json!({"type": "RequestHeaderModifier", "requestHeaderModifier": modifier}));
-        }
-        if let Some(modifier) = header_modifier(response_headers(server, location)) {
-            filters.push(json!({"type": "ResponseHeaderModifier", "responseHeaderModifier": modifier}));
-        }
+        let mut filters = headers::filters(server, location);
         if let Some(rewrite) = url_rewrite(location) {
             filters.push(json!({"type": "URLRewrite", "urlRewrite": rewrite}));
         }
@@ -176,17 +193,10 @@ impl RuleWriter<'_> {
     fn reply<'a>(&mut self, source: Source<'a>, path: &PathMatch, reply: &Reply) -> Rule<'a> {
         let filter = self.reply_filter(&source.ingress.key, reply);
         let purpose = match reply {
-            Reply::Closed => Purpose::Closed,
+            Reply::Closed | Reply::RedirectByPattern { .. } => Purpose::Closed,
             Reply::Redirect { .. } | Reply::Respond { .. } => Purpose::Reply,
         };
-        Rule {
-            source,
-            purpose,
-            schemes: Schemes::Both,
-            policies: RoutePolicies::default(),
-            matched: matched(path, None),
-            action: json!({"filters": [filter]}),
-        }
+        reply_rule(source, purpose, path, &[filter])
     }
 
     /// The filter that responds with `reply`: a RequestRedirect if possible, or else a direct response.
@@ -196,9 +206,7 @@ impl RuleWriter<'_> {
                 if let Some(parts) = reply.filter_parts() {
                     return redirect_filter(*status, parts);
                 }
-                let header = json!({"set": [{"name": "Location", "value": variables::literal(url)}]});
-                let response = json!({"statusCode": status, "header": header});
-                self.extension(source, "redirect", json!({"directResponse": response}))
+                self.redirect_with_location(source, *status, &variables::literal(url))
             }
             Reply::Respond {
                 status,
@@ -209,8 +217,17 @@ impl RuleWriter<'_> {
                 let response = without_empty(json!({"statusCode": status, "contentType": content_type, "body": body}));
                 self.extension(source, &status.to_string(), json!({"directResponse": response}))
             }
-            Reply::Closed => self.extension(source, "closed", json!({"directResponse": {"statusCode": 500}})),
+            // Only a location has the expression for a pattern.
+            Reply::Closed | Reply::RedirectByPattern { url: _ } => {
+                self.extension(source, "closed", json!({"directResponse": {"statusCode": 500}}))
+            }
         }
+    }
+
+    /// The filter for a direct response whose Location is the format string `location`.
+    fn redirect_with_location(&mut self, source: &ObjectKey, status: u16, location: &str) -> Value {
+        let response = json!({"statusCode": status, "header": {"set": [{"name": "Location", "value": location}]}});
+        self.extension(source, "redirect", json!({"directResponse": response}))
     }
 
     /// Adds an HTTPRouteFilter, and returns the filter that refers to it.
@@ -220,6 +237,32 @@ impl RuleWriter<'_> {
             .add(Kind::HttpRouteFilter, &suffixed(source, suffix), Some(source), spec);
         json!({"type": "ExtensionRef", "extensionRef": Kind::HttpRouteFilter.reference(&name)})
     }
+}
+
+fn reply_rule<'a>(source: Source<'a>, purpose: Purpose, path: &PathMatch, filters: &[Value]) -> Rule<'a> {
+    Rule {
+        source,
+        purpose,
+        schemes: Schemes::Both,
+        policies: RoutePolicies::default(),
+        matched: matched(path, None),
+        action: json!({"filters": filters}),
+    }
+}
+
+/// The format string for `url` with the groups of the path of `location`, and with the request's query.
+fn location_format(location: &Location<'_>, url: &str) -> String {
+    let groups = location.regex.as_ref().map_or(0, |regex| regex.captures_len());
+    // Envoy's parser would take these characters for the end of the text or of the command.
+    let pattern = location
+        .path
+        .replace('\'', r"\x27")
+        .replace('%', r"\x25")
+        .replace(' ', r"\x20");
+    let url = substitution(url, groups);
+    format!(
+        "%CEL(re.extract(request.url_path, r'(?i)^{pattern}', r'{url}') + (request.query == '' ? '' : '?' + request.query))%"
+    )
 }
 
 pub(super) fn matched(path: &PathMatch, header: Option<Value>) -> Value {
@@ -246,7 +289,7 @@ fn exact_header(name: &str, value: &str) -> Value {
     json!({"name": name, "value": value})
 }
 
-fn regex_header(name: &str, expression: &str) -> Value {
+pub(super) fn regex_header(name: &str, expression: &str) -> Value {
     json!({"type": "RegularExpression", "name": name, "value": expression})
 }
 
@@ -304,35 +347,6 @@ fn canary_choices(canary: &Canary, main: &Map<String, Value>, alternative: &Map<
     choices
 }
 
-fn request_headers(location: &Location<'_>) -> HeaderChanges {
-    let settings = &location.source.settings;
-    let mut changes = settings.snippet.request.clone();
-    if let Some(prefix) = &settings.rewrites.forwarded_prefix
-        && location.rewrite_target().is_some()
-    {
-        changes.set.push(("X-Forwarded-Prefix".to_owned(), prefix.clone()));
-    }
-    if settings.basic_auth.is_some() {
-        changes.remove.push("Authorization".to_owned());
-    }
-    changes
-}
-
-/// The changes of the location's snippet, followed by those of the server's.
-fn response_headers(server: &Server<'_>, location: &Location<'_>) -> HeaderChanges {
-    let mut changes = location.source.settings.snippet.response.clone();
-    if let Some((_, server_snippet)) = server.snippet() {
-        let HeaderChanges { set, add, remove } = server_snippet.response.clone();
-        changes.set.extend(set);
-        // nginx inherits `add_header` only where there is none.
-        if changes.add.is_empty() {
-            changes.add = add;
-        }
-        changes.remove.extend(remove);
-    }
-    changes
-}
-
 /// The `urlRewrite` for another Host, or for a rewrite target without groups.
 fn url_rewrite(location: &Location<'_>) -> Option<Value> {
     let host = &location.source.settings.rewrites.host;
@@ -351,48 +365,4 @@ fn regex_rewrite(location: &Location<'_>) -> Option<Value> {
     let pattern = format!("(?i)^{}", whole(&format!("^{}", location.path)));
     let replacement = json!({"pattern": pattern, "substitution": substitution(target, regex.captures_len())});
     Some(json!({"urlRewrite": {"path": {"type": "ReplaceRegexMatch", "replaceRegexMatch": replacement}}}))
-}
-
-/// `target` with RE2's references to groups. nginx treats a group that doesn't exist as empty.
-fn substitution(target: &str, groups: usize) -> String {
-    let mut parts = target.split('$');
-    let mut substitution = parts.next().unwrap_or_default().to_owned();
-    for (digit, rest) in parts.filter_map(|part| part.split_at_checked(1)) {
-        if digit.parse().is_ok_and(|group: usize| group < groups) {
-            substitution.extend(["\\", digit]);
-        }
-        substitution.push_str(rest);
-    }
-    if substitution.is_empty() {
-        "/".to_owned()
-    } else {
-        substitution
-    }
-}
-
-/// The filter for `changes`. A name may occur only once in each list, so added values are joined.
-fn header_modifier(HeaderChanges { set, add, mut remove }: HeaderChanges) -> Option<Value> {
-    if set.is_empty() && add.is_empty() && remove.is_empty() {
-        return None;
-    }
-    let set = merge_by_name(set, |_, later| later);
-    let add = merge_by_name(add, |earlier, later| format!("{earlier}, {later}"));
-    remove.sort_by_key(|name| name.to_ascii_lowercase());
-    remove.dedup_by_key(|name| name.to_ascii_lowercase());
-    Some(without_empty(json!({"set": set, "add": add, "remove": remove})))
-}
-
-/// `headers` with each name once. `combine` makes one value of an earlier and a later one.
-fn merge_by_name(headers: Vec<(String, String)>, combine: fn(&str, String) -> String) -> Vec<Value> {
-    let mut merged: Vec<(String, String)> = Vec::new();
-    for (name, value) in headers {
-        match merged.iter_mut().find(|(known, _)| known.eq_ignore_ascii_case(&name)) {
-            Some((_, earlier)) => *earlier = combine(earlier, value),
-            None => merged.push((name, value)),
-        }
-    }
-    merged
-        .into_iter()
-        .map(|(name, value)| json!({"name": name, "value": value}))
-        .collect()
 }

@@ -8,12 +8,13 @@ use regex::bytes::Regex;
 
 use super::patterns::literal_beginning;
 use super::reply::{Kept, Reply};
-use super::servers::{Endpoint, Location, Server, Servers, Source, Target, wildcard_of};
+use super::servers::{Location, Server, Servers, Source, Target, wildcard_of};
 use super::url::{is_hostname, is_plain_path};
 use crate::annotations::ConfiguredIngress;
 use crate::annotations::canary::Canary;
 use crate::ingress::{Backend, Path, Rule, Tls};
 use crate::input::Input;
+use crate::input::services::Endpoint;
 use crate::summary::Summary;
 
 /// The subject of notes about paths.
@@ -25,19 +26,27 @@ pub(crate) fn merge<'a>(ingresses: &'a [ConfiguredIngress<'a>], input: &Input, s
     let mut merger = Merger { input, summary };
     let mut servers = Servers::new();
 
+    for source in main.iter().filter(|source| source.ingress.rules.is_empty()) {
+        merger.add_default_backend(&mut servers, source);
+    }
     for source in &main {
-        merger.add(&mut servers, source);
+        for rule in &source.ingress.rules {
+            merger.add_rule(&mut servers, source, rule);
+        }
     }
     for (host, server) in &mut servers {
         merger.complete(host, server);
     }
     inherit_certificates(&mut servers);
 
-    for source in canaries {
+    for source in canaries.into_iter().filter(|source| !source.is_dropped) {
         merger.add_canary(&mut servers, source);
     }
-    for source in main {
-        merger.add_further_names(&mut servers, source);
+    add_aliases(&mut servers);
+    for source in main.into_iter().filter(|source| source.settings.redirects.from_www) {
+        for Rule { host, paths: _ } in &source.ingress.rules {
+            merger.add_www_redirect(&mut servers, source, host);
+        }
     }
     servers
 }
@@ -48,28 +57,23 @@ struct Merger<'m> {
 }
 
 impl Merger<'_> {
-    /// Adds the hosts and paths of an Ingress.
-    fn add<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
-        if source.ingress.rules.is_empty() {
-            self.add_default_backend(servers, source);
-        }
-        for rule in &source.ingress.rules {
-            self.add_rule(servers, source, rule);
-        }
-    }
-
-    /// The oldest Ingress that has only a default backend serves all unknown hosts.
+    /// The oldest Ingress that has only a default backend serves all unknown hosts, even if a rule without a host has `/`.
     fn add_default_backend<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
-        let has_older = servers
-            .get("")
-            .is_some_and(|server| server.sources.iter().any(|other| other.ingress.rules.is_empty()));
-        if source.ingress.default_backend.is_none() || has_older {
-            let why = "it has no rules, and isn't the oldest default backend";
-            self.summary.notes_for(&source.ingress.key).not_needed("spec", why);
-            return;
-        }
+        let Some(backend) = &source.ingress.default_backend else {
+            return self
+                .summary
+                .notes_for(&source.ingress.key)
+                .not_needed("spec", "it has no rules and no default backend");
+        };
+        let root = Location::root(source, self.target(source, backend));
         let server = servers.entry(String::new()).or_insert_with(Server::new);
-        server.sources.insert(0, source);
+        match server.locations.first_mut() {
+            Some(earlier) => self.resolve_path_conflict("", earlier, source),
+            None => {
+                server.sources.push(source);
+                server.locations.push(root);
+            }
+        }
     }
 
     fn add_rule<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>, rule: &Rule) {
@@ -82,7 +86,7 @@ impl Merger<'_> {
         }
 
         let server = servers.entry(host.clone()).or_insert_with(Server::new);
-        if !server.sources.iter().any(|other| other.ingress.key == *key) {
+        if server.sources.last().is_none_or(|last| last.ingress.key != *key) {
             server.sources.push(source);
         }
 
@@ -105,7 +109,9 @@ impl Merger<'_> {
         let why = format!("Ingress {winner_key} has {host}{} first", winner.path);
         let notes = self.summary.notes_for(&loser.ingress.key);
 
-        let is_order_known = loser.ingress.created.is_some() || *winner_key == loser.ingress.key;
+        let is_order_known = loser.ingress.created.is_some()
+            || *winner_key == loser.ingress.key
+            || (winner.source.ingress.rules.is_empty() && !loser.ingress.rules.is_empty());
         if is_order_known {
             notes.not_needed(PATHS, &why);
             return;
@@ -114,7 +120,7 @@ impl Merger<'_> {
         notes.not_converted(PATHS, &format!("{why}, unless this one is older; remove one of them"));
         // If the protected Ingress is the older one, the other must not serve the path.
         if loser.is_protected() {
-            winner.target = Target::Unconverted;
+            winner.target = Target::Unusable;
             notes.closed(PATHS, "");
         }
     }
@@ -144,18 +150,24 @@ impl Merger<'_> {
 
     /// The port of the Service that `backend` names. If it is unknown, the Ingress gets a note.
     fn endpoint(&mut self, source: Source<'_>, backend: &Backend) -> Option<Endpoint> {
-        let Some((service, port)) = self.input.resolve(backend) else {
-            self.note_unknown_backend(source, backend);
-            return None;
+        let endpoint = match self.input.resolve(backend) {
+            Ok(endpoint) => endpoint,
+            Err(why) => {
+                self.note_unknown_backend(source, &why);
+                return None;
+            }
         };
-        Some(Endpoint {
-            external_name: self.input.external_name(&service),
-            service,
-            port,
-        })
+        let is_http2 = matches!(endpoint.app_protocol.as_deref(), Some("kubernetes.io/h2c" | "grpc"));
+        if is_http2 && !source.settings.traffic.contains_key("useClientProtocol") {
+            let difference = "Envoy follows appProtocol of the Service, so the backend gets HTTP/2";
+            self.summary
+                .notes_for(&source.ingress.key)
+                .approximated("backend", difference);
+        }
+        Some(endpoint)
     }
 
-    fn note_unknown_backend(&mut self, source: Source<'_>, backend: &Backend) {
+    fn note_unknown_backend(&mut self, source: Source<'_>, why: &str) {
         let settings = &source.settings;
         let never_forwards =
             settings.snippet.reply.is_some() || settings.redirects.fixed.is_some() || settings.rewrites.reply.is_some();
@@ -163,23 +175,17 @@ impl Merger<'_> {
             return;
         }
 
-        let why = match backend {
-            Backend::Named(service, port) => {
-                format!("the number of port {port} of Service {service} is unknown; add the Service to the input")
-            }
-            _ => "only a Service with a port is supported".to_owned(),
-        };
         let notes = self.summary.notes_for(&source.ingress.key);
         if settings.canary.is_some() {
-            notes.not_converted("backend", &why);
+            notes.not_converted("backend", why);
         } else {
-            notes.closed("backend", &why);
+            notes.closed("backend", why);
         }
     }
 
     /// Adds the root, and decides the mode, the order and the certificate.
     fn complete(&mut self, host: &str, server: &mut Server<'_>) {
-        self.add_root(server);
+        self.add_root(host, server);
 
         let is_regex = server
             .locations
@@ -193,14 +199,18 @@ impl Merger<'_> {
             .locations
             .retain_mut(|location| self.check_path(location, is_regex));
 
+        server.finish();
+
         self.choose_certificate(host, server);
-        self.check_host_setting(server, HostSetting::ServerSnippet);
-        self.check_host_setting(server, HostSetting::ClientCa);
+        for setting in [HostSetting::ServerSnippet, HostSetting::ClientCa, HostSetting::Aliases] {
+            self.check_host_setting(server, setting);
+        }
+        self.check_backend_tls(server);
         self.note_passthrough(host, server);
     }
 
-    /// Gives a server without the prefix `/` the default backend of its oldest Ingress.
-    fn add_root(&mut self, server: &mut Server<'_>) {
+    /// Gives a host without the prefix `/` the default backend of its oldest Ingress.
+    fn add_root(&mut self, host: &str, server: &mut Server<'_>) {
         let Some(&oldest) = server.sources.first() else { return };
         if server
             .locations
@@ -210,17 +220,21 @@ impl Merger<'_> {
             return;
         }
         let target = match &oldest.ingress.default_backend {
-            Some(backend) => self.target(oldest, backend),
-            None => Target::NotFound,
+            Some(backend) if !host.is_empty() => self.target(oldest, backend),
+            _ => Target::NotFound,
         };
-        server.locations.push(Location {
-            source: oldest,
-            path: "/".to_owned(),
-            is_exact: false,
-            regex: None,
-            target,
-            canary: None,
-        });
+        if target == Target::NotFound && host.is_empty() {
+            // This root has no Ingress in nginx, so no annotation applies to it.
+            return;
+        }
+        if target == Target::NotFound && (oldest.is_protected() || oldest.settings.cors.is_some()) {
+            let difference = "a path that no rule has gets 404 at once; ingress-nginx first applies the checks and CORS of \
+                              the host's oldest Ingress";
+            self.summary
+                .notes_for(&oldest.ingress.key)
+                .approximated(PATHS, difference);
+        }
+        server.locations.push(Location::root(oldest, target));
     }
 
     /// Compiles the path of `location`. Returns whether the location is kept.
@@ -250,7 +264,7 @@ impl Merger<'_> {
         notes.closed(PATHS, &why);
         location.path = format!("{}.*", literal_beginning(&location.path));
         location.regex = compile_path(&location.path).ok();
-        location.target = Target::Unconverted;
+        location.target = Target::Unusable;
         true
     }
 
@@ -274,6 +288,46 @@ impl Merger<'_> {
             self.summary
                 .notes_for(&source.ingress.key)
                 .approximated("spec.tls", &assumption);
+        }
+
+        if let Some((_, secret)) = &server.certificate
+            && self.input.is_tls_secret(secret) == Some(false)
+        {
+            let why = format!(
+                "Secret {secret} is missing or doesn't have the type kubernetes.io/tls, so its listener is invalid; \
+                 create it with that type"
+            );
+            self.summary
+                .notes_for(&source.ingress.key)
+                .not_converted("spec.tls", &why);
+        } else if server
+            .certificate
+            .as_ref()
+            .is_some_and(|(_, secret)| self.input.is_tls_secret(secret).is_none())
+        {
+            let unknown = "a listener needs its Secret, of the type kubernetes.io/tls, while ingress-nginx also works without; \
+                           the input lacks some, so check the result with `kubectl gateway diff`";
+            self.summary.input.approximated("TLS Secrets", unknown);
+        }
+    }
+
+    /// nginx applies the `proxy-ssl-*` settings of one Ingress to the other backends of the host too.
+    fn check_backend_tls(&mut self, server: &mut Server<'_>) {
+        let has_secret = |source: Source<'_>| source.ingress.annotation("proxy-ssl-secret").is_some();
+        let Some(owner) = server.sources.iter().find(|source| has_secret(source)) else {
+            return;
+        };
+        for location in &mut server.locations {
+            if location.source.settings.upstream.tls.is_some() && !has_secret(location.source) {
+                let why = format!(
+                    "the proxy-ssl-* annotations of Ingress {} apply to the whole host; copy them",
+                    owner.ingress.key
+                );
+                self.summary
+                    .notes_for(&location.source.ingress.key)
+                    .closed("backend-protocol", &why);
+                location.target = Target::Unconverted;
+            }
         }
     }
 
@@ -304,7 +358,7 @@ impl Merger<'_> {
                 format!("Ingress {winner} has another one for the host, and the older one counts; keep one of them");
             if setting.may_restrict(loser) {
                 notes.closed(name, &why);
-                server.only_reply = Some(Reply::Closed);
+                server.closed_by = Some(loser);
             } else {
                 notes.not_converted(name, &why);
             }
@@ -317,13 +371,10 @@ impl Merger<'_> {
             .iter()
             .filter(|source| source.settings.passes_tls_through)
         {
-            let notes = self.summary.notes_for(&source.ingress.key);
-            if !host.is_empty() && server.passthrough().is_some() {
-                let assumption = "this assumes that the controller has --enable-ssl-passthrough";
-                notes.approximated("ssl-passthrough", assumption);
-            } else {
-                let closest = "it needs a host with the path / and no protection, so TLS is terminated; a TLSRoute \
-                               passes it through";
+            if host.is_empty() || host.starts_with('*') || server.passthrough().is_none() {
+                let notes = self.summary.notes_for(&source.ingress.key);
+                let closest = "it needs a fixed host with the path / and no protection, so TLS may be terminated; a \
+                               TLSRoute passes it through";
                 notes.not_converted("ssl-passthrough", closest);
             }
         }
@@ -333,6 +384,16 @@ impl Merger<'_> {
     fn add_canary<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
         let Some(canary) = &source.settings.canary else { return };
         for Rule { host, paths } in &source.ingress.rules {
+            if source.ingress.annotation("auth-tls-secret").is_some()
+                && let Some(server) = servers.get_mut(host)
+                && server.required_certificates().is_none()
+            {
+                let why = "client certificates of a canary apply to the whole host; move them to the main Ingress";
+                self.summary
+                    .notes_for(&source.ingress.key)
+                    .closed("auth-tls-secret", why);
+                server.closed_by = Some(source);
+            }
             for path in paths {
                 let Some(main) = main_target(servers, host, path) else {
                     let why = format!(
@@ -345,7 +406,7 @@ impl Merger<'_> {
                     continue;
                 };
                 if let Some(endpoint) = self.endpoint(source, &path.backend)
-                    && main != Target::Unconverted
+                    && matches!(main, Target::Service(_))
                 {
                     self.attach_canary(servers, &main, source, canary, &endpoint);
                 }
@@ -375,43 +436,54 @@ impl Merger<'_> {
         }
     }
 
-    /// Adds the aliases of the Ingress's hosts, and the names with or without `www.`.
-    fn add_further_names<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>) {
-        for Rule { host, paths: _ } in &source.ingress.rules {
-            if host.is_empty() {
-                continue;
-            }
-            let Some(server) = servers.get(host).cloned() else {
-                continue;
-            };
-            for alias in &source.settings.aliases {
-                servers.entry(alias.clone()).or_insert_with(|| server.clone());
-            }
-            if source.settings.redirects.from_www && !host.starts_with('*') {
-                self.add_www_redirect(servers, source, host, server);
-            }
+    /// Redirects `host` with or without `www.` to `host`.
+    fn add_www_redirect<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>, host: &str) {
+        let Some(server) = servers.get(host) else { return };
+        if host.is_empty() || host.starts_with('*') {
+            return;
         }
-    }
-
-    /// Redirects `host` with or without `www.` to `host`, whose server is `server`.
-    fn add_www_redirect<'a>(&mut self, servers: &mut Servers<'a>, source: Source<'a>, host: &str, server: Server<'a>) {
         let other_name = match host.strip_prefix("www.") {
             Some(domain) => domain.to_owned(),
             None => format!("www.{host}"),
         };
         let scheme = if server.has_tls { "https" } else { "http" };
 
-        let difference = format!("the redirect always goes to {scheme}://{host}, whatever the request's scheme");
+        let difference =
+            "the redirect has no port, and uses HTTPS if the host has a certificate, whatever the request's scheme";
         self.summary
             .notes_for(&source.ingress.key)
-            .approximated("from-to-www-redirect", &difference);
+            .approximated("from-to-www-redirect", difference);
 
-        servers.entry(other_name).or_insert(Server {
-            sources: vec![source],
-            locations: Vec::new(),
-            only_reply: Reply::redirect(308, &format!("{scheme}://{host}"), Kept::PathAndQuery),
-            ..server
-        });
+        let mut redirecting = Server::new();
+        redirecting.sources = vec![source];
+        redirecting.has_tls = server.has_tls;
+        redirecting.certificate = server.certificate.clone();
+        redirecting.only_reply = Reply::redirect(
+            source.controller.redirect_status,
+            &format!("{scheme}://{host}"),
+            Kept::PathAndQuery,
+        );
+        servers.entry(other_name).or_insert(redirecting);
+    }
+}
+
+/// Adds the aliases of each host: those of its oldest Ingress that has any.
+fn add_aliases(servers: &mut Servers<'_>) {
+    let mut aliases = Vec::new();
+    for (host, server) in servers.iter() {
+        let first = server.sources.iter().find(|source| !source.settings.aliases.is_empty());
+        if let Some(source) = first
+            && !host.is_empty()
+        {
+            for name in &source.settings.aliases {
+                let mut alias = server.clone();
+                alias.is_alias = true;
+                aliases.push((name.clone(), alias));
+            }
+        }
+    }
+    for (name, alias) in aliases {
+        servers.entry(name).or_insert(alias);
     }
 }
 
@@ -420,6 +492,7 @@ impl Merger<'_> {
 enum HostSetting {
     ServerSnippet,
     ClientCa,
+    Aliases,
 }
 
 impl HostSetting {
@@ -427,6 +500,7 @@ impl HostSetting {
         match self {
             Self::ServerSnippet => "server-snippet",
             Self::ClientCa => "auth-tls-secret",
+            Self::Aliases => "server-alias",
         }
     }
 
@@ -434,8 +508,14 @@ impl HostSetting {
     fn value(self, source: Source<'_>) -> Option<String> {
         let text = source.ingress.annotation(self.annotation())?;
         match self {
-            Self::ServerSnippet => Some(text.trim().to_owned()),
-            Self::ClientCa => Some(source.ingress.reference(text)?.to_string()),
+            Self::ServerSnippet | Self::Aliases => Some(text.trim().to_owned()).filter(|text| !text.is_empty()),
+            Self::ClientCa => {
+                let certificates = source.settings.client_certificates.as_ref()?;
+                Some(format!(
+                    "{} {} {}",
+                    certificates.secret, certificates.depth, certificates.is_required
+                ))
+            }
         }
     }
 
@@ -443,6 +523,7 @@ impl HostSetting {
         match self {
             Self::ServerSnippet => source.server_snippet_may_restrict(),
             Self::ClientCa => true,
+            Self::Aliases => false,
         }
     }
 }

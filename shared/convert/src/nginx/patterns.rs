@@ -2,11 +2,8 @@
 
 /// The expression that matches the whole of each path in which `pattern` matches a part. It has the same groups.
 pub(crate) fn whole(pattern: &str) -> String {
-    let end = if pattern.ends_with(".*") && !pattern.ends_with("\\.*") {
-        ""
-    } else {
-        ".*"
-    };
+    let is_open = (pattern.ends_with(".*") && !pattern.ends_with("\\.*")) || pattern.ends_with("(.*)");
+    let end = if is_open { "" } else { ".*" };
     match pattern.strip_prefix('^') {
         _ if has_alternatives(pattern) => format!(".*?(?:{pattern}).*"),
         Some(anchored) => format!("{anchored}{end}"),
@@ -36,4 +33,21 @@ pub(crate) fn literal_beginning(pattern: &str) -> String {
         beginning.pop();
     }
     beginning.to_ascii_lowercase()
+}
+
+/// `target` with RE2's references to groups, of which a pattern has `groups`. nginx treats any other group as empty.
+pub(crate) fn substitution(target: &str, groups: usize) -> String {
+    let mut parts = target.split('$');
+    let mut substitution = parts.next().unwrap_or_default().to_owned();
+    for (digit, rest) in parts.filter_map(|part| part.split_at_checked(1)) {
+        if digit.parse().is_ok_and(|group: usize| group < groups) {
+            substitution.extend(["\\", digit]);
+        }
+        substitution.push_str(rest);
+    }
+    if substitution.is_empty() {
+        "/".to_owned()
+    } else {
+        substitution
+    }
 }

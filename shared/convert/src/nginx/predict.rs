@@ -1,31 +1,43 @@
 //! What ingress-nginx does with a request.
 
 use super::reply::{Kept, Reply};
-use super::servers::{Endpoint, Location, Server, Servers, Target, wildcard_of};
+use super::servers::{
+    HEALTH_PATH, Location, Server, Servers, Target, answers_health_checks, wildcard_of, wildcards_above,
+};
 use super::url::Url;
 use crate::annotations::address_lists::admits;
 use crate::annotations::canary::{Canary, HeaderValue};
 use crate::annotations::snippets::SnippetPath;
 use crate::controller::Controller;
-use crate::proof::outcome::{KnownDifference, Outcome, Prediction, Protections, TestRequest};
+use crate::input::services::Endpoint;
+use crate::proof::outcome::{KnownDifference, Outcome, Prediction, Protections, ServerName, TestRequest};
 
-/// The server that takes `host`.
-pub(crate) fn server_of<'s, 'a>(servers: &'s Servers<'a>, host: &str) -> Option<&'s Server<'a>> {
-    servers
-        .get(host)
-        .or_else(|| servers.get(&wildcard_of(host)?))
-        .or_else(|| servers.get(""))
+/// The server that has `host` as a name.
+fn named_server<'s, 'a>(servers: &'s Servers<'a>, host: &str) -> Option<&'s Server<'a>> {
+    let mut wildcards = wildcards_above(host, servers).into_iter();
+    let is_match =
+        |(name, server): &(&str, &Server<'_>)| server.is_alias || wildcard_of(host).as_deref() == Some(*name);
+    servers.get(host).or_else(|| Some(wildcards.find(is_match)?.1))
 }
 
 pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &TestRequest) -> Prediction {
-    let Some(server) = server_of(servers, &request.host) else {
+    let named = named_server(servers, &request.host);
+    if named.is_none() && request.target == HEALTH_PATH && answers_health_checks(servers) {
+        return Outcome::Status { status: 200 }.into();
+    }
+    let Some(server) = named.or(servers.get("")) else {
         return Outcome::Status { status: 404 }.into();
     };
     if request.is_secure
+        && request.server_name == ServerName::Host
         && let Some((_, endpoint)) = server.passthrough()
     {
         let backend = backend_name(endpoint);
         return Outcome::Passthrough { backend }.into();
+    }
+    // The certificate is requested by the server name, so nginx refuses a connection with another one.
+    if request.server_name != ServerName::Host && server.required_certificates().is_some() {
+        return Outcome::Status { status: 421 }.into();
     }
 
     let (raw_path, _) = request.path_and_query();
@@ -100,17 +112,17 @@ fn exact_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 
     }
 
     // Outside regex mode, only a closed location has an expression. It takes the paths that begin like the original.
-    let is_closed = server.locations.iter().any(|location| regex_matches(location, path));
+    let is_closed = !server.is_regex && server.locations.iter().any(|location| regex_matches(location, path));
     // A Prefix path without a final slash is two locations: the exact path, and the prefix with a slash.
     let prefix_is_also_exact = !path.ends_with('/') && !is_closed;
     for location in &server.locations {
         let has_this_path = location.regex.is_none() && location.path == path;
-        if has_this_path && (server.is_exact_match(location) || prefix_is_also_exact) {
+        if has_this_path && (prefix_is_also_exact || server.is_exact_match(location)) {
             return Some(Chosen::Location(location));
         }
     }
 
-    let (_, with_slash) = server.slash_redirects().into_iter().find(|(bare, _)| *bare == path)?;
+    let (_, with_slash) = server.slash_redirects().find(|(bare, _)| *bare == path)?;
     Reply::redirect(301, &with_slash.path, Kept::Query).map(Chosen::Reply)
 }
 
@@ -139,6 +151,9 @@ fn longest_prefix_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Ch
         if location.regex.is_some() || location.is_exact {
             continue;
         }
+        if !path.starts_with(&location.path) {
+            continue;
+        }
         let mut prefix = location.path.clone();
         if !prefix.ends_with('/') {
             prefix.push('/');
@@ -164,12 +179,17 @@ fn at_location<'a>(
     request: &TestRequest,
     path: &str,
 ) -> Prediction {
-    if let Some(reply) = location.reply() {
-        return respond(reply, request);
-    }
-
     let (raw_path, query) = request.path_and_query();
     let normalization = (raw_path != path).then_some(KnownDifference::NormalizedPath);
+    match location.reply() {
+        Some(Reply::RedirectByPattern { url: _ }) => {
+            let location = format!("{}{query}", rewrite(location, path).unwrap_or_default());
+            return Outcome::Redirect { status: 302, location }.into();
+        }
+        Some(reply) => return respond(&reply, request),
+        None => {}
+    }
+
     if !request.is_secure && server.redirects_to_tls(location) {
         let mut redirect = redirect_to_tls(location, controller, request);
         redirect.known_difference = normalization.or(redirect.known_difference);
@@ -179,11 +199,15 @@ fn at_location<'a>(
     let Target::Service(main) = &location.target else {
         return Outcome::Status { status: 404 }.into();
     };
-    if !admits(&server.addresses(location), request.client()) {
-        return Outcome::Status { status: 403 }.into();
-    }
     let settings = &location.source.settings;
-    let authenticates = !location.is_acme_challenge();
+    let authenticates = location.authenticates();
+    if !admits(&server.addresses(location), request.client()) {
+        let asks_for_password = authenticates && settings.basic_auth.is_some();
+        return Prediction {
+            outcome: Outcome::Status { status: 403 },
+            known_difference: asks_for_password.then_some(KnownDifference::OrderOfChecks),
+        };
+    }
     if authenticates && settings.basic_auth.is_some() {
         return Outcome::Status { status: 401 }.into();
     }
@@ -197,7 +221,7 @@ fn at_location<'a>(
         path: sent_path,
         protections: Protections {
             forward_auth: authenticates && settings.forward_auth.is_some(),
-            client_certificate: request.is_secure && server.client_certificates().is_some(),
+            client_certificate: request.is_secure && server.required_certificates().is_some(),
         },
     };
     Prediction {
@@ -299,7 +323,8 @@ fn always_or_never(value: &str) -> Option<bool> {
 
 fn respond(reply: &Reply, request: &TestRequest) -> Prediction {
     let (status, url, kept) = match reply {
-        Reply::Closed => return Outcome::Closed.into(),
+        // Only a location has the expression for a pattern.
+        Reply::Closed | Reply::RedirectByPattern { url: _ } => return Outcome::Closed.into(),
         Reply::Respond { status, .. } => return Outcome::Status { status: *status }.into(),
         Reply::Redirect { status, url, kept } => (*status, url, kept),
     };
@@ -341,10 +366,5 @@ fn redirect_location(url: &str, kept: Kept, request: &TestRequest) -> String {
 }
 
 fn backend_name(endpoint: &Endpoint) -> String {
-    let Endpoint {
-        service,
-        port,
-        external_name: _,
-    } = endpoint;
-    format!("{service}:{port}")
+    format!("{}:{}", endpoint.service, endpoint.port)
 }

@@ -7,6 +7,8 @@ use crate::syntax::is_header_value;
 pub(crate) enum Reply {
     /// `url` is absolute, or a path.
     Redirect { status: u16, url: String, kept: Kept },
+    /// A 302 to `url`, with `$1` to `$9` for the groups of the location's path, and with the request's query.
+    RedirectByPattern { url: String },
     Respond {
         status: u16,
         body: Option<String>,
@@ -49,6 +51,19 @@ impl Reply {
             return None;
         }
         Some(reply)
+    }
+
+    /// The redirect to `url` from a location with the expression `path`, if it only keeps the request's path.
+    pub(crate) fn redirect_with_same_path(path: &str, url: &str) -> Option<Self> {
+        let beginning = path.trim_end_matches('$').strip_suffix("(.*)")?;
+        let origin = url.strip_suffix("$1")?.strip_suffix(beginning)?;
+        if !beginning
+            .chars()
+            .all(|c| c.is_ascii_alphanumeric() || "/_-".contains(c))
+        {
+            return None;
+        }
+        Self::redirect(302, origin, Kept::PathAndQuery)
     }
 
     pub(crate) const fn status(status: u16) -> Self {

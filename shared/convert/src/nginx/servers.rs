@@ -1,6 +1,6 @@
 //! nginx's server for one host, and its locations.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use regex::bytes::Regex;
@@ -12,9 +12,10 @@ use crate::annotations::canary::Canary;
 use crate::annotations::client_certificates::ClientCertificates;
 use crate::annotations::reader::Closure;
 use crate::annotations::snippets::{Snippet, SnippetPath};
+use crate::input::services::Endpoint;
 
-/// The paths that are exempt from the TLS redirect and from authentication.
-const ACME_CHALLENGE: &str = "/.well-known/acme-challenge";
+/// The path on which the server for all other hosts responds to the health checks of load balancers.
+pub(crate) const HEALTH_PATH: &str = "/healthz";
 
 pub(crate) type Source<'a> = &'a ConfiguredIngress<'a>;
 
@@ -33,7 +34,18 @@ pub(crate) struct Server<'a> {
     pub(crate) has_tls: bool,
     /// The Secret of its certificate, and the Ingress that names it.
     pub(crate) certificate: Option<(Source<'a>, ObjectKey)>,
-    /// The response to all requests, if the host only redirects to its name with or without `www.`, or is closed.
+    /// Whether the name is an alias. A wildcard there covers any number of labels.
+    pub(crate) is_alias: bool,
+    /// The server snippet that applies, and its Ingress.
+    pub(crate) snippet: Option<(Source<'a>, &'a Snippet)>,
+    certificate_settings: Option<&'a ClientCertificates>,
+    /// The Ingress that closes the whole host.
+    pub(super) closed_by: Option<Source<'a>>,
+    /// The paths of its locations that aren't exact.
+    prefixes: BTreeSet<String>,
+    /// The paths without a final slash that nginx redirects, and the indexes of the locations with one.
+    slash_redirects: BTreeMap<String, usize>,
+    /// The response to all requests, if the host only redirects to its name with or without `www.`.
     pub(super) only_reply: Option<Reply>,
 }
 
@@ -53,17 +65,10 @@ pub(crate) enum Target {
     Service(Endpoint),
     /// The controller's default backend, which returns 404.
     NotFound,
-    /// The path or its backend can't be converted.
+    /// The backend can't be converted.
     Unconverted,
-}
-
-/// A port of a Service.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct Endpoint {
-    pub(crate) service: ObjectKey,
-    pub(crate) port: u16,
-    /// The name that a Service of type ExternalName points to.
-    pub(crate) external_name: Option<String>,
+    /// The path can't be converted, or another Ingress may have it.
+    Unusable,
 }
 
 impl<'a> Server<'a> {
@@ -74,7 +79,50 @@ impl<'a> Server<'a> {
             is_regex: false,
             has_tls: false,
             certificate: None,
+            is_alias: false,
+            snippet: None,
+            certificate_settings: None,
+            closed_by: None,
+            prefixes: BTreeSet::new(),
+            slash_redirects: BTreeMap::new(),
             only_reply: None,
+        }
+    }
+
+    /// Derives what applies to the whole host from its final sources and locations.
+    pub(super) fn finish(&mut self) {
+        // Each has the ConfigMap's snippet, followed by its own.
+        let from_annotation = self.first(|source| {
+            source.ingress.annotation("server-snippet")?;
+            source.settings.server_snippet.as_ref()
+        });
+        self.snippet = from_annotation.or_else(|| self.first(|source| source.settings.server_snippet.as_ref()));
+        self.closed_by = self
+            .sources
+            .iter()
+            .copied()
+            .find(|source| source.closure == Closure::Hosts);
+
+        // The ages may be unknown, so an Ingress that requires certificates takes precedence over one that doesn't.
+        let settings = self
+            .sources
+            .iter()
+            .filter_map(|source| source.settings.client_certificates.as_ref());
+        self.certificate_settings = settings.min_by_key(|certificates| !certificates.is_required);
+
+        let prefixes = self.locations.iter().filter(|location| !location.is_exact);
+        self.prefixes = prefixes.map(|location| location.path.clone()).collect();
+        if self.is_regex {
+            return;
+        }
+        let paths: BTreeSet<&str> = self.locations.iter().map(|location| location.path.as_str()).collect();
+        for (index, location) in self.locations.iter().enumerate() {
+            if let Some(bare) = location.path.strip_suffix('/')
+                && !bare.is_empty()
+                && !paths.contains(bare)
+            {
+                self.slash_redirects.entry(bare.to_owned()).or_insert(index);
+            }
         }
     }
 
@@ -83,41 +131,46 @@ impl<'a> Server<'a> {
         self.sources.iter().find_map(|source| Some((*source, setting(source)?)))
     }
 
-    pub(crate) fn snippet(&self) -> Option<(Source<'a>, &'a Snippet)> {
-        // Each has the ConfigMap's snippet, followed by its own.
-        let from_annotation = self.first(|source| {
-            source.ingress.annotation("server-snippet")?;
-            source.settings.server_snippet.as_ref()
-        });
-        from_annotation.or_else(|| self.first(|source| source.settings.server_snippet.as_ref()))
-    }
-
     /// The `location` blocks of the server snippet.
     pub(crate) fn snippet_locations(&self) -> &'a [(SnippetPath, Reply)] {
-        match self.snippet() {
+        match self.snippet {
             Some((_, snippet)) => &snippet.locations,
             None => &[],
         }
     }
 
-    pub(crate) fn client_certificates(&self) -> Option<(Source<'a>, &'a ClientCertificates)> {
-        self.first(|source| source.settings.client_certificates.as_ref())
+    pub(crate) const fn client_certificates(&self) -> Option<&'a ClientCertificates> {
+        self.certificate_settings
     }
 
-    /// The response to exactly `/`.
+    /// The settings for client certificates, if every client needs one.
+    pub(crate) fn required_certificates(&self) -> Option<&'a ClientCertificates> {
+        self.certificate_settings
+            .filter(|certificates| certificates.is_required)
+    }
+
+    /// Whether every request that `location` forwards has a verified certificate.
+    pub(crate) fn verifies_clients_of(&self, location: &Location<'_>) -> bool {
+        self.required_certificates().is_some() && self.redirects_to_tls(location)
+    }
+
+    /// The response to exactly `/`. The first location that has one decides.
     pub(crate) fn app_root(&self) -> Option<(Source<'a>, Reply)> {
-        self.first(|source| Reply::redirect(302, source.settings.redirects.app_root.as_ref()?, Kept::Nothing))
+        self.locations.iter().find_map(|location| {
+            let path = location.source.settings.redirects.app_root.as_ref()?;
+            Some((location.source, Reply::redirect(302, path, Kept::Nothing)?))
+        })
     }
 
     /// The response to all requests.
     pub(crate) fn reply(&self) -> Option<(Source<'a>, Reply)> {
-        if let Some(source) = self.sources.iter().find(|source| source.closure == Closure::Hosts) {
-            return Some((*source, Reply::Closed));
+        if let Some(source) = self.closed_by {
+            return Some((source, Reply::Closed));
         }
         if let Some(reply) = &self.only_reply {
             return Some((*self.sources.first()?, reply.clone()));
         }
-        let (source, snippet) = self.snippet()?;
+        let (source, snippet) = self.snippet?;
         Some((source, snippet.reply.clone()?))
     }
 
@@ -131,7 +184,7 @@ impl<'a> Server<'a> {
             return None;
         };
         let is_protected = |source: &Source<'_>| source.is_protected() || source.server_snippet_may_restrict();
-        if self.sources.iter().any(is_protected) {
+        if self.closed_by.is_some() || self.sources.iter().any(is_protected) {
             return None;
         }
         Some((root.source, endpoint))
@@ -140,7 +193,7 @@ impl<'a> Server<'a> {
     /// The address rules for `location`. It inherits the server's only if it has none.
     pub(crate) fn addresses(&self, location: &Location<'a>) -> Vec<AddressRule> {
         let settings = &location.source.settings;
-        let rules = match self.snippet() {
+        let rules = match self.snippet {
             Some((_, snippet)) if settings.addresses.is_empty() => &snippet.addresses,
             _ => &settings.addresses,
         };
@@ -151,45 +204,65 @@ impl<'a> Server<'a> {
     pub(crate) fn redirects_to_tls(&self, location: &Location<'_>) -> bool {
         let redirects = &location.source.settings.redirects;
         let is_asked = redirects.forces_tls || (redirects.to_tls && self.has_tls);
-        (is_asked || self.client_certificates().is_some()) && !location.is_acme_challenge()
+        let is_exempt = location.is_below(&location.source.controller.paths_without_tls_redirect);
+        (is_asked || self.required_certificates().is_some()) && !is_exempt
     }
 
     /// Whether `location` takes only its own path. The prefix `/a/` takes the rest of the prefix `/a`.
     pub(crate) fn is_exact_match(&self, location: &Location<'_>) -> bool {
-        location.is_exact
-            || self
-                .locations
-                .iter()
-                .any(|other| !other.is_exact && other.path.strip_suffix('/') == Some(&location.path))
+        location.is_exact || self.prefixes.contains(&format!("{}/", location.path))
     }
 
     /// The paths without a final slash that nginx redirects to a location with one.
-    pub(crate) fn slash_redirects(&self) -> Vec<(&str, &Location<'a>)> {
-        let mut redirects = Vec::new();
-        if self.is_regex {
-            return redirects;
-        }
-        for location in &self.locations {
-            if let Some(bare) = location.path.strip_suffix('/')
-                && !bare.is_empty()
-                && !self.locations.iter().any(|other| other.path == bare)
-            {
-                redirects.push((bare, location));
-            }
-        }
-        redirects
+    pub(crate) fn slash_redirects(&self) -> impl Iterator<Item = (&str, &Location<'a>)> {
+        let redirects = self.slash_redirects.iter();
+        redirects.filter_map(|(bare, index)| Some((bare.as_str(), self.locations.get(*index)?)))
     }
 }
 
-impl Location<'_> {
-    pub(crate) fn is_acme_challenge(&self) -> bool {
-        self.path.starts_with(ACME_CHALLENGE)
+impl<'a> Location<'a> {
+    /// The prefix `/`.
+    pub(super) fn root(source: Source<'a>, target: Target) -> Self {
+        Self {
+            source,
+            path: "/".to_owned(),
+            is_exact: false,
+            regex: None,
+            target,
+            canary: None,
+        }
+    }
+
+    fn is_below(&self, beginnings: &[String]) -> bool {
+        beginnings.iter().any(|beginning| self.path.starts_with(beginning))
+    }
+
+    /// Whether basic and forward authentication apply.
+    pub(crate) fn authenticates(&self) -> bool {
+        !self.is_below(&self.source.controller.paths_without_auth)
+    }
+
+    /// Whether it is exempt from authentication, or from the redirect to HTTPS.
+    pub(crate) fn has_exemption(&self) -> bool {
+        !self.authenticates() || self.is_below(&self.source.controller.paths_without_tls_redirect)
     }
 
     /// The response that comes before the TLS redirect and all checks.
-    pub(crate) fn reply(&self) -> Option<&Reply> {
+    pub(crate) fn reply(&self) -> Option<Reply> {
+        match self.written_reply()? {
+            reply @ Reply::RedirectByPattern { url } => {
+                Reply::redirect_with_same_path(&self.path, url).or_else(|| Some(reply.clone()))
+            }
+            reply => Some(reply.clone()),
+        }
+    }
+
+    fn written_reply(&self) -> Option<&Reply> {
         let settings = &self.source.settings;
         if self.source.closure != Closure::Nothing && self.target != Target::NotFound {
+            return Some(&Reply::Closed);
+        }
+        if self.target == Target::Unusable {
             return Some(&Reply::Closed);
         }
         if let Some(reply) = &settings.snippet.reply {
@@ -225,15 +298,28 @@ pub(crate) fn wildcard_of(host: &str) -> Option<String> {
     }
 }
 
-/// Whether a wildcard covers `host` for Envoy, where it can stand for several labels.
-pub(crate) fn is_below_wildcard(host: &str, servers: &Servers<'_>) -> bool {
+/// The wildcards that cover `host` for Envoy, where one can stand for several labels. The nearest comes first.
+pub(crate) fn wildcards_above<'s, 'a>(host: &str, servers: &'s Servers<'a>) -> Vec<(&'s str, &'s Server<'a>)> {
+    let mut wildcards = Vec::new();
     let mut rest = host;
     while let Some((_, domain)) = rest.split_once('.') {
-        let wildcard = format!("*.{domain}");
-        if wildcard != host && servers.contains_key(&wildcard) {
-            return true;
+        if let Some((name, server)) = servers.get_key_value(&format!("*.{domain}"))
+            && name != host
+        {
+            wildcards.push((name.as_str(), server));
         }
         rest = domain;
     }
-    false
+    wildcards
+}
+
+/// Whether nginx itself responds to [`HEALTH_PATH`] of an unknown host. The rules without a host can take that path.
+pub(crate) fn answers_health_checks(servers: &Servers<'_>) -> bool {
+    servers.get("").is_none_or(|server| {
+        let has_path = server
+            .locations
+            .iter()
+            .any(|location| location.path.starts_with(HEALTH_PATH));
+        !has_path && !server.is_regex && server.reply().is_none() && server.snippet_locations().is_empty()
+    })
 }

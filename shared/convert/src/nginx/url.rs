@@ -31,6 +31,10 @@ impl Url {
             rest: rest.to_owned(),
         })
     }
+
+    pub(crate) fn port_or_default(&self) -> u16 {
+        self.port.unwrap_or(if self.is_secure { 443 } else { 80 })
+    }
 }
 
 /// Whether Gateway API accepts `name` as a hostname. It may begin with `*.`.

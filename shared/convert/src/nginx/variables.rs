@@ -2,9 +2,6 @@
 
 use crate::syntax::is_header_value;
 
-/// The URL that the client requested.
-pub(crate) const ORIGINAL_URL: &str = "%REQ(X-FORWARDED-PROTO)%://%REQ(:AUTHORITY)%%REQ(:PATH)%";
-
 /// The format string for `text`, with one space for each run of whitespace; `None` if it has a variable that Envoy
 /// lacks, or can't be a header value.
 pub(crate) fn format(text: &str) -> Option<String> {
@@ -13,10 +10,9 @@ pub(crate) fn format(text: &str) -> Option<String> {
     (is_complete && (format.is_empty() || is_header_value(&format))).then_some(format)
 }
 
-/// Like [`format`], with nothing in place of an unknown variable or a character that a URL can't have.
-pub(crate) fn format_leniently(text: &str) -> String {
-    let (format, _) = translate(text);
-    format.replace(|c: char| !c.is_ascii_graphic(), "")
+/// The names of the variables in `text`.
+pub(crate) fn names(text: &str) -> impl Iterator<Item = &str> {
+    text.split('$').skip(1).map(|part| split_variable(part).0)
 }
 
 /// The format string that yields `text`.

@@ -1,13 +1,16 @@
-//! Compares what ingress-nginx does with each derived request with its trace through the translated manifests.
+//! Checks the manifests against our model of ingress-nginx: compares its prediction for each derived request with a trace.
+//!
+//! Both sides rest on the same parsed settings, so this finds faults in the manifests, but no misread annotation.
 
 mod examples;
 pub mod outcome;
 pub mod requests;
 pub mod stand_ins;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::assumed;
 use gateway_pipeline::{Cache, PipelineOutput};
 use gateway_reports::facts::ExplainContext;
@@ -17,15 +20,17 @@ use gateway_trace::report::{RequirementKind, Trace};
 use gateway_trace::request::Request;
 use serde::Serialize;
 
-use self::outcome::{KnownDifference, Outcome, Protections, TestRequest};
+use self::outcome::{KnownDifference, Outcome, Protections, ServerName, TestRequest};
 use self::requests::Probe;
-use self::stand_ins::{StandInCertificate, stand_ins};
+use self::stand_ins::StandInCertificate;
 use crate::conversion::Conversion;
+use crate::manifests::objects::Manifest;
 use crate::syntax::text_at;
 
-const EXT_AUTHZ_FILTER: &str = "envoy.filters.http.ext_authz";
+/// The filter that runs forward authentication.
+const LUA_FILTER: &str = "envoy.filters.http.lua";
 
-/// The result of the comparison.
+/// The result of the check against our model.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -38,7 +43,8 @@ pub struct Proof {
     pub differences: Vec<Difference>,
     /// What an API server would reject in the manifests.
     pub invalid: Vec<String>,
-    /// What the manifests should do with each request that isn't closed and has no known difference.
+    /// What the manifests should do with each request that isn't closed, has its host as the server name, and has no known
+    /// difference.
     #[serde(skip)]
     pub expectations: Vec<Expectation>,
 }
@@ -120,18 +126,26 @@ impl Proof {
 /// Translates the manifests as the agent does, with stand-ins for their Services and Secrets. Also returns what an API
 /// server would reject.
 pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (PipelineOutput, Vec<String>) {
+    let manifests: Vec<&Manifest> = conversion.manifests.iter().collect();
+    translate_part(&manifests, conversion, certificate)
+}
+
+fn translate_part(
+    manifests: &[&Manifest],
+    conversion: &Conversion,
+    certificate: &StandInCertificate,
+) -> (PipelineOutput, Vec<String>) {
     let mut resources = Resources::default();
     let mut invalid = Vec::new();
-    let stand_ins = stand_ins(&conversion.manifests, certificate);
-    for object in conversion
-        .manifests
-        .iter()
-        .map(|manifest| &manifest.object)
-        .chain(&stand_ins)
-    {
-        let decoded = decode::applied("output", &object.to_string());
+    for manifest in manifests {
+        let decoded = decode::applied("output", &manifest.object.to_string());
         invalid.extend(decoded.errors.iter().chain(&decoded.warnings).map(ToString::to_string));
         for decoded in decoded.objects {
+            resources.insert(decoded.object);
+        }
+    }
+    for stand_in in stand_ins::with_known_parts(manifests, certificate, &conversion.known_parts) {
+        for decoded in decode::applied("stand-in", &stand_in.to_string()).objects {
             resources.insert(decoded.object);
         }
     }
@@ -139,6 +153,8 @@ pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (
 
     let config = Config {
         backend_enabled: true,
+        lua_enabled: true,
+        extension_backends_enabled: true,
         input_lacks_control_plane: true,
         ..Config::default()
     };
@@ -148,20 +164,62 @@ pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (
 
 /// Traces every request of `conversion`.
 pub fn prove(conversion: &Conversion, certificate: &StandInCertificate) -> Proof {
-    let (output, invalid) = translate(conversion, certificate);
-    let sources = Sources::default();
-    let context = ExplainContext::new(&output, &sources, None);
-    let services = services_by_backend(conversion);
+    prove_with_progress(conversion, certificate, &mut |_, _| {})
+}
 
+/// Like [`prove`]. `progress` gets the number of traced requests, and that of all.
+pub fn prove_with_progress(
+    conversion: &Conversion,
+    certificate: &StandInCertificate,
+    progress: &mut dyn FnMut(usize, usize),
+) -> Proof {
+    let services = services_by_backend(conversion);
+    let by_ingress = manifests_by_ingress(&conversion.manifests);
     let mut proof = Proof {
         requests: conversion.probes.len(),
-        invalid,
         ..Proof::default()
     };
-    for probe in &conversion.probes {
-        proof.compare(probe, &trace(&context, probe), &services);
+
+    let mut invalid = BTreeSet::new();
+    for batch in &conversion.batches {
+        let owners = std::iter::once(None).chain(batch.ingresses.iter().map(Some));
+        let indexes: BTreeSet<usize> = owners
+            .filter_map(|owner| by_ingress.get(&owner))
+            .flatten()
+            .copied()
+            .collect();
+        let manifests: Vec<&Manifest> = indexes
+            .into_iter()
+            .filter_map(|index| conversion.manifests.get(index))
+            .collect();
+        let (output, errors) = translate_part(&manifests, conversion, certificate);
+        invalid.extend(errors);
+
+        let sources = Sources::default();
+        let context = ExplainContext::new(&output, &sources, None);
+        for index in batch.probes.clone() {
+            if let Some(probe) = conversion.probes.get(index) {
+                proof.compare(probe, &trace(&context, probe), &services);
+            }
+            progress(index + 1, proof.requests);
+        }
     }
+    proof.invalid = invalid.into_iter().collect();
     proof
+}
+
+/// The indexes of the manifests that each Ingress needs. Those of the Gateways have no Ingress.
+fn manifests_by_ingress(manifests: &[Manifest]) -> BTreeMap<Option<&ObjectKey>, Vec<usize>> {
+    let mut indexes: BTreeMap<_, Vec<usize>> = BTreeMap::new();
+    for (index, manifest) in manifests.iter().enumerate() {
+        if manifest.sources.is_empty() {
+            indexes.entry(None).or_default().push(index);
+        }
+        for source in &manifest.sources {
+            indexes.entry(Some(source)).or_default().push(index);
+        }
+    }
+    indexes
 }
 
 /// The Service that each Backend stands for, by the Backend's `namespace/name`.
@@ -196,7 +254,12 @@ fn trace(context: &ExplainContext<'_>, probe: &Probe) -> Result<Trace, String> {
         .iter()
         .map(|(name, value)| format!("{name}: {value}"))
         .collect();
-    let traced = Request::parse("GET", &request.url(), &headers, None)?.from(Some(request.client()));
+    let server_name = match &request.server_name {
+        ServerName::Host => None,
+        ServerName::Absent => Some(""),
+        ServerName::Other(name) => Some(name.as_str()),
+    };
+    let traced = Request::parse("GET", &request.url(), &headers, server_name)?.from(Some(request.client()));
     gateway_trace::predict(context, &traced, Some(gateway)).map_err(|_| "several Gateways match".to_owned())
 }
 
@@ -238,10 +301,7 @@ fn outcome(trace: &Trace, services: &BTreeMap<String, &str>) -> Outcome {
 
 fn protections(trace: &Trace) -> Protections {
     Protections {
-        forward_auth: trace
-            .filters
-            .iter()
-            .any(|step| step.filter.starts_with(EXT_AUTHZ_FILTER)),
+        forward_auth: trace.filters.iter().any(|step| step.filter.starts_with(LUA_FILTER)),
         client_certificate: trace
             .requires
             .iter()
@@ -251,6 +311,9 @@ fn protections(trace: &Trace) -> Protections {
 
 /// The case for `trace --cases` that expects `outcome`. `traced_backend` is how a trace names the backend, if one agreed.
 fn expectation(request: &TestRequest, outcome: &Outcome, traced_backend: Option<&str>) -> Option<Expectation> {
+    if request.server_name != ServerName::Host {
+        return None;
+    }
     let (status, backend, location) = match outcome {
         Outcome::Forward { backends, .. } => (200, backends.first(), None),
         Outcome::Passthrough { backend } => (200, Some(backend), None),

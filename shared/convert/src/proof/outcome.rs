@@ -9,6 +9,18 @@ use serde::Serialize;
 /// The client of a request that names none. The range is reserved for benchmarks (RFC 2544).
 const ANY_CLIENT: IpAddr = IpAddr::V4(Ipv4Addr::new(198, 19, 255, 254));
 
+/// The TLS server name (SNI) of a request.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ServerName {
+    /// Its host.
+    #[default]
+    Host,
+    /// None.
+    Absent,
+    /// This name.
+    Other(String),
+}
+
 /// A GET request without credentials.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct TestRequest {
@@ -18,6 +30,8 @@ pub struct TestRequest {
     pub target: String,
     /// Whether it uses HTTPS.
     pub is_secure: bool,
+    /// Its server name, if it uses HTTPS.
+    pub server_name: ServerName,
     /// Its further headers.
     pub headers: BTreeMap<String, String>,
     /// Its client, where an address list depends on that.
@@ -48,6 +62,11 @@ impl TestRequest {
 impl fmt::Display for TestRequest {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.url())?;
+        match &self.server_name {
+            ServerName::Host => {}
+            ServerName::Absent => f.write_str(" without SNI")?,
+            ServerName::Other(name) => write!(f, " with SNI {name}")?,
+        }
         for (name, value) in &self.headers {
             write!(f, " with {name}: {value}")?;
         }
@@ -146,12 +165,16 @@ pub enum KnownDifference {
     QueryInRedirect,
     /// Backends and redirects get the normalized path.
     NormalizedPath,
-    /// A wildcard covers several labels.
+    /// A name several labels below a wildcard gets 404, and not the rules without a host.
     WildcardDepth,
-    /// An unknown host is redirected to HTTPS.
+    /// An unknown host is redirected to HTTPS. No conversion has this difference.
     UnknownHost,
     /// A request with escaped punctuation gets 400 on a host where it could bypass a protected path.
     EscapedPunctuation,
+    /// Authentication comes before an address list.
+    OrderOfChecks,
+    /// A request is refused on a connection with the server name of another host.
+    OtherServerName,
 }
 
 impl fmt::Display for KnownDifference {
@@ -160,9 +183,11 @@ impl fmt::Display for KnownDifference {
             Self::TrailingSlash => "the redirect to HTTPS keeps a final slash",
             Self::QueryInRedirect => "a fixed redirect keeps the query",
             Self::NormalizedPath => "backends and redirects get the normalized path",
-            Self::WildcardDepth => "a wildcard covers several labels",
+            Self::WildcardDepth => "a name several labels below a wildcard gets 404",
             Self::UnknownHost => "an unknown host is redirected to HTTPS",
             Self::EscapedPunctuation => "escaped punctuation gets 400, so that it can't bypass a protected path",
+            Self::OrderOfChecks => "a client that an address list refuses is first asked to authenticate",
+            Self::OtherServerName => "a request is refused on a connection with another SNI",
         })
     }
 }
@@ -191,15 +216,24 @@ impl Prediction {
         if *actual == (Outcome::Status { status: 400 }) && request.target.contains('%') {
             return Some(KnownDifference::EscapedPunctuation);
         }
+        let is_refused = matches!(
+            actual,
+            Outcome::Status { status: 404 | 421 } | Outcome::Unanswered { .. }
+        );
+        if request.server_name != ServerName::Host && is_refused {
+            return Some(KnownDifference::OtherServerName);
+        }
         let known = self.known_difference?;
         let explains = match known {
-            KnownDifference::WildcardDepth => true,
-            KnownDifference::UnknownHost => matches!(actual, Outcome::Redirect { .. }),
+            KnownDifference::WildcardDepth => is_refused,
+            KnownDifference::OrderOfChecks => *actual == (Outcome::Status { status: 401 }),
             KnownDifference::TrailingSlash | KnownDifference::QueryInRedirect => {
                 only_extends_location(&self.outcome, actual)
             }
             KnownDifference::NormalizedPath => is_equal_except_for_path(&self.outcome, actual),
-            KnownDifference::EscapedPunctuation => false,
+            KnownDifference::EscapedPunctuation | KnownDifference::OtherServerName | KnownDifference::UnknownHost => {
+                false
+            }
         };
         explains.then_some(known)
     }

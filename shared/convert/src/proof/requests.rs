@@ -1,20 +1,31 @@
 //! Derives requests from the servers: each host and path, and the cases at their edges.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::examples;
-use super::outcome::{KnownDifference, Prediction, TestRequest};
+use super::outcome::{KnownDifference, Prediction, ServerName, TestRequest};
 use crate::annotations::canary::{Canary, HeaderValue};
 use crate::annotations::snippets::SnippetPath;
 use crate::controller::Controller;
 use crate::manifests::gateway::Gateway;
 use crate::nginx::predict::predict;
-use crate::nginx::servers::{Location, Server, Servers};
+use crate::nginx::servers::{HEALTH_PATH, Location, Server, Servers, wildcards_above};
 
 /// A host that no Ingress has (RFC 2606).
 const UNKNOWN_HOST: &str = "unknown.invalid";
+
+/// How many hosts are checked in one translation. A trace takes longer the more listeners there are.
+const HOSTS_PER_BATCH: usize = 32;
+
+/// The probes of some hosts, and the Ingresses whose objects can affect them.
+#[derive(Clone, Debug)]
+pub(crate) struct ProbeBatch {
+    pub(crate) probes: Range<usize>,
+    pub(crate) ingresses: BTreeSet<ObjectKey>,
+}
 
 /// A request, and what ingress-nginx does with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,42 +38,121 @@ pub struct Probe {
     pub prediction: Prediction,
 }
 
-pub(crate) fn derive(gateway: &Gateway, servers: &Servers<'_>, controller: &Controller) -> Vec<Probe> {
-    let mut probes = Vec::new();
-    for (request, known_difference) in requests_for_gateway(gateway, servers) {
-        let mut prediction = predict(servers, controller, &request);
-        prediction.known_difference = known_difference.or(prediction.known_difference);
-        probes.push(Probe {
-            gateway: gateway.key.clone(),
-            request,
-            prediction,
+/// Adds the probes for `servers` to `probes`.
+pub(crate) fn derive(
+    gateway: &Gateway,
+    servers: &Servers<'_>,
+    controller: &Controller,
+    probes: &mut Vec<Probe>,
+) -> Vec<ProbeBatch> {
+    let hosts: Vec<_> = servers.iter().map(|(name, server)| (name.as_str(), server)).collect();
+    let mut batches = Vec::new();
+    for (index, hosts) in hosts.chunks(HOSTS_PER_BATCH).enumerate() {
+        let mut requests = requests_for_hosts(gateway, hosts, servers);
+        if index == 0 {
+            for target in ["/", HEALTH_PATH] {
+                requests.insert(request_to(UNKNOWN_HOST, target), None);
+            }
+        }
+
+        let first = probes.len();
+        for (request, known_difference) in requests {
+            let mut prediction = predict(servers, controller, &request);
+            prediction.known_difference = known_difference.or(prediction.known_difference);
+            probes.push(Probe {
+                gateway: gateway.key.clone(),
+                request,
+                prediction,
+            });
+        }
+        batches.push(ProbeBatch {
+            probes: first..probes.len(),
+            ingresses: involved_ingresses(hosts, servers),
         });
     }
-    probes
+    batches
 }
 
-/// The requests for all servers. Some are meant to show a known difference.
-fn requests_for_gateway(gateway: &Gateway, servers: &Servers<'_>) -> BTreeMap<TestRequest, Option<KnownDifference>> {
-    let mut requests = BTreeMap::new();
-    if !servers.contains_key("") {
-        requests.insert(root_of(UNKNOWN_HOST), Some(KnownDifference::UnknownHost));
+/// The Ingresses of `hosts`, and of the wildcards and rules without a host that could take their requests.
+fn involved_ingresses(hosts: &[(&str, &Server<'_>)], servers: &Servers<'_>) -> BTreeSet<ObjectKey> {
+    let mut involved: BTreeSet<&str> = BTreeSet::from([""]);
+    for (name, _) in hosts {
+        involved.insert(name);
+        involved.extend(wildcards_above(name, servers).into_iter().map(|(wildcard, _)| wildcard));
     }
 
-    for (name, server) in servers {
+    let mut ingresses = BTreeSet::new();
+    for server in involved.into_iter().filter_map(|name| servers.get(name)) {
+        let closing = server.reply().map(|(source, _)| source);
+        for source in server.sources.iter().chain(&closing) {
+            ingresses.insert(source.ingress.key.clone());
+        }
+    }
+    ingresses
+}
+
+/// The requests for `hosts`. Some are meant to show a known difference.
+fn requests_for_hosts(
+    gateway: &Gateway,
+    hosts: &[(&str, &Server<'_>)],
+    servers: &Servers<'_>,
+) -> BTreeMap<TestRequest, Option<KnownDifference>> {
+    let mut requests = BTreeMap::new();
+    for &(name, server) in hosts {
         if let Some(suffix) = name.strip_prefix('*') {
             let deep_host = format!("two.labels{suffix}");
-            requests.insert(root_of(&deep_host), Some(KnownDifference::WildcardDepth));
+            requests.insert(request_to(&deep_host, "/"), Some(KnownDifference::WildcardDepth));
         }
+
+        let other_names = other_server_names(gateway, name, hosts, servers);
+        let main_paths: BTreeSet<&str> = server.locations.iter().map(|location| location.path.as_str()).collect();
         for mut request in requests_for_server(server) {
             request.host = example_host(name);
             requests.insert(request.clone(), None);
-            if gateway.serves_tls(name) {
-                request.is_secure = true;
-                requests.insert(request, None);
+            if !gateway.serves_tls(name) {
+                continue;
             }
+            request.is_secure = true;
+            if main_paths.contains(request.target.as_str()) && request.headers.is_empty() {
+                for server_name in other_names.iter().cloned() {
+                    requests.insert(
+                        TestRequest {
+                            server_name,
+                            ..request.clone()
+                        },
+                        None,
+                    );
+                }
+            }
+            requests.insert(request, None);
         }
     }
     requests
+}
+
+/// The server names that select another listener than that of the host `name`: none, one below each wildcard above it,
+/// and that of another of `hosts`.
+fn other_server_names(
+    gateway: &Gateway,
+    name: &str,
+    hosts: &[(&str, &Server<'_>)],
+    servers: &Servers<'_>,
+) -> Vec<ServerName> {
+    // The other listeners pass the connection through, or ask for a certificate that a probe lacks.
+    let is_open = |(other, server): &(&str, &Server<'_>)| {
+        *other != name
+            && gateway.has_own_listener(other)
+            && server.passthrough().is_none()
+            && server.required_certificates().is_none()
+    };
+    let wildcards = wildcards_above(name, servers).into_iter().filter(is_open);
+    let neighbor = hosts.iter().copied().find(is_open);
+
+    let mut names = vec![ServerName::Absent];
+    for (other, _) in wildcards.chain(neighbor) {
+        names.push(ServerName::Other(example_host(other)));
+    }
+    names
 }
 
 /// A host that the server `name` takes.
@@ -74,10 +164,10 @@ fn example_host(name: &str) -> String {
     }
 }
 
-fn root_of(host: &str) -> TestRequest {
+fn request_to(host: &str, target: &str) -> TestRequest {
     TestRequest {
         host: host.to_owned(),
-        ..request_for("/")
+        ..request_for(target)
     }
 }
 

@@ -1,11 +1,14 @@
-//! Objects in place of the GatewayClass, Services and Secrets that the manifests refer to.
+//! Objects in place of the GatewayClass, Services and Secrets that the manifests refer to. They have the ports and the
+//! revocation lists of the real ones, where the input has those.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::{Value, json};
 
-use crate::manifests::objects::Manifest;
+use crate::input::Input;
+use crate::manifests::objects::{Manifest, without_empty};
 use crate::syntax::text_at;
 
 /// The password file of a Secret for basic authentication.
@@ -20,50 +23,91 @@ pub struct StandInCertificate {
     pub key: String,
 }
 
+/// The parts of real objects that decide whether a reference to them works.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct KnownParts {
+    service_ports: BTreeMap<ObjectKey, Value>,
+    revocation_lists: BTreeMap<ObjectKey, String>,
+}
+
+impl KnownParts {
+    pub(crate) fn of(input: &Input) -> Self {
+        let mut known = Self::default();
+        for (key, service) in &input.services {
+            if let Some(ports) = service.spec.as_ref().and_then(|spec| spec.ports.as_ref()) {
+                known.service_ports.insert(key.clone(), json!(ports));
+            }
+        }
+        for (key, data) in &input.secrets {
+            if let Some(list) = data.get("ca.crl") {
+                known
+                    .revocation_lists
+                    .insert(key.clone(), String::from_utf8_lossy(list).into_owned());
+            }
+        }
+        known
+    }
+}
+
 /// The objects that make every reference of `manifests` valid.
 pub fn stand_ins(manifests: &[Manifest], certificate: &StandInCertificate) -> Vec<Value> {
+    let manifests: Vec<&Manifest> = manifests.iter().collect();
+    with_known_parts(&manifests, certificate, &KnownParts::default())
+}
+
+/// Like [`stand_ins`], with the `known` parts in place of made-up ones.
+pub(super) fn with_known_parts(
+    manifests: &[&Manifest],
+    certificate: &StandInCertificate,
+    known: &KnownParts,
+) -> Vec<Value> {
     let mut references = References::default();
+    let mut written_secrets = BTreeSet::new();
     for Manifest { object, .. } in manifests {
-        references.collect(object, text_at(object, "/metadata/namespace"));
+        let namespace = text_at(object, "/metadata/namespace");
+        references.collect(object, namespace);
+        if text_at(object, "/kind") == "Secret" {
+            written_secrets.insert((namespace, text_at(object, "/metadata/name")));
+        }
     }
 
     let mut objects = Vec::new();
-    for (namespace, name) in references.secrets {
-        if !has_secret(manifests, namespace, name) {
-            objects.push(secret(namespace, name, certificate));
-        }
+    for &(namespace, name) in references.secrets.difference(&written_secrets) {
+        let revocation_list = known.revocation_lists.get(&ObjectKey::new(namespace, name));
+        objects.push(secret(namespace, name, certificate, revocation_list));
     }
-    for ((namespace, name), ports) in references.services {
-        objects.push(service(namespace, name, &ports));
+    for ((namespace, name), numbers) in references.services {
+        let made_up = || {
+            numbers
+                .iter()
+                .map(|port| json!({"name": format!("port-{port}"), "port": port}))
+                .collect()
+        };
+        let ports = known.service_ports.get(&ObjectKey::new(namespace, name)).cloned();
+        objects.push(service(namespace, name, &ports.unwrap_or_else(made_up)));
     }
-    if let Some(class) = missing_gateway_class(manifests) {
-        objects.push(class);
-    }
+    objects.extend(missing_gateway_class(manifests));
     objects
 }
 
-fn has_secret(manifests: &[Manifest], namespace: &str, name: &str) -> bool {
-    let metadata = json!({"name": name, "namespace": namespace});
-    let mut objects = manifests.iter().map(|manifest| &manifest.object);
-    objects.any(|object| text_at(object, "/kind") == "Secret" && object.get("metadata") == Some(&metadata))
-}
-
 /// A Secret that has the keys for every kind of reference.
-fn secret(namespace: &str, name: &str, StandInCertificate { certificate, key }: &StandInCertificate) -> Value {
+fn secret(
+    namespace: &str,
+    name: &str,
+    StandInCertificate { certificate, key }: &StandInCertificate,
+    revocation_list: Option<&String>,
+) -> Value {
+    let data = json!({"tls.crt": certificate, "tls.key": key, "ca.crt": certificate, ".htpasswd": USERS, "ca.crl": revocation_list});
     json!({
         "apiVersion": "v1",
         "kind": "Secret",
         "metadata": {"name": name, "namespace": namespace},
         "type": "kubernetes.io/tls",
-        "stringData": {"tls.crt": certificate, "tls.key": key, "ca.crt": certificate, ".htpasswd": USERS},
+        "stringData": without_empty(data),
     })
 }
 
-fn service(namespace: &str, name: &str, ports: &BTreeSet<u64>) -> Value {
-    let ports: Vec<_> = ports
-        .iter()
-        .map(|port| json!({"name": format!("port-{port}"), "port": port}))
-        .collect();
+fn service(namespace: &str, name: &str, ports: &Value) -> Value {
     json!({
         "apiVersion": "v1",
         "kind": "Service",
@@ -73,7 +117,7 @@ fn service(namespace: &str, name: &str, ports: &BTreeSet<u64>) -> Value {
 }
 
 /// The GatewayClass of the Gateways, unless `manifests` have one.
-fn missing_gateway_class(manifests: &[Manifest]) -> Option<Value> {
+fn missing_gateway_class(manifests: &[&Manifest]) -> Option<Value> {
     if manifests
         .iter()
         .any(|manifest| text_at(&manifest.object, "/kind") == "GatewayClass")
@@ -119,7 +163,7 @@ impl<'m> References<'m> {
         let target_namespace = item.get("namespace").and_then(Value::as_str).unwrap_or(namespace);
         let target = (target_namespace, text_at(item, "/name"));
         match (field, item.get("port").and_then(Value::as_u64)) {
-            ("backendRefs", Some(port)) => {
+            ("backendRefs" | "backendRef", Some(port)) => {
                 self.services.entry(target).or_default().insert(port);
             }
             ("certificateRefs" | "caCertificateRefs" | "clientCertificateRef" | "users", _) => {

@@ -1,6 +1,9 @@
-//! The objects that a conversion reads, and the choice of the Ingresses that belong to ingress-nginx.
+//! The objects that a conversion reads.
 
-use std::cmp::Reverse;
+mod releases;
+pub(crate) mod services;
+pub(crate) mod workloads;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -9,20 +12,17 @@ use gateway_documents::yaml::Budget;
 use gateway_resources::decode;
 use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
 use k8s_openapi::api::networking::v1::IngressClass;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::ingress::{Backend, Ingress, PREFIX};
-use crate::options::Options;
-use crate::summary::Summary;
+pub use self::releases::ChartRelease;
+use self::services::Endpoint;
+use self::workloads::ControllerWorkload;
+use crate::ingress::{Backend, Ingress};
 use crate::syntax::text_at;
 
-/// The class of Ingresses that name none, unless an IngressClass is the default.
-const DEFAULT_CLASS: &str = "nginx";
-
-/// The label with the name of the Helm release, which connects an IngressClass with its ConfigMap.
-const RELEASE_LABEL: &str = "app.kubernetes.io/instance";
+/// The type of Secret that a listener accepts.
+const TLS_SECRET: &str = "kubernetes.io/tls";
 
 /// Ingresses, and the objects that they depend on.
 #[derive(Debug, Default)]
@@ -31,8 +31,18 @@ pub struct Input {
     pub(crate) services: BTreeMap<ObjectKey, Service>,
     /// The data of Secrets.
     pub(crate) secrets: BTreeMap<ObjectKey, BTreeMap<String, Vec<u8>>>,
-    config_maps: BTreeMap<ObjectKey, ConfigMap>,
-    classes: BTreeMap<String, IngressClass>,
+    pub(crate) config_maps: BTreeMap<ObjectKey, ConfigMap>,
+    /// The ConfigMaps with several definitions, which were merged.
+    pub(crate) redefined_config_maps: BTreeSet<ObjectKey>,
+    pub(crate) classes: BTreeMap<String, IngressClass>,
+    pub(crate) workloads: Vec<ControllerWorkload>,
+    pub(crate) releases: Vec<ChartRelease>,
+    /// What could not be read, and may hold an Ingress or a setting.
+    pub(crate) unread: Vec<String>,
+    /// The Secrets of type [`TLS_SECRET`].
+    tls_secrets: BTreeSet<ObjectKey>,
+    /// Whether no other Secret of that type exists.
+    has_all_tls_secrets: bool,
 }
 
 /// Why the options don't fit the input.
@@ -100,9 +110,30 @@ impl Input {
             ("v1", "Service") => self.add_service(key, &object),
             ("v1", "Secret") => self.add_secret(key, &object),
             ("v1", "ConfigMap") => self.add_config_map(key, object)?,
+            ("apps/v1", "Deployment" | "DaemonSet" | "StatefulSet") => {
+                self.workloads.extend(ControllerWorkload::read(key, &object));
+            }
             _ => {}
         }
         Ok(())
+    }
+
+    /// Adds a Helm release that was not rendered. Its values may configure ingress-nginx, or turn on Ingresses.
+    pub fn add_release(&mut self, release: ChartRelease) {
+        if !self.releases.contains(&release) {
+            self.releases.push(release);
+        }
+    }
+
+    /// Records something that could not be read, and may hold an Ingress or a setting. It needs a decision.
+    pub fn add_unread(&mut self, what: String) {
+        self.unread.push(what);
+    }
+
+    /// Sets the names of all Secrets of type `kubernetes.io/tls` that exist.
+    pub fn set_tls_secrets(&mut self, secrets: BTreeSet<ObjectKey>) {
+        self.tls_secrets = secrets;
+        self.has_all_tls_secrets = true;
     }
 
     /// Adds the items of a list. An API server leaves out their kind and version.
@@ -134,7 +165,10 @@ impl Input {
 
     /// A Secret that can't be read, such as an encrypted one, is treated as unknown.
     fn add_secret(&mut self, key: ObjectKey, object: &Value) {
-        if let Ok(secret) = read(object) {
+        if let Ok(secret) = read::<Secret>(object) {
+            if secret.type_.as_deref() == Some(TLS_SECRET) {
+                self.tls_secrets.insert(key.clone());
+            }
             self.secrets.insert(key, secret_data(secret));
         }
     }
@@ -149,6 +183,7 @@ impl Input {
             if is_controller_config(&key.name, earlier.metadata.labels.as_ref()) {
                 return Err(duplicate("ConfigMap", &key));
             }
+            self.redefined_config_maps.insert(key.clone());
             let mut merged = earlier.data.unwrap_or_default();
             merged.extend(map.data.unwrap_or_default());
             map.data = Some(merged);
@@ -161,7 +196,7 @@ impl Input {
     pub fn referenced_secrets(&self) -> BTreeSet<ObjectKey> {
         let mut secrets = BTreeSet::new();
         for ingress in self.ingresses.values() {
-            let secret_in = |annotation| ingress.reference(ingress.annotation(annotation)?);
+            let secret_in = |annotation| ingress.reference(ingress.annotation(annotation)?.trim());
             if let Some(users) = secret_in("auth-secret") {
                 secrets.insert(converted_secret(&users));
                 secrets.insert(users);
@@ -172,142 +207,41 @@ impl Input {
         secrets
     }
 
-    /// The Service and port number of `backend`; `None` if they are unknown.
-    pub(crate) fn resolve(&self, backend: &Backend) -> Option<(ObjectKey, u16)> {
-        match backend {
-            Backend::Numbered(service, port) => Some((service.clone(), *port)),
-            Backend::Named(service, name) => {
-                let mut ports = self.services.get(service)?.spec.as_ref()?.ports.iter().flatten();
-                let port = ports.find(|port| port.name.as_ref() == Some(name))?.port;
-                Some((service.clone(), u16::try_from(port).ok()?))
-            }
-            Backend::Unsupported => None,
+    /// The ConfigMaps that the flags of controllers and the annotations of Ingresses name.
+    pub fn referenced_config_maps(&self) -> BTreeSet<ObjectKey> {
+        let mut keys = BTreeSet::new();
+        for workload in &self.workloads {
+            keys.extend(workload.flags.config_maps());
         }
-    }
-
-    /// The name that a Service of type ExternalName points to.
-    pub(crate) fn external_name(&self, service: &ObjectKey) -> Option<String> {
-        let spec = self.services.get(service)?.spec.as_ref()?;
-        if spec.type_.as_deref() != Some("ExternalName") {
-            return None;
-        }
-        Some(spec.external_name.as_ref()?.trim_end_matches('.').to_owned())
-    }
-
-    /// The Ingresses to convert by class, in the order in which ingress-nginx merges them.
-    pub(crate) fn select(
-        &self,
-        options: &Options,
-        summary: &mut Summary,
-    ) -> Result<BTreeMap<&str, Vec<&Ingress>>, SelectionError> {
-        let mut selected = BTreeMap::new();
-        for (class, mut ingresses) in self.ingresses_by_class() {
-            let is_wanted = match &options.ingress_class {
-                Some(wanted) => wanted == class,
-                None => self.is_nginx_class(class, &ingresses),
-            };
-            if is_wanted {
-                ingresses
-                    .sort_by_key(|ingress| (ingress.created.unwrap_or(i64::MAX), Reverse(ingress.key.to_string())));
-                selected.insert(class, ingresses);
-            } else {
-                for ingress in ingresses {
-                    let why = format!("its class is {class}; to convert it, pass --ingress-class {class}");
-                    summary.skipped.insert(ingress.key.to_string(), why);
-                }
-            }
-        }
-
-        if selected.is_empty() {
-            return Err(SelectionError::NoIngresses(summary.skipped.len()));
-        }
-        for key in &options.allow_unprotected {
-            if !selected.values().flatten().any(|ingress| ingress.key == *key) {
-                return Err(SelectionError::UnknownIngress(key.clone()));
-            }
-        }
-        Ok(selected)
-    }
-
-    fn ingresses_by_class(&self) -> BTreeMap<&str, Vec<&Ingress>> {
-        let mut classes: BTreeMap<&str, Vec<&Ingress>> = BTreeMap::new();
         for ingress in self.ingresses.values() {
-            let class = ingress.class.as_deref().unwrap_or_else(|| self.default_class());
-            classes.entry(class).or_default().push(ingress);
-        }
-        classes
-    }
-
-    fn default_class(&self) -> &str {
-        let is_default = |class: &IngressClass| {
-            let mut annotations = class.metadata.annotations.iter().flatten();
-            annotations.any(|(name, value)| name == "ingressclass.kubernetes.io/is-default-class" && value == "true")
-        };
-        self.classes
-            .iter()
-            .find(|(_, class)| is_default(class))
-            .map_or(DEFAULT_CLASS, |(name, _)| name)
-    }
-
-    /// Whether ingress-nginx serves `class`, judging by its controller, its name and the annotations of `ingresses`.
-    fn is_nginx_class(&self, class: &str, ingresses: &[&Ingress]) -> bool {
-        let is_annotated = ingresses
-            .iter()
-            .flat_map(|ingress| ingress.annotations.keys())
-            .any(|name| name.starts_with(PREFIX));
-        let controller = self
-            .classes
-            .get(class)
-            .and_then(|class| class.spec.as_ref()?.controller.as_ref());
-        match controller {
-            Some(controller) => controller.starts_with("k8s.io/") && (controller.contains("nginx") || is_annotated),
-            None => class.contains("nginx") || is_annotated,
-        }
-    }
-
-    /// The data of the ConfigMap of the controller that serves `class`.
-    pub(crate) fn controller_config(
-        &self,
-        class: &str,
-        options: &Options,
-    ) -> Result<Option<BTreeMap<String, String>>, SelectionError> {
-        let map = match &options.controller_config {
-            Some(key) => match self.config_maps.get(key) {
-                Some(map) => Some(map),
-                None => return Err(SelectionError::MissingConfig(key.clone())),
-            },
-            None => self.find_controller_config(class)?,
-        };
-        Ok(map.map(|map| map.data.clone().unwrap_or_default()))
-    }
-
-    /// The only ConfigMap that looks like a controller's. One from the Helm release of `class` takes precedence.
-    fn find_controller_config(&self, class: &str) -> Result<Option<&ConfigMap>, SelectionError> {
-        let mut candidates: Vec<_> = self
-            .config_maps
-            .iter()
-            .filter(|(key, map)| is_controller_config(&key.name, map.metadata.labels.as_ref()))
-            .collect();
-
-        if let Some(class) = self.classes.get(class)
-            && let Some(release) = helm_release(&class.metadata)
-        {
-            let is_in_release = |map: &ConfigMap| helm_release(&map.metadata) == Some(release);
-            if candidates.iter().any(|(_, map)| is_in_release(map)) {
-                candidates.retain(|(_, map)| is_in_release(map));
+            for name in ["auth-proxy-set-headers", "custom-headers"] {
+                keys.extend(ingress.annotation(name).and_then(|text| ingress.reference(text.trim())));
             }
         }
-
-        if candidates.len() > 1 {
-            let keys = candidates.into_iter().map(|(key, _)| key.clone()).collect();
-            return Err(SelectionError::SeveralConfigs(class.to_owned(), keys));
-        }
-        Ok(candidates.first().map(|(_, map)| *map))
+        keys
     }
-}
 
-fn helm_release(metadata: &ObjectMeta) -> Option<&String> {
-    metadata.labels.as_ref()?.get(RELEASE_LABEL)
+    pub(crate) fn config_data(&self, key: &ObjectKey) -> Option<BTreeMap<String, String>> {
+        Some(self.config_maps.get(key)?.data.clone().unwrap_or_default())
+    }
+
+    /// Whether a listener can use `secret`; `None` if that is unknown.
+    pub(crate) fn is_tls_secret(&self, secret: &ObjectKey) -> Option<bool> {
+        let is_known = self.has_all_tls_secrets || self.secrets.contains_key(secret);
+        is_known.then(|| self.tls_secrets.contains(secret))
+    }
+
+    /// The port of the Service that `backend` names.
+    ///
+    /// # Errors
+    /// Why it is unknown.
+    pub(crate) fn resolve(&self, backend: &Backend) -> Result<Endpoint, String> {
+        let Backend::Service(service, port) = backend else {
+            return Err("only a Service with a port is supported".to_owned());
+        };
+        let spec = self.services.get(service).and_then(|service| service.spec.as_ref());
+        services::endpoint(service, spec, port)
+    }
 }
 
 fn object_key(object: &Value, default_namespace: &str) -> ObjectKey {
