@@ -1,10 +1,12 @@
-//! Conversions of written and generated Ingresses, checked by their proof.
+//! Conversions of written and generated Ingresses, checked against our model of ingress-nginx.
 #![expect(
     clippy::unwrap_used,
     clippy::indexing_slicing,
     clippy::panic,
     reason = "a test may fail"
 )]
+
+mod installations;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use proptest::prelude::*;
@@ -33,7 +35,7 @@ fn ingress(name: &str, url: &str, annotations: &[(&str, &str)]) -> Value {
         "apiVersion": "networking.k8s.io/v1",
         "kind": "Ingress",
         "metadata": {"name": name, "namespace": name, "annotations": annotations},
-        "spec": {"rules": [{"host": host, "http": {"paths": [path]}}]},
+        "spec": {"ingressClassName": "nginx", "rules": [{"host": host, "http": {"paths": [path]}}]},
     })
 }
 
@@ -81,7 +83,7 @@ fn assert_holds(proof: &Proof) {
 }
 
 /// The conversion, whose manifests behave as predicted.
-fn proven(objects: &[Value]) -> Conversion {
+fn checked(objects: &[Value]) -> Conversion {
     let conversion = try_convert(objects, &Options::default()).unwrap();
     assert_holds(&proof_of(&conversion));
     conversion
@@ -111,12 +113,23 @@ fn note<'c>(conversion: &'c Conversion, name: &str, subject: &str) -> &'c Note {
         .unwrap_or_else(|| panic!("no {subject} in {notes:#?}"))
 }
 
+fn objects_of<'c>(conversion: &'c Conversion, kind: &str) -> Vec<&'c Value> {
+    let objects = conversion.manifests.iter().map(|manifest| &manifest.object);
+    objects.filter(|object| object["kind"] == kind).collect()
+}
+
 const UNCONVERTIBLE: &[&[(&str, &str)]] = &[
-    &[("auth-url", "https://login.example.com/check")],
-    &[("auth-url", "http://auth.sso.svc/check$request_uri")],
+    &[("auth-url", "http://127.0.0.1:4180/check")],
+    &[("auth-url", "http://auth.sso.svc/check/$cookie_tenant")],
+    &[("auth-response-headers", "Host"), ("auth-url", "http://auth.sso.svc/")],
+    &[("auth-cache-duration", "5m;"), ("auth-url", "http://auth.sso.svc/")],
+    &[("whitelist-source-range", "")],
+    &[("denylist-source-range", "10.0.0.0/8,")],
+    &[("auth-tls-secret", "ca")],
+    &[("limit-rps", "many")],
     &[("auth-url", "not a url")],
     &[
-        ("auth-snippet", "proxy_set_header X-Group admins;"),
+        ("auth-snippet", "proxy_pass_request_headers off;"),
         ("auth-url", "http://auth.sso.svc/"),
     ],
     &[
@@ -127,8 +140,8 @@ const UNCONVERTIBLE: &[&[(&str, &str)]] = &[
     &[("auth-type", "digest"), ("auth-secret", "users")],
     &[("whitelist-source-range", "10.0.0.0/8, office")],
     &[("denylist-source-range", "10.0.0.0/33")],
-    &[("auth-tls-verify-client", "optional"), ("auth-tls-secret", "ca")],
-    &[("auth-tls-match-cn", "CN=ann"), ("auth-tls-secret", "ca")],
+    &[("auth-tls-verify-client", "optional"), ("auth-tls-secret", "app/ca")],
+    &[("auth-tls-match-cn", "CN=ann"), ("auth-tls-secret", "app/ca")],
     &[("configuration-snippet", "if ($http_x_key != secret) { return 403; }")],
     &[("configuration-snippet", "limit_except GET { deny all; }")],
     &[("configuration-snippet", "deny all")],
@@ -146,7 +159,7 @@ fn unconvertible_protection_returns_500_until_the_flag_names_its_ingress() {
             with_tls(ingress("app", "a.example.com/", annotations)),
             ingress("other", "b.example.com/", &[]),
         ];
-        let conversion = proven(&objects);
+        let conversion = checked(&objects);
         assert_eq!(outcome(&conversion, "https://a.example.com/"), "500", "{annotations:?}");
         assert!(note(&conversion, "app", annotations[0].0).returns_500 && conversion.summary.needs_decision());
         assert!(
@@ -180,7 +193,7 @@ fn unconvertible_server_snippet_closes_the_paths_of_other_ingresses() {
     );
     assert_eq!(
         outcome(
-            &proven(&[guard, ingress("app", "a.example.com/", &[])]),
+            &checked(&[guard, ingress("app", "a.example.com/", &[])]),
             "http://a.example.com/"
         ),
         "500"
@@ -194,7 +207,7 @@ fn protected_path_that_re2_rejects_does_not_fall_to_the_open_root() {
         "a.example.com/admin(?!/login)",
         &[("use-regex", "true"), ("whitelist-source-range", "10.0.0.0/8")],
     );
-    let conversion = proven(&[admin, ingress("app", "a.example.com/", &[])]);
+    let conversion = checked(&[admin, ingress("app", "a.example.com/", &[])]);
     assert_eq!(outcome(&conversion, "http://a.example.com/admin/below/x.js"), "500");
     assert_eq!(outcome(&conversion, "http://a.example.com/"), "/ at app/app:80");
 }
@@ -205,7 +218,7 @@ fn path_that_re2_rejects_keeps_its_rank() {
         let guard = ingress("guard", &format!("a.example.com{path}"), &[("use-regex", "true")]);
         assert_eq!(
             outcome(
-                &proven(&[guard, ingress("api", "a.example.com/api", &[])]),
+                &checked(&[guard, ingress("api", "a.example.com/api", &[])]),
                 "http://a.example.com/api"
             ),
             "500"
@@ -220,37 +233,26 @@ fn settings_of_the_config_map_do_not_hide_a_server_snippet() {
         "a.example.com/api",
         &[("server-snippet", "allow 10.0.0.0/8; deny all;")],
     );
-    let global = config(json!({"server-snippet": "server_tokens off;", "block-cidrs": "192.0.2.0/24"}));
-    let conversion = proven(&[global, guard.clone(), ingress("z", "a.example.com/", &[])]);
+    let global = config(json!({
+        "server-snippet": "server_tokens off;",
+        "block-cidrs": "192.0.2.0/24",
+        "allow-snippet-annotations": "true",
+        "annotations-risk-level": "Critical",
+    }));
+    let conversion = checked(&[global, guard.clone(), ingress("z", "a.example.com/", &[])]);
     assert_eq!(outcome(&conversion, "http://a.example.com/"), "403");
     let rival = ingress("z", "a.example.com/", &[("server-snippet", "server_tokens off;")]);
-    assert_eq!(outcome(&proven(&[guard, rival]), "http://a.example.com/"), "500");
-}
-
-#[test]
-fn application_never_becomes_its_own_authorization_service() {
-    let objects = [
-        config(json!({"global-auth-url": "https://$host/verify"})),
-        ingress("app", "a.example.com/", &[]),
-    ];
-    assert_eq!(outcome(&proven(&objects), "http://a.example.com/"), "500");
-    let app = ingress("app", "a.example.com/", &[("auth-url", "https://b.example.com:9443/")]);
-    assert_eq!(
-        outcome(
-            &proven(&[app, ingress("other", "b.example.com/", &[])]),
-            "http://a.example.com/"
-        ),
-        "500"
-    );
+    assert_eq!(outcome(&checked(&[guard, rival]), "http://a.example.com/"), "500");
 }
 
 #[test]
 fn host_with_client_certificates_shares_no_route() {
-    let annotations = [("auth-tls-secret", "ca"), ("server-alias", "b.example.com")];
-    let conversion = proven(&[with_tls(ingress("app", "a.example.com/", &annotations))]);
+    let annotations = [("auth-tls-secret", "app/ca"), ("server-alias", "b.example.com")];
+    let conversion = checked(&[with_tls(ingress("app", "a.example.com/", &annotations))]);
     let hostnames = conversion
         .manifests
         .iter()
+        .filter(|manifest| manifest.application.is_some())
         .filter_map(|manifest| manifest.object["spec"]["hostnames"].as_array());
     assert_eq!(Vec::from_iter(hostnames.map(Vec::len)), [1, 1]);
 }
@@ -285,14 +287,14 @@ fn protections_of_the_config_map_apply_to_every_ingress_that_does_not_opt_out() 
             &[("whitelist-source-range", "0.0.0.0/0"), ("enable-global-auth", "false")],
         ),
     ];
-    let conversion = proven(&objects);
+    let conversion = checked(&objects);
     assert_eq!(outcome(&conversion, "http://a.example.com/"), "403");
     assert_eq!(
         outcome(&conversion, "http://b.example.com/"),
         "/ at staff/staff:80, after forward authentication"
     );
     assert_eq!(outcome(&conversion, "http://c.example.com/"), "/ at public/public:80");
-    let blocking = proven(&[
+    let blocking = checked(&[
         config(json!({"block-user-agents": "bot"})),
         ingress("app", "a.example.com/", &[]),
     ]);
@@ -300,21 +302,35 @@ fn protections_of_the_config_map_apply_to_every_ingress_that_does_not_opt_out() 
 }
 
 #[test]
-fn auth_url_on_a_converted_host_goes_to_its_service() {
-    let app = ingress(
-        "app",
-        "a.example.com/",
-        &[("auth-url", "https://login.example.com/check")],
+fn auth_url_with_the_request_host_calls_each_host_and_closes_a_wildcard() {
+    let annotations = [("auth-url", "https://$host/oauth2/auth")];
+    let conversion = checked(&[ingress("app", "a.example.com/", &annotations)]);
+    let backend = &objects_of(&conversion, "Backend")[0]["spec"];
+    assert_eq!(
+        backend["endpoints"],
+        json!([{"fqdn": {"hostname": "a.example.com", "port": 443}}])
     );
-    let conversion = proven(&[app, ingress("login", "login.example.com/", &[])]);
-    let policy = conversion
-        .manifests
-        .iter()
-        .find(|manifest| manifest.object["kind"] == "SecurityPolicy")
-        .unwrap();
-    let expected =
-        json!({"backendRefs": [{"name": "login", "namespace": "login", "port": 80}], "pathOverride": "/check"});
-    assert_eq!(policy.object["spec"]["extAuth"]["http"], expected);
+
+    let conversion = checked(&[ingress("app", "*.example.com/", &annotations)]);
+    assert_eq!(outcome(&conversion, "http://any-name.example.com/"), "500");
+}
+
+#[test]
+fn auth_url_needs_a_decision_until_lua_is_known_to_be_enabled() {
+    let objects = [
+        config(json!({})),
+        ingress("app", "a.example.com/", &[("auth-url", "http://auth.sso.svc/")]),
+    ];
+    for is_lua_enabled in [false, true] {
+        let options = Options {
+            is_lua_enabled,
+            ..Options::default()
+        };
+        assert_eq!(
+            try_convert(&objects, &options).unwrap().summary.needs_decision(),
+            !is_lua_enabled
+        );
+    }
 }
 
 #[test]
@@ -326,14 +342,14 @@ fn basic_auth_is_converted_only_with_sha_hashes() {
             "a.example.com/",
             &[("auth-type", "basic"), ("auth-secret", "users")],
         );
-        assert_eq!(outcome(&proven(&[app, secret]), "http://a.example.com/"), expected);
+        assert_eq!(outcome(&checked(&[app, secret]), "http://a.example.com/"), expected);
     }
 }
 
 #[test]
 fn one_rewrite_puts_the_paths_of_other_ingresses_in_regex_mode() {
     let api = ingress("api", "a.example.com/api(/|$)(.*)", &[("rewrite-target", "/$2")]);
-    let conversion = proven(&[api, ingress("health", "a.example.com/health", &[])]);
+    let conversion = checked(&[api, ingress("health", "a.example.com/health", &[])]);
     assert_eq!(outcome(&conversion, "http://a.example.com/api/x"), "/x at api/api:80");
     assert_eq!(
         outcome(&conversion, "http://a.example.com/healthx"),
@@ -351,7 +367,7 @@ fn oldest_ingress_wins_a_path_and_a_guess_closes_a_protected_one() {
             json!(time),
         )
     };
-    let dated = proven(&[
+    let dated = checked(&[
         at("a", "2020-01-01T00:00:00Z", &[]),
         at("b", "2021-01-01T00:00:00Z", &[]),
     ]);
@@ -359,7 +375,7 @@ fn oldest_ingress_wins_a_path_and_a_guess_closes_a_protected_one() {
     let protected = ingress("a", "a.example.com/", &[("whitelist-source-range", "10.0.0.0/8")]);
     assert_eq!(
         outcome(
-            &proven(&[protected, ingress("b", "a.example.com/", &[])]),
+            &checked(&[protected, ingress("b", "a.example.com/", &[])]),
             "http://a.example.com/"
         ),
         "500"
@@ -376,7 +392,7 @@ fn each_class_gets_its_own_gateway_and_other_controllers_are_skipped() {
             json!(class),
         )
     };
-    let conversion = proven(&[of("a", "nginx"), of("b", "nginx-internal"), of("c", "traefik")]);
+    let conversion = checked(&[of("a", "nginx"), of("b", "nginx-internal"), of("c", "traefik")]);
     assert_eq!(
         conversion.gateways,
         [
@@ -400,9 +416,9 @@ fn named_port_needs_its_service() {
         json!({"name": "web"}),
     );
     let service = json!({"apiVersion": "v1", "kind": "Service", "metadata": {"name": "app", "namespace": "app"}, "spec": {"ports": [{"name": "web", "port": 8080}]}});
-    assert!(note(&proven(std::slice::from_ref(&app)), "app", "backend").returns_500);
+    assert!(note(&checked(std::slice::from_ref(&app)), "app", "backend").returns_500);
     assert_eq!(
-        outcome(&proven(&[app, service]), "http://a.example.com/"),
+        outcome(&checked(&[app, service]), "http://a.example.com/"),
         "/ at app/app:8080"
     );
 }
@@ -412,9 +428,9 @@ fn timeout_with_a_unit_and_unknown_annotation_are_not_needed() {
     let annotations = [
         ("proxy-read-timeout", "30s"),
         ("made-up", "1"),
-        ("proxy-connect-timeout", "7"),
+        ("ssl-redirect", "false"),
     ];
-    let conversion = proven(&[ingress("app", "a.example.com/", &annotations)]);
+    let conversion = checked(&[config(json!({})), ingress("app", "a.example.com/", &annotations)]);
     let treatments = annotations.map(|(name, _)| note(&conversion, "app", name).treatment);
     assert_eq!(
         treatments,
@@ -428,20 +444,15 @@ fn more_paths_and_hosts_than_a_route_holds_are_split() {
     let path = |n| json!({"path": format!("/p{n}"), "pathType": "Exact", "backend": {"service": {"name": format!("s{n}"), "port": {"number": 80}}}});
     let rule = |host: usize, paths| json!({"host": format!("h{host}.example.com"), "http": {"paths": Vec::from_iter((0..paths).map(path))}});
     let rules = Vec::from_iter((0..70).map(|host| rule(host, if host == 0 { 20 } else { 1 })));
-    let conversion = proven(&[with(
+    let conversion = checked(&[with(
         with_tls(ingress("app", "a.example.com/", &[])),
         "/spec",
         "rules",
         json!(rules),
     )]);
-    let count = |kind: &str| {
-        conversion
-            .manifests
-            .iter()
-            .filter(|manifest| manifest.object["kind"] == kind)
-            .count()
-    };
-    assert_eq!((count("ListenerSet"), count("HTTPRoute")), (2, 8));
+    let count = |kind| objects_of(&conversion, kind).len();
+    // 7 routes with backends, 5 that redirect, and the one for health checks.
+    assert_eq!((count("ListenerSet"), count("HTTPRoute")), (2, 13));
 }
 
 #[test]
@@ -461,10 +472,11 @@ const GROUPS: &[&[(&str, &str)]] = &[
     &[("rewrite-target", "/")],
     &[("rewrite-target", "/v1/$2"), ("x-forwarded-prefix", "/a")],
     &[("rewrite-target", "https://other.example.com/x")],
+    &[("rewrite-target", "https://other.example.com/$2")],
     &[("ssl-redirect", "false")],
     &[("force-ssl-redirect", "true")],
     &[("permanent-redirect", "https://other.example.com:8443/x")],
-    &[("temporal-redirect", "https://other.example.com/x?a=%20#b")],
+    &[("temporal-redirect", "https://other.example.com/x?a=b")],
     &[("app-root", "/start")],
     &[("from-to-www-redirect", "true")],
     &[("server-alias", "alias.example.net")],
@@ -472,7 +484,7 @@ const GROUPS: &[&[(&str, &str)]] = &[
     &[("denylist-source-range", "10.1.2.3")],
     &[
         ("auth-url", "http://auth.sso.svc.cluster.local:9091/check"),
-        ("auth-signin", "https://login.example.com/?rd=a%3A$host"),
+        ("auth-signin", "https://login.example.com/?rd=a:$host"),
     ],
     &[
         ("auth-url", "https://auth.sso.svc/check?group=a"),
@@ -480,10 +492,11 @@ const GROUPS: &[&[(&str, &str)]] = &[
     ],
     &[("auth-type", "basic"), ("auth-secret", "users")],
     &[("auth-tls-secret", "pki/ca")],
+    &[("auth-tls-secret", "pki/ca"), ("auth-tls-verify-client", "off")],
     &[("backend-protocol", "HTTPS")],
     &[("backend-protocol", "GRPC")],
     &[("ssl-passthrough", "true")],
-    &[("enable-cors", "true"), ("cors-allow-origin", "https://*.example.com")],
+    &[("enable-cors", "true"), ("cors-allow-origin", "https://b.example.com")],
     &[("affinity", "cookie"), ("session-cookie-max-age", "172800")],
     &[("upstream-hash-by", "$request_uri")],
     &[("limit-rps", "5")],
@@ -615,12 +628,12 @@ proptest! {
     }
 }
 
-/// Proves each annotation whose name `is_selected` with each odd value.
-fn prove_odd_annotation_values(is_selected: impl Fn(&str) -> bool) {
+/// Checks each annotation whose name `is_selected` with each odd value.
+fn check_odd_annotation_values(is_selected: impl Fn(&str) -> bool) {
     for group in GROUPS {
         for (which, (name, _)) in group.iter().enumerate() {
             if is_selected(name) {
-                prove_odd_values(group, which, "VALUE");
+                check_odd_values(group, which, "VALUE");
             }
         }
     }
@@ -646,27 +659,27 @@ fn is_about_backends(name: &str) -> bool {
 
 #[test]
 fn odd_value_of_a_backend_annotation_gives_valid_manifests() {
-    prove_odd_annotation_values(is_about_backends);
+    check_odd_annotation_values(is_about_backends);
 }
 
 #[test]
 fn odd_value_of_a_canary_annotation_gives_valid_manifests() {
-    prove_odd_annotation_values(is_about_canaries);
+    check_odd_annotation_values(is_about_canaries);
 }
 
 #[test]
 fn odd_value_of_an_access_annotation_gives_valid_manifests() {
-    prove_odd_annotation_values(is_about_access);
+    check_odd_annotation_values(is_about_access);
 }
 
 #[test]
 fn odd_value_of_a_rewrite_or_redirect_annotation_gives_valid_manifests() {
-    prove_odd_annotation_values(is_about_urls);
+    check_odd_annotation_values(is_about_urls);
 }
 
 #[test]
 fn odd_value_of_any_other_annotation_gives_valid_manifests() {
-    prove_odd_annotation_values(|name| {
+    check_odd_annotation_values(|name| {
         !(is_about_canaries(name) || is_about_access(name) || is_about_urls(name) || is_about_backends(name))
     });
 }
@@ -681,25 +694,25 @@ fn odd_value_in_a_directive_or_a_url_gives_valid_manifests() {
         "return 302 'https://other.example.com/VALUE';",
     ];
     for template in directives {
-        prove_odd_values(&[("configuration-snippet", "")], 0, template);
+        check_odd_values(&[("configuration-snippet", "")], 0, template);
     }
-    prove_odd_values(
+    check_odd_values(
         &[("server-snippet", "")],
         0,
         "location 'VALUE' { default_type 'VALUE'; return 200 ok; }",
     );
-    prove_odd_values(
+    check_odd_values(
         &[("server-snippet", "")],
         0,
         "location /b { default_type 'VALUE'; return 200 ok; }",
     );
     let sign_in = [("auth-url", "http://auth.sso.svc/"), ("auth-signin", "")];
-    prove_odd_values(&sign_in, 0, "http://auth.sso.svc/VALUE");
-    prove_odd_values(&sign_in, 1, "https://login.example.com/VALUE");
+    check_odd_values(&sign_in, 0, "http://auth.sso.svc/VALUE");
+    check_odd_values(&sign_in, 1, "https://login.example.com/VALUE");
 }
 
-/// Proves `group` with each odd value in place of `VALUE` in `template`, as its annotation at `which`.
-fn prove_odd_values(group: &[(&str, &str)], which: usize, template: &str) {
+/// Checks `group` with each odd value in place of `VALUE` in `template`, as its annotation at `which`.
+fn check_odd_values(group: &[(&str, &str)], which: usize, template: &str) {
     // Each value has its own host, so that one conversion checks them all.
     let objects = ODD_VALUES.iter().enumerate().flat_map(|(index, value)| {
         let path = format!("h{index}.example.com/a");
@@ -712,5 +725,5 @@ fn prove_odd_values(group: &[(&str, &str)], which: usize, template: &str) {
         main.into_iter()
             .chain([with_tls(ingress(&format!("i{index}"), &path, &annotations))])
     });
-    proven(&Vec::from_iter(objects));
+    checked(&Vec::from_iter(objects));
 }
