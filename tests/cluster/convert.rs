@@ -1,4 +1,5 @@
-//! From Ingresses in the cluster to traffic: forward authentication, a rewrite with groups, and a canary.
+//! From Ingresses and their controller in the cluster to traffic: forward authentication, a rewrite with groups, a canary,
+//! and an internal load balancer.
 
 use std::sync::Arc;
 
@@ -6,11 +7,51 @@ use anyhow::ensure;
 use axum::http::{HeaderMap, StatusCode};
 use gateway_tests::client::get;
 use gateway_tests::wait;
+use serde_json::{Value, json};
 use tokio::net::TcpListener;
 
 use crate::cluster::{CLASS, Cluster, WAIT_TIMEOUT, echo, wait_for_200};
 
 const NAMESPACE: &str = "converted";
+
+/// The class of the Ingresses, and the name of their Gateway. Only the controller's flags say that ingress-nginx serves it.
+const INGRESS_CLASS: &str = "office";
+
+/// The annotation of a Service that asks for an internal load balancer.
+const INTERNAL: &str = "service.beta.kubernetes.io/aws-load-balancer-internal";
+
+/// An ingress-nginx without pods. Nothing but its flags and labels leads to its ConfigMap and Service.
+fn controller() -> String {
+    format!(
+        "apiVersion: apps/v1
+kind: Deployment
+metadata: {{name: front, namespace: {NAMESPACE}}}
+spec:
+  replicas: 0
+  selector: {{matchLabels: {{app: front}}}}
+  template:
+    metadata: {{labels: {{app: front}}}}
+    spec:
+      containers:
+      - name: controller
+        image: registry.k8s.io/ingress-nginx/controller:v1.15.1
+        args:
+        - /nginx-ingress-controller
+        - --ingress-class={INGRESS_CLASS}
+        - --configmap=$(POD_NAMESPACE)/tuning
+        env: [{{name: POD_NAMESPACE, valueFrom: {{fieldRef: {{fieldPath: metadata.namespace}}}}}}]
+---
+apiVersion: v1
+kind: ConfigMap
+metadata: {{name: tuning, namespace: {NAMESPACE}}}
+data: {{no-auth-locations: /public}}
+---
+apiVersion: v1
+kind: Service
+metadata: {{name: front, namespace: {NAMESPACE}, annotations: {{{INTERNAL}: 'true'}}}}
+spec: {{type: LoadBalancer, selector: {{app: front}}, ports: [{{name: http, port: 80}}]}}"
+    )
+}
 
 fn ingress(name: &str, url: &str, service: &str, annotations: &[&str]) -> String {
     let (host, path) = url.split_at(url.find('/').unwrap_or_default());
@@ -26,7 +67,7 @@ metadata:
   namespace: {NAMESPACE}
   annotations:{annotations}
 spec:
-  ingressClassName: nginx
+  ingressClassName: {INGRESS_CLASS}
   rules:
   - host: {host}
     http:
@@ -38,7 +79,7 @@ spec:
 /// Starts a server in this process that admits the cookie `ann`, and returns its Service.
 async fn start_authorizer(cluster: &Cluster) -> anyhow::Result<String> {
     let check = async |request: HeaderMap| match request.get("cookie") {
-        Some(cookie) if cookie == "ann" => StatusCode::OK,
+        Some(cookie) if cookie == "ann" => StatusCode::ACCEPTED,
         _ => StatusCode::UNAUTHORIZED,
     };
     let listener = TcpListener::bind((cluster.own_address().await?, 0)).await?;
@@ -65,45 +106,19 @@ endpoints: [{{addresses: ['{}']}}]",
 pub(crate) async fn converted_ingresses_authenticate_rewrite_and_split_traffic(
     cluster: Arc<Cluster>,
 ) -> anyhow::Result<()> {
+    cluster
+        .configure("extensionApis: {enableLua: true, enableExtensionBackends: true}")
+        .await?;
+    let result = convert_and_send_requests(&cluster).await;
+    let restored = cluster.configure("").await;
+    result.and(restored)
+}
+
+async fn convert_and_send_requests(cluster: &Cluster) -> anyhow::Result<()> {
     let kubectl = &cluster.kubectl;
     cluster.create_namespace(NAMESPACE).await?;
-    let auth_url = format!("auth-url: http://auth.{NAMESPACE}.svc.cluster.local/check");
-    let beta = echo(NAMESPACE).replace(": echo", ": beta");
-    kubectl
-        .apply(&[
-            &echo(NAMESPACE),
-            &beta,
-            &start_authorizer(&cluster).await?,
-            &ingress(
-                "admin",
-                "admin.example.com/",
-                "echo",
-                &[&auth_url, "auth-signin: https://login.example.com/"],
-            ),
-            &ingress(
-                "api",
-                "shop.example.com/api(/|$)(.*)",
-                "echo",
-                &["rewrite-target: /v1/$2"],
-            ),
-            &ingress(
-                "beta",
-                "shop.example.com/api(/|$)(.*)",
-                "beta",
-                &["canary: 'true'", "canary-by-header: X-Beta"],
-            ),
-        ])
-        .await?;
-    let manifests = kubectl
-        .run(&[
-            "gateway",
-            "convert",
-            "--gateway-namespace",
-            NAMESPACE,
-            "--gateway-class",
-            CLASS,
-        ])
-        .await?;
+    deploy_ingresses(cluster).await?;
+    let manifests = convert(cluster).await?;
     ensure!(
         kubectl
             .list(&["gateways,httproutes", "-n", NAMESPACE])
@@ -112,7 +127,13 @@ pub(crate) async fn converted_ingresses_authenticate_rewrite_and_split_traffic(
         "convert changed the cluster"
     );
     kubectl.apply(&[&manifests]).await?;
-    let address = cluster.address(NAMESPACE, "nginx").await?;
+
+    let address = cluster.address(NAMESPACE, INGRESS_CLASS).await?;
+    let service = cluster.owned_by_gateway("services", NAMESPACE, INGRESS_CLASS).await?;
+    ensure!(
+        service["metadata"]["annotations"][INTERNAL] == "true",
+        "the Gateway's Service is public: {service}"
+    );
 
     let request = get("shop.example.com/API/cart?id=1");
     for (request, backend) in [(request.clone(), "echo"), (request.header("x-beta", "always"), "beta")] {
@@ -122,10 +143,10 @@ pub(crate) async fn converted_ingresses_authenticate_rewrite_and_split_traffic(
             "{response:?}"
         );
     }
-    wait_for_200(address, &get("admin.example.com/users").header("cookie", "ann")).await?;
-    wait::within(WAIT_TIMEOUT, "the redirect to the sign-in page", async || {
+    // The route returns 500 until the agent allows Lua. A changed ConfigMap reaches a pod after a minute or more.
+    wait::within(WAIT_TIMEOUT * 2, "the redirect to the sign-in page", async || {
         let response = get("admin.example.com/users").send_to(address).await?;
-        let sign_in = "https://login.example.com/?rd=http://admin.example.com/users";
+        let sign_in = "https://login.example.com/?rd=http://admin.example.com%2Fusers";
         ensure!(
             response.status == 302 && response.header("location") == Some(sign_in),
             "{response:?}"
@@ -133,6 +154,74 @@ pub(crate) async fn converted_ingresses_authenticate_rewrite_and_split_traffic(
         Ok(())
     })
     .await?;
+    wait_for_200(address, &get("admin.example.com/users").header("cookie", "ann")).await?;
+    // The controller's ConfigMap exempts this path.
+    wait_for_200(address, &get("admin.example.com/public")).await?;
+
     kubectl.run(&["delete", "ingresses", "--all", "-n", NAMESPACE]).await?;
     cluster.delete_namespace(NAMESPACE).await
+}
+
+/// Creates the Ingresses, their controller and their backends.
+async fn deploy_ingresses(cluster: &Cluster) -> anyhow::Result<()> {
+    let auth_url = format!("auth-url: http://auth.{NAMESPACE}.svc.cluster.local/check");
+    let forward_auth = [auth_url.as_str(), "auth-signin: https://login.example.com/"];
+    let canary = ["canary: 'true'", "canary-by-header: X-Beta"];
+    let api = "shop.example.com/api(/|$)(.*)";
+    let documents = [
+        controller(),
+        echo(NAMESPACE),
+        echo(NAMESPACE).replace(": echo", ": beta"),
+        start_authorizer(cluster).await?,
+        ingress("admin", "admin.example.com/", "echo", &forward_auth),
+        ingress("public", "admin.example.com/public", "echo", &forward_auth),
+        ingress("api", api, "echo", &["rewrite-target: /v1/$2"]),
+        ingress("beta", api, "beta", &canary),
+    ];
+    cluster.kubectl.apply(&documents.each_ref().map(String::as_str)).await
+}
+
+/// Returns the manifests. Only the copied settings of the load balancer may need a decision.
+async fn convert(cluster: &Cluster) -> anyhow::Result<String> {
+    let command = [
+        "gateway",
+        "convert",
+        "--gateway-namespace",
+        NAMESPACE,
+        "--gateway-class",
+        CLASS,
+    ];
+    let printed = cluster.kubectl.output(&command).await?;
+    ensure!(printed.code == 1, "{}: {}", printed.code, printed.err);
+
+    let as_json = cluster
+        .kubectl
+        .output(&[&command[..], &["-o", "json"]].concat())
+        .await?;
+    let report: Value = serde_json::from_str(&as_json.out)?;
+    ensure!(subjects_to_decide(&report["summary"]) == ["Service"], "{}", printed.err);
+    ensure!(report["proof"]["invalid"] == json!([]), "{}", printed.err);
+    let mut differences = report["proof"]["differences"].as_array().into_iter().flatten();
+    ensure!(
+        differences.all(|difference| difference["known"].is_string()),
+        "{}",
+        printed.err
+    );
+    Ok(printed.out)
+}
+
+/// The subjects of the notes in `summary` that need a decision.
+fn subjects_to_decide(summary: &Value) -> Vec<&str> {
+    let mut lists = vec![&summary["input"], &summary["controller"]];
+    for (_, ingress) in summary["ingresses"].as_object().into_iter().flatten() {
+        lists.push(&ingress["notes"]);
+    }
+
+    let mut subjects = Vec::new();
+    for note in lists.into_iter().filter_map(Value::as_array).flatten() {
+        if note["needsDecision"] == true {
+            subjects.push(note["subject"].as_str().unwrap_or_default());
+        }
+    }
+    subjects
 }

@@ -1,22 +1,31 @@
 //! Converts Ingresses in the test's own process.
 
 use gateway_shared::convert::conversion::{Conversion, convert};
-use gateway_shared::convert::input::Input;
+use gateway_shared::convert::input::{Input, SelectionError};
 use gateway_shared::convert::options::Options;
 use gateway_shared::convert::proof::stand_ins::StandInCertificate;
 
 use crate::certificates::{CertAndKey, TestCa};
 
-/// The conversion of `manifests`, with the default options.
+/// The ConfigMap of a controller that allows snippets, and has the defaults otherwise.
+pub const CONTROLLER_CONFIG: &str = "apiVersion: v1
+kind: ConfigMap
+metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
+data: {allow-snippet-annotations: 'true', annotations-risk-level: Critical}";
+
+/// The conversion of the objects in `documents`.
+///
+/// # Errors
+/// When they have no Ingress to convert, or don't fit `options`.
 ///
 /// # Panics
-/// When the manifests are invalid, or have no Ingress.
-pub fn conversion_of(manifests: &str) -> Conversion {
+/// When they are invalid.
+pub fn conversion_of(documents: &[&str], options: &Options) -> Result<Conversion, SelectionError> {
     let mut input = Input::default();
-    input
-        .add_file("input", manifests, "default")
-        .expect("the input is valid");
-    convert(&input, &Options::default()).expect("the input has Ingresses")
+    for text in documents {
+        input.add_file("input", text, "default").expect("the input is valid");
+    }
+    convert(&input, options)
 }
 
 /// A certificate for the Secrets that the input lacks.

@@ -3,11 +3,12 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
+use gateway_shared::convert::options::Options;
 use gateway_shared::convert::proof::outcome::Outcome;
 use gateway_shared::convert::proof::prove;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestResponse, get};
-use gateway_tests::conversion::{conversion_of, stand_in_certificate};
+use gateway_tests::conversion::{CONTROLLER_CONFIG, conversion_of, stand_in_certificate};
 use gateway_tests::manifests::service;
 use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
@@ -110,7 +111,8 @@ fn manifests(host: usize, ingresses: &[Generated]) -> String {
             "creationTimestamp": format!("202{index}-01-01T00:00:00Z"),
             "annotations": {format!("nginx.ingress.kubernetes.io/{name}"): value},
         });
-        let spec = json!({"rules": [{"host": format!("h{host}.example.com"), "http": {"paths": [path]}}]});
+        let rule = json!({"host": format!("h{host}.example.com"), "http": {"paths": [path]}});
+        let spec = json!({"ingressClassName": "nginx", "rules": [rule]});
         format!(
             "---\n{}\n",
             json!({"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": metadata, "spec": spec})
@@ -222,14 +224,14 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
         .map(|(name, port)| service("default", name, &[("127.0.0.1", *port)]));
     let nginx = Nginx::start(ports::server(1), &servers).await;
     let gateway = ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---"));
-    let conversion = conversion_of(&ingresses);
-    let proof = prove(&conversion, &stand_in_certificate());
+    let conversion = conversion_of(&[CONTROLLER_CONFIG, &ingresses], &Options::default()).expect("a conversion");
+    let check = prove(&conversion, &stand_in_certificate());
     assert!(
-        proof.holds(),
+        check.holds(),
         "{:#?}",
-        proof.differences.iter().find(|difference| difference.known.is_none())
+        check.differences.iter().find(|difference| difference.known.is_none())
     );
-    let known: BTreeSet<&str> = proof
+    let known: BTreeSet<&str> = check
         .differences
         .iter()
         .map(|difference| difference.request.as_str())

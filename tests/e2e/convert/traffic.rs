@@ -10,7 +10,7 @@ use gateway_tests::wait;
 use kubectl_gateway::exit::Exit;
 use tokio::net::TcpListener;
 
-use super::ConvertedGateway;
+use super::{AGENT_CONFIG, ConvertedGateway, with_settings};
 
 /// The Ingress for `NAME.example.com`. Each line of `annotations` lacks the prefix.
 fn ingress(name: &str, annotations: &[&str], more: &str) -> String {
@@ -26,6 +26,7 @@ metadata:
   name: {name}
   annotations:{annotations}
 spec:
+  ingressClassName: nginx
   {more}
   rules:
   - host: {name}.example.com
@@ -67,7 +68,7 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     let backend = EchoBackend::start("app").await;
     let forward_auth = [
         "auth-url: http://auth.sso.svc.cluster.local/check",
-        "auth-signin: https://login.example.com/start?app=a%20b",
+        "auth-signin: https://login.example.com/start?app=shop",
         "auth-response-headers: X-User, X-Url",
     ];
     let snippet = "configuration-snippet: 'more_set_headers \"X-Full: 100%\"; proxy_set_header X-Copy $http_x_source;'";
@@ -121,7 +122,7 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     .await;
     assert_eq!((guest.status, guest.seen_header("x-user")), (200, None));
     let anonymous = send(get("sso.example.com/a?b=1")).await;
-    let sign_in = "https://login.example.com/start?app=a%20b&rd=http://sso.example.com/a?b=1";
+    let sign_in = "https://login.example.com/start?app=shop&rd=http://sso.example.com%2Fa%3Fb%3D1";
     assert_eq!((anonymous.status, anonymous.header("location")), (302, Some(sign_in)));
 
     assert_eq!(send(get("basic.example.com/")).await.status, 401);
@@ -161,15 +162,15 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     }
     assert_eq!((statuses[0], statuses[3]), (200, 429));
 
-    let mutual = get("mutual.example.com/").header("ssl-client-verify", "SUCCESS");
+    let mutual = get("mutual.example.com/").header("ssl-client-verify", "forged");
     let client = ca.client_with_certificate(&ca.certificate("ann"));
     let verified = wait::until("HTTPS is served", async || {
         mutual.over_tls(gateway.https, client.clone()).await
     })
     .await;
     assert_eq!(
-        (verified.status, verified.seen_header("ssl-client-verify")),
-        (200, None)
+        (verified.status, verified.seen_header("ssl-client-verify").as_deref()),
+        (200, Some("SUCCESS"))
     );
     assert_eq!(
         verified.header("strict-transport-security"),
@@ -182,11 +183,11 @@ async fn converted_ingresses_authenticate_and_set_headers_as_ingress_nginx_does(
     let cases = directory.path().join("cases.yaml").display().to_string();
     let (exit, manifests, summary) = plugin(
         &["convert", "-f", "-", "--cases", &cases],
-        &format!("{ingresses}---\n{others}"),
+        &with_settings(&ingresses, &others),
     );
     assert_eq!(exit, Exit::Success, "{summary}");
     for command in [&["analyze", "-f", "-"][..], &["trace", "--cases", &cases, "-f", "-"]] {
-        let (exit, out, err) = plugin(command, &format!("{manifests}---\n{others}"));
+        let (exit, out, err) = plugin(command, &format!("{AGENT_CONFIG}\n---\n{manifests}---\n{others}"));
         assert_eq!(exit, Exit::Success, "{out}{err}");
     }
 }
