@@ -67,7 +67,7 @@ pub(super) fn default_authorization() -> Value {
 }
 
 fn trace_rule() -> Value {
-    json!({"action": "Deny", "operation": {"methods": ["TRACE"]}})
+    json!({"action": "Deny", "operation": {"methods": ["TRACE"]}, "principal": {"clientCIDRs": ["0.0.0.0/0", "::/0"]}})
 }
 
 fn authorization<'a>(server: &Server<'a>, location: &Location<'a>) -> Value {
