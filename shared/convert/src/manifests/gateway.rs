@@ -1,7 +1,7 @@
 //! The Gateway and its listeners. A host with a certificate has a listener in a ListenerSet of its Ingress, so that the
 //! Secret stays in its namespace.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::config::Config;
 use gateway_api::kubernetes::metadata::ObjectKey;
@@ -41,8 +41,11 @@ pub(crate) struct Gateway {
     has_default_listener: bool,
     /// The listener of each host that has its own.
     pub(super) listeners: BTreeMap<String, SetListener>,
-    /// For each host, the hosts whose listeners serve it. The empty name stands for the default listener.
-    serving_listeners: BTreeMap<String, Vec<String>>,
+    /// For each host that answers on port 443, the host whose listener serves it. The empty name stands for the default
+    /// listener.
+    serving_listeners: BTreeMap<String, String>,
+    /// The wildcards, and the empty name, that cover a host with a listener of its own.
+    covering_hosts: BTreeSet<String>,
 }
 
 /// A listener in a ListenerSet.
@@ -57,13 +60,16 @@ pub(super) struct SetListener {
 impl Gateway {
     /// Whether `host` answers on port 443.
     pub(crate) fn serves_tls(&self, host: &str) -> bool {
-        self.serving_listeners
-            .get(host)
-            .is_some_and(|listeners| !listeners.is_empty())
+        self.serving_listeners.contains_key(host)
     }
 
     pub(crate) fn has_own_listener(&self, host: &str) -> bool {
         self.listeners.contains_key(host)
+    }
+
+    /// Whether the routes of `host` match a Host that belongs to another listener.
+    pub(super) fn covers_other_listener(&self, host: &str) -> bool {
+        self.covering_hosts.contains(host)
     }
 
     /// The parentRef of a route in `namespace` to the HTTP listener.
@@ -80,11 +86,7 @@ impl Gateway {
     /// The parentRefs of a route in `namespace` to the TLS listeners that serve `hosts`.
     pub(super) fn tls_parents(&self, hosts: &[&str], namespace: &str) -> Vec<Value> {
         let mut parents = Vec::new();
-        for owner in hosts
-            .iter()
-            .filter_map(|host| self.serving_listeners.get(*host))
-            .flatten()
-        {
+        for owner in hosts.iter().filter_map(|host| self.serving_listeners.get(*host)) {
             let reference = match self.listeners.get(owner) {
                 Some(SetListener { set, name, source: _ }) => parent(Some("ListenerSet"), set, name, namespace),
                 None => parent(None, &self.key, HTTPS, namespace),
@@ -96,25 +98,21 @@ impl Gateway {
         parents
     }
 
-    /// nginx selects a server by the Host, whatever the server name. So a host is also served by the listeners that other
-    /// names select, unless its own listener checks clients or passes them through.
-    fn listeners_for(&self, host: &str, server: &Server<'_>, servers: &Servers<'_>) -> Vec<String> {
-        let mut owners = Vec::new();
+    /// Records which listener serves `host`. Gateway API gives it to the most specific one.
+    fn assign_listener(&mut self, host: &str, servers: &Servers<'_>) {
+        let mut wider: Vec<&str> = wildcards_above(host, servers)
+            .into_iter()
+            .map(|(name, _)| name)
+            .collect();
         if self.has_own_listener(host) {
-            owners.push(host.to_owned());
-            if server.required_certificates().is_some() || server.passthrough().is_some() {
-                return owners;
-            }
+            self.serving_listeners.insert(host.to_owned(), host.to_owned());
+            wider.push("");
+            self.covering_hosts.extend(wider.into_iter().map(str::to_owned));
+        } else if let Some(wildcard) = wider.into_iter().find(|name| self.has_own_listener(name)) {
+            self.serving_listeners.insert(host.to_owned(), wildcard.to_owned());
+        } else if self.has_default_listener {
+            self.serving_listeners.insert(host.to_owned(), String::new());
         }
-        for (wildcard, above) in wildcards_above(host, servers) {
-            if self.has_own_listener(wildcard) && above.passthrough().is_none() {
-                owners.push(wildcard.to_owned());
-            }
-        }
-        if self.has_default_listener {
-            owners.push(String::new());
-        }
-        owners
     }
 }
 
@@ -146,6 +144,7 @@ pub(super) fn write(
         has_default_listener: default_certificate.is_some(),
         listeners: BTreeMap::new(),
         serving_listeners: BTreeMap::new(),
+        covering_hosts: BTreeSet::new(),
     };
 
     let mut by_ingress: BTreeMap<&ObjectKey, Vec<HostListener<'_, '_>>> = BTreeMap::new();
@@ -161,11 +160,21 @@ pub(super) fn write(
         }
     }
 
-    for (host, server) in servers {
-        let owners = gateway.listeners_for(host, server, servers);
-        gateway.serving_listeners.insert(host.clone(), owners);
+    for host in servers.keys() {
+        gateway.assign_listener(host, servers);
     }
 
+    // A client with a certificate has to send the server name to nginx too.
+    let loses_clients = |host: &String| {
+        servers
+            .get(host)
+            .is_some_and(|server| server.required_certificates().is_none())
+    };
+    if gateway.has_default_listener && gateway.listeners.keys().any(loses_clients) {
+        let closest = "a host with a listener of its own needs its name as the SNI, while nginx serves it with any SNI or none; \
+                       if a load balancer connects without, move its certificate and its routes to the listener https";
+        summary.controller.not_converted("default certificate", closest);
+    }
     if !gateway.listeners.is_empty() {
         summary
             .prerequisites
@@ -259,13 +268,18 @@ fn host_listener<'s, 'a>(
     if host.is_empty() {
         return None;
     }
+    let is_below_wildcard = wildcards_above(host, servers)
+        .iter()
+        .any(|(_, above)| has_special_listener(above, default_certificate));
+    let needs_listener =
+        server.required_certificates().is_some() || (default_certificate.is_some() && is_below_wildcard);
     let (source, secret) = if let Some((source, _)) = server.passthrough() {
         (source, None)
-    } else if let Some((source, secret)) = &server.certificate {
-        (*source, Some(secret))
-    } else if server.required_certificates().is_some()
-        || (default_certificate.is_some() && !wildcards_above(host, servers).is_empty())
+    } else if let Some((source, secret)) = &server.certificate
+        && (needs_listener || Some(secret) != default_certificate)
     {
+        (*source, Some(secret))
+    } else if needs_listener {
         // Only a listener of its own can ask for certificates, or keep its connections from that of a wildcard.
         (*server.sources.first()?, default_certificate)
     } else {
@@ -277,6 +291,15 @@ fn host_listener<'s, 'a>(
         source,
         secret,
     })
+}
+
+/// Whether the listener with the default certificate can't serve `server`.
+fn has_special_listener(server: &Server<'_>, default_certificate: Option<&ObjectKey>) -> bool {
+    let has_other_certificate = server
+        .certificate
+        .as_ref()
+        .is_some_and(|(_, secret)| Some(secret) != default_certificate);
+    has_other_certificate || server.required_certificates().is_some() || server.passthrough().is_some()
 }
 
 /// The Secret for the hosts without a certificate of their own; `None` if they don't answer on port 443.
@@ -382,7 +405,7 @@ fn listener(name: &str, host: &HostListener<'_, '_>, objects: &mut Objects) -> V
     let has_other_namespaces = sources
         .iter()
         .any(|source| source.ingress.key.namespace != key.namespace);
-    // A wildcard's listener also has the routes of the hosts below it.
+    // A wildcard's listener also has the routes of the hosts below it that have none of their own.
     let allowed_routes =
         (has_other_namespaces || host.host.starts_with('*')).then(|| json!({"namespaces": {"from": "All"}}));
     without_empty(json!({

@@ -55,7 +55,8 @@ pub(super) fn write(
 }
 
 fn has_several_paths(server: &Server<'_>) -> bool {
-    server.locations.len() > 1 || !server.snippet_locations().is_empty()
+    let has_narrow_path = server.locations.iter().any(|location| location.path != "/");
+    has_narrow_path || server.locations.len() > 1 || !server.snippet_locations().is_empty()
 }
 
 /// Adds the policies of the whole Gateway, and the one of its HTTP listener.
@@ -220,7 +221,7 @@ impl ClientSettings<'_> {
             }
         }
         if has_certificates {
-            set.push((CHAIN_HEADER, "%DOWNSTREAM_PEER_CHAIN_SERIALS%"));
+            set.push((CHAIN_HEADER, "%DOWNSTREAM_PEER_CHAIN_FINGERPRINTS_256%"));
         }
 
         let mut remove = vec!["Proxy"];

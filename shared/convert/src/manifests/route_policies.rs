@@ -16,6 +16,9 @@ use crate::summary::Summary;
 /// Matches a request whose X-Forwarded-For has a port. Envoy would take the proxy in front for the client.
 const HAS_FORWARDED_PORT: &str = "request.headers['x-forwarded-for'].matches('[.][0-9]+:|]')";
 
+/// The length of a SHA-256 fingerprint in a list: its digits and a comma.
+const FINGERPRINT_SIZE: u32 = 65;
+
 /// The fields of each policy. A policy without fields isn't written.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct RoutePolicies {
@@ -26,6 +29,7 @@ pub(super) struct RoutePolicies {
 
 pub(super) fn for_location<'a>(
     host: &str,
+    covers_other_listener: bool,
     server: &Server<'a>,
     location: &Location<'a>,
     objects: &mut Objects,
@@ -54,7 +58,7 @@ pub(super) fn for_location<'a>(
     }
 
     // A route's policy replaces the Gateway's, so it repeats that one's rule.
-    let own_rules = authorization(server, location);
+    let own_rules = authorization(covers_other_listener.then_some(host), server, location);
     if !policies.security.is_empty() || own_rules != default_authorization() {
         policies.security.insert("authorization".to_owned(), own_rules);
     }
@@ -70,14 +74,18 @@ fn trace_rule() -> Value {
     json!({"action": "Deny", "operation": {"methods": ["TRACE"]}, "principal": {"clientCIDRs": ["0.0.0.0/0", "::/0"]}})
 }
 
-fn authorization<'a>(server: &Server<'a>, location: &Location<'a>) -> Value {
+/// `wide_host` is the server's name, if it matches a Host that belongs to another listener.
+fn authorization<'a>(wide_host: Option<&str>, server: &Server<'a>, location: &Location<'a>) -> Value {
     let mut rules = vec![trace_rule()];
+    if let Some(name) = wide_host {
+        // Envoy refuses the Host of another listener only if that one is protected differently. This rule sees to that.
+        let headers = json!([{"name": "Host", "values": [if name.is_empty() { "*" } else { name }]}]);
+        rules.push(json!({"name": "differs-from-specific-hosts", "action": "Deny", "principal": {"headers": headers}}));
+    }
     if let Some(certificates) = server.required_certificates() {
         // The header has one item for the client's certificate, and one for each intermediate.
-        let is_too_long = format!(
-            "request.headers['{CHAIN_HEADER}'].matches('^([^,]*,){{{}}}')",
-            certificates.depth + 1
-        );
+        let max_size = (certificates.depth + 1) * FINGERPRINT_SIZE;
+        let is_too_long = format!("size(request.headers['{CHAIN_HEADER}']) > {max_size}");
         rules.push(json!({"name": "chain-too-long", "action": "Deny", "cel": is_too_long}));
     }
     let addresses = server.addresses(location);

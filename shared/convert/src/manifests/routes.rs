@@ -18,7 +18,6 @@ use crate::nginx::servers::Servers;
 use crate::summary::Summary;
 
 // The limits of the HTTPRoute CRD: a route has at most 128 matches.
-const MAX_PARENTS: usize = 32;
 const MAX_RULES: usize = 16;
 const MAX_MATCHES: usize = 8;
 
@@ -82,6 +81,7 @@ pub(super) fn write(
     for (host, server) in servers {
         let mut writer = RuleWriter {
             host,
+            covers_other_listener: gateway.covers_other_listener(host),
             controller,
             objects,
             summary,
@@ -106,13 +106,7 @@ pub(super) fn write(
         }
 
         for (source, body) in bodies(rules) {
-            add_to_routes(
-                routes_by_ingress.entry(source).or_default(),
-                host,
-                body,
-                gateway,
-                servers,
-            );
+            add_to_routes(routes_by_ingress.entry(source).or_default(), host, body, servers);
         }
     }
 
@@ -170,20 +164,10 @@ fn limit_to_one_label(host: &str, rules: &mut [Rule<'_>]) {
 }
 
 /// Adds `host` to a route with an equal body, or else starts a new route.
-fn add_to_routes<'s>(
-    routes: &mut Vec<Route<'s>>,
-    host: &'s str,
-    body: RouteBody,
-    gateway: &Gateway,
-    servers: &Servers<'_>,
-) {
+fn add_to_routes<'s>(routes: &mut Vec<Route<'s>>, host: &'s str, body: RouteBody, servers: &Servers<'_>) {
     let can_join = |route: &Route<'_>| {
         route.body == body
             && route.hosts.len() < MAX_HOSTNAMES
-            && gateway
-                .tls_parents(&[route.hosts.as_slice(), &[host]].concat(), "")
-                .len()
-                < MAX_PARENTS
             && !needs_own_route(host, servers)
             && !route.hosts.iter().any(|other| needs_own_route(other, servers))
     };

@@ -54,6 +54,8 @@ struct BackendChoice {
 
 pub(super) struct RuleWriter<'w> {
     pub(super) host: &'w str,
+    /// Whether the host's routes match a Host that belongs to another listener.
+    pub(super) covers_other_listener: bool,
     pub(super) controller: &'w Controller,
     pub(super) objects: &'w mut Objects,
     pub(super) summary: &'w mut Summary,
@@ -148,7 +150,14 @@ impl RuleWriter<'_> {
         path: &PathMatch,
         schemes: Schemes,
     ) -> Vec<Rule<'a>> {
-        let policies = route_policies::for_location(self.host, server, location, self.objects, self.summary);
+        let policies = route_policies::for_location(
+            self.host,
+            self.covers_other_listener,
+            server,
+            location,
+            self.objects,
+            self.summary,
+        );
         let filters = self.filters(server, location);
         let mut rules = Vec::new();
         for BackendChoice { header, backends } in self.backends(location, main) {
@@ -260,9 +269,8 @@ fn location_format(location: &Location<'_>, url: &str) -> String {
         .replace('%', r"\x25")
         .replace(' ', r"\x20");
     let url = substitution(url, groups);
-    format!(
-        "%CEL(re.extract(request.url_path, r'(?i)^{pattern}', r'{url}') + (request.query == '' ? '' : '?' + request.query))%"
-    )
+    let query = r"%CEL(re.extract(request.path, r'^[^?]*(.*)', r'\1'))%";
+    format!("%CEL(re.extract(request.url_path, r'(?i)^{pattern}', r'{url}'))%{query}")
 }
 
 pub(super) fn matched(path: &PathMatch, header: Option<Value>) -> Value {

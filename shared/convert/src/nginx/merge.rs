@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use gateway_ir::values::regular_expression::RegularExpression;
 use regex::bytes::Regex;
 
-use super::patterns::literal_beginning;
+use super::patterns::{fits_cel, literal_beginning};
 use super::reply::{Kept, Reply};
 use super::servers::{Location, Server, Servers, Source, Target, wildcard_of};
 use super::url::{is_hostname, is_plain_path};
@@ -199,6 +199,9 @@ impl Merger<'_> {
             .locations
             .retain_mut(|location| self.check_path(location, is_regex));
 
+        for location in &mut server.locations {
+            self.check_redirect_pattern(location);
+        }
         server.finish();
 
         self.choose_certificate(host, server);
@@ -266,6 +269,16 @@ impl Merger<'_> {
         location.regex = compile_path(&location.path).ok();
         location.target = Target::Unusable;
         true
+    }
+
+    fn check_redirect_pattern(&mut self, location: &mut Location<'_>) {
+        if matches!(location.reply(), Some(Reply::RedirectByPattern { .. })) && !fits_cel(&location.path) {
+            let why = "the path is too complex for a redirect with its groups; use ReplacePrefixMatch of a RequestRedirect filter";
+            self.summary
+                .notes_for(&location.source.ingress.key)
+                .closed("rewrite-target", why);
+            location.target = Target::Unusable;
+        }
     }
 
     /// Takes the certificate from the oldest Ingress that has `spec.tls`.

@@ -19,6 +19,22 @@ fn has_alternatives(pattern: &str) -> bool {
     }
 }
 
+/// Whether a CEL function of Envoy accepts `pattern`, ignoring case. It allows RE2 programs of 100 instructions.
+pub(super) fn fits_cel(pattern: &str) -> bool {
+    // An upper estimate. What matches beyond ASCII takes several instructions, and `k` and `s` do if case is ignored.
+    let mut instructions = 0;
+    for character in pattern.chars() {
+        instructions += match character {
+            '{' => return false,
+            '.' | '^' | '\\' => 12,
+            '[' => 8,
+            'k' | 'K' | 's' | 'S' => 5,
+            _ => character.len_utf8(),
+        };
+    }
+    instructions <= 90
+}
+
 /// The text that every path begins with that `pattern` matches from its start, in lower case.
 pub(crate) fn literal_beginning(pattern: &str) -> String {
     if has_alternatives(pattern) {

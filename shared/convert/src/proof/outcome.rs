@@ -220,7 +220,8 @@ impl Prediction {
             actual,
             Outcome::Status { status: 404 | 421 } | Outcome::Unanswered { .. }
         );
-        if request.server_name != ServerName::Host && is_refused {
+        let reaches_backend = matches!(actual, Outcome::Forward { .. } | Outcome::Passthrough { .. });
+        if request.server_name != ServerName::Host && !reaches_backend {
             return Some(KnownDifference::OtherServerName);
         }
         let known = self.known_difference?;

@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 use gateway_convert::conversion::{Conversion, convert};
 use gateway_convert::input::{Input, SelectionError};
 use gateway_convert::options::Options;
-use gateway_convert::proof::outcome::Outcome;
+use gateway_convert::proof::outcome::{Outcome, ServerName};
 use gateway_convert::proof::stand_ins::StandInCertificate;
 use gateway_convert::proof::{Proof, prove};
 use gateway_convert::summary::{Note, Treatment};
@@ -94,7 +94,8 @@ fn outcome(conversion: &Conversion, url: &str) -> String {
     let probes = conversion
         .probes
         .iter()
-        .filter(|probe| probe.request.url() == url && probe.request.headers.is_empty());
+        .filter(|probe| probe.request.url() == url && probe.request.headers.is_empty())
+        .filter(|probe| probe.request.server_name == ServerName::Host);
     let probe = probes
         .max_by_key(|probe| probe.request.from)
         .unwrap_or_else(|| panic!("no request for {url}"));
@@ -255,6 +256,30 @@ fn host_with_client_certificates_shares_no_route() {
         .filter(|manifest| manifest.application.is_some())
         .filter_map(|manifest| manifest.object["spec"]["hostnames"].as_array());
     assert_eq!(Vec::from_iter(hostnames.map(Vec::len)), [1, 1]);
+}
+
+#[test]
+fn host_with_its_own_listener_is_not_served_by_a_wider_one_under_another_server_name() {
+    for wide in ["*.example.com/", "/"] {
+        let objects = [
+            config(json!({})),
+            with_tls(ingress("app", "a.example.com/", &[])),
+            ingress("wide", wide, &[]),
+        ];
+        let options = Options {
+            default_certificate: Some(ObjectKey::new("pki", "fallback")),
+            ..Options::default()
+        };
+        let conversion = try_convert(&objects, &options).unwrap();
+        let proof = proof_of(&conversion);
+        assert_holds(&proof);
+        let without_name = proof
+            .differences
+            .iter()
+            .find(|difference| difference.request == "https://a.example.com/ without SNI");
+        assert_eq!(without_name.unwrap().converted, "421", "{wide}");
+        assert!(conversion.summary.controller.need_decision());
+    }
 }
 
 #[test]
