@@ -116,6 +116,12 @@ impl FileCoverage {
         // With `--exclude`, the user says that Routes need no check.
         let excluded = self.entries.values().filter(|entry| entry.reason == Reason::Excluded);
         let excluded_routes: usize = excluded.map(|entry| entry.routes).sum();
+        let lacks_chart = clusters.iter().any(|cluster| cluster.chart_values.lacks_chart);
+        let in_remote_charts = if lacks_chart {
+            approximate_routes + unread_in_values
+        } else {
+            0
+        };
         Coverage {
             checked_routes,
             approximate_routes,
@@ -124,7 +130,7 @@ impl FileCoverage {
             is_exact,
             is_undetermined: checked_routes == 0 && (total_routes > excluded_routes || has_unreadable_manifest),
             next_step: self
-                .next_step(&entries, approximate_routes + unread_in_values, routes_without_gateway)
+                .next_step(&entries, in_remote_charts, routes_without_gateway)
                 .map(|step| step.to_string()),
             unchecked: self.unchecked_by_reason(),
         }
