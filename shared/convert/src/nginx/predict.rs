@@ -61,7 +61,7 @@ pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &
 }
 
 /// Decodes all escapes, merges slashes and resolves dot segments; `None` if the path is invalid.
-fn normalize(path: &str) -> Option<String> {
+pub(crate) fn normalize(path: &str) -> Option<String> {
     let decoded = percent_decode(path)?;
     let mut segments = Vec::new();
     for segment in decoded.split('/') {

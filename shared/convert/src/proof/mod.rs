@@ -2,11 +2,13 @@
 //!
 //! Both sides rest on the same parsed settings, so this finds faults in the manifests, but no misread annotation.
 
+pub(crate) mod batches;
 mod examples;
 pub mod outcome;
 pub mod requests;
 pub mod stand_ins;
 
+use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_api::config::Config;
@@ -15,6 +17,7 @@ use gateway_evidence::assumed;
 use gateway_pipeline::{Cache, PipelineOutput};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::sources::Sources;
+use gateway_resources::decode::DecodedFile;
 use gateway_resources::{Resources, decode};
 use gateway_trace::report::{RequirementKind, Trace};
 use gateway_trace::request::Request;
@@ -126,25 +129,52 @@ impl Proof {
 /// Translates the manifests as the agent does, with stand-ins for their Services and Secrets. Also returns what an API
 /// server would reject.
 pub fn translate(conversion: &Conversion, certificate: &StandInCertificate) -> (PipelineOutput, Vec<String>) {
-    let manifests: Vec<&Manifest> = conversion.manifests.iter().collect();
-    translate_part(&manifests, conversion, certificate)
+    let manifests = DecodedManifest::all_of(conversion);
+    let output = translate_part(&Vec::from_iter(&manifests), conversion, certificate);
+    (output, rejections(&manifests))
+}
+
+/// A manifest, which is decoded when the first translation needs it.
+struct DecodedManifest<'c> {
+    manifest: &'c Manifest,
+    decoded: OnceCell<DecodedFile>,
+}
+
+impl<'c> DecodedManifest<'c> {
+    fn all_of(conversion: &'c Conversion) -> Vec<Self> {
+        let undecoded = |manifest| Self {
+            manifest,
+            decoded: OnceCell::new(),
+        };
+        conversion.manifests.iter().map(undecoded).collect()
+    }
+
+    fn decoded(&self) -> &DecodedFile {
+        self.decoded
+            .get_or_init(|| decode::applied("output", &self.manifest.object.to_string()))
+    }
+}
+
+/// What an API server would reject in `manifests`.
+fn rejections(manifests: &[DecodedManifest<'_>]) -> Vec<String> {
+    let mut rejections = Vec::new();
+    for decoded in manifests.iter().map(DecodedManifest::decoded) {
+        rejections.extend(decoded.errors.iter().chain(&decoded.warnings).map(ToString::to_string));
+    }
+    rejections
 }
 
 fn translate_part(
-    manifests: &[&Manifest],
+    part: &[&DecodedManifest<'_>],
     conversion: &Conversion,
     certificate: &StandInCertificate,
-) -> (PipelineOutput, Vec<String>) {
+) -> PipelineOutput {
     let mut resources = Resources::default();
-    let mut invalid = Vec::new();
-    for manifest in manifests {
-        let decoded = decode::applied("output", &manifest.object.to_string());
-        invalid.extend(decoded.errors.iter().chain(&decoded.warnings).map(ToString::to_string));
-        for decoded in decoded.objects {
-            resources.insert(decoded.object);
-        }
+    for decoded in part.iter().flat_map(|manifest| &manifest.decoded().objects) {
+        resources.insert(decoded.object.clone());
     }
-    for stand_in in stand_ins::with_known_parts(manifests, certificate, &conversion.known_parts) {
+    let manifests: Vec<&Manifest> = part.iter().map(|decoded| decoded.manifest).collect();
+    for stand_in in stand_ins::with_known_parts(&manifests, certificate, &conversion.known_parts) {
         for decoded in decode::applied("stand-in", &stand_in.to_string()).objects {
             resources.insert(decoded.object);
         }
@@ -158,8 +188,7 @@ fn translate_part(
         input_lacks_control_plane: true,
         ..Config::default()
     };
-    let output = gateway_pipeline::run(&resources, &config, &mut Cache::default());
-    (output, invalid)
+    gateway_pipeline::run(&resources, &config, &mut Cache::default())
 }
 
 /// Traces every request of `conversion`.
@@ -180,7 +209,7 @@ pub fn prove_with_progress(
         ..Proof::default()
     };
 
-    let mut invalid = BTreeSet::new();
+    let manifests = DecodedManifest::all_of(conversion);
     for batch in &conversion.batches {
         let owners = std::iter::once(None).chain(batch.ingresses.iter().map(Some));
         let indexes: BTreeSet<usize> = owners
@@ -188,12 +217,8 @@ pub fn prove_with_progress(
             .flatten()
             .copied()
             .collect();
-        let manifests: Vec<&Manifest> = indexes
-            .into_iter()
-            .filter_map(|index| conversion.manifests.get(index))
-            .collect();
-        let (output, errors) = translate_part(&manifests, conversion, certificate);
-        invalid.extend(errors);
+        let part: Vec<_> = indexes.into_iter().filter_map(|index| manifests.get(index)).collect();
+        let output = translate_part(&part, conversion, certificate);
 
         let sources = Sources::default();
         let context = ExplainContext::new(&output, &sources, None);
@@ -204,7 +229,7 @@ pub fn prove_with_progress(
             progress(index + 1, proof.requests);
         }
     }
-    proof.invalid = invalid.into_iter().collect();
+    proof.invalid = rejections(&manifests);
     proof
 }
 

@@ -1,10 +1,10 @@
 //! Derives requests from the servers: each host and path, and the cases at their edges.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 
+use super::batches::{InvolvedIngresses, NamedServer, ProbeBatch, REQUESTS_PER_BATCH, host_groups};
 use super::examples;
 use super::outcome::{KnownDifference, Prediction, ServerName, TestRequest};
 use crate::annotations::canary::{Canary, HeaderValue};
@@ -16,16 +16,6 @@ use crate::nginx::servers::{HEALTH_PATH, Location, Server, Servers, wildcards_ab
 
 /// A host that no Ingress has (RFC 2606).
 const UNKNOWN_HOST: &str = "unknown.invalid";
-
-/// How many hosts are checked in one translation. A trace takes longer the more listeners there are.
-const HOSTS_PER_BATCH: usize = 32;
-
-/// The probes of some hosts, and the Ingresses whose objects can affect them.
-#[derive(Clone, Debug)]
-pub(crate) struct ProbeBatch {
-    pub(crate) probes: Range<usize>,
-    pub(crate) ingresses: BTreeSet<ObjectKey>,
-}
 
 /// A request, and what ingress-nginx does with it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,9 +35,8 @@ pub(crate) fn derive(
     controller: &Controller,
     probes: &mut Vec<Probe>,
 ) -> Vec<ProbeBatch> {
-    let hosts: Vec<_> = servers.iter().map(|(name, server)| (name.as_str(), server)).collect();
     let mut batches = Vec::new();
-    for (index, hosts) in hosts.chunks(HOSTS_PER_BATCH).enumerate() {
+    for (index, hosts) in host_groups(servers).iter().enumerate() {
         let mut requests = requests_for_hosts(gateway, hosts, servers);
         if index == 0 {
             for target in ["/", HEALTH_PATH] {
@@ -55,46 +44,35 @@ pub(crate) fn derive(
             }
         }
 
-        let first = probes.len();
-        for (request, known_difference) in requests {
-            let mut prediction = predict(servers, controller, &request);
-            prediction.known_difference = known_difference.or(prediction.known_difference);
-            probes.push(Probe {
-                gateway: gateway.key.clone(),
-                request,
-                prediction,
+        let involved = InvolvedIngresses::new(hosts, servers);
+        let size = if involved.depend_on_path() {
+            REQUESTS_PER_BATCH
+        } else {
+            usize::MAX
+        };
+        for requests in Vec::from_iter(requests).chunks(size) {
+            batches.push(ProbeBatch {
+                probes: probes.len()..probes.len() + requests.len(),
+                ingresses: involved.for_requests(requests.iter().map(|(request, _)| request)),
             });
+            for (request, known_difference) in requests {
+                let mut prediction = predict(servers, controller, request);
+                prediction.known_difference = known_difference.or(prediction.known_difference);
+                probes.push(Probe {
+                    gateway: gateway.key.clone(),
+                    request: request.clone(),
+                    prediction,
+                });
+            }
         }
-        batches.push(ProbeBatch {
-            probes: first..probes.len(),
-            ingresses: involved_ingresses(hosts, servers),
-        });
     }
     batches
-}
-
-/// The Ingresses of `hosts`, and of the wildcards and rules without a host that could take their requests.
-fn involved_ingresses(hosts: &[(&str, &Server<'_>)], servers: &Servers<'_>) -> BTreeSet<ObjectKey> {
-    let mut involved: BTreeSet<&str> = BTreeSet::from([""]);
-    for (name, _) in hosts {
-        involved.insert(name);
-        involved.extend(wildcards_above(name, servers).into_iter().map(|(wildcard, _)| wildcard));
-    }
-
-    let mut ingresses = BTreeSet::new();
-    for server in involved.into_iter().filter_map(|name| servers.get(name)) {
-        let closing = server.reply().map(|(source, _)| source);
-        for source in server.sources.iter().chain(&closing) {
-            ingresses.insert(source.ingress.key.clone());
-        }
-    }
-    ingresses
 }
 
 /// The requests for `hosts`. Some are meant to show a known difference.
 fn requests_for_hosts(
     gateway: &Gateway,
-    hosts: &[(&str, &Server<'_>)],
+    hosts: &[NamedServer<'_, '_>],
     servers: &Servers<'_>,
 ) -> BTreeMap<TestRequest, Option<KnownDifference>> {
     let mut requests = BTreeMap::new();
@@ -135,11 +113,11 @@ fn requests_for_hosts(
 fn other_server_names(
     gateway: &Gateway,
     name: &str,
-    hosts: &[(&str, &Server<'_>)],
+    hosts: &[NamedServer<'_, '_>],
     servers: &Servers<'_>,
 ) -> Vec<ServerName> {
     // The other listeners pass the connection through, or ask for a certificate that a probe lacks.
-    let is_open = |(other, server): &(&str, &Server<'_>)| {
+    let is_open = |(other, server): &NamedServer<'_, '_>| {
         *other != name
             && gateway.has_own_listener(other)
             && server.passthrough().is_none()

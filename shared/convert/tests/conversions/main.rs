@@ -481,6 +481,27 @@ fn more_paths_and_hosts_than_a_route_holds_are_split() {
 }
 
 #[test]
+fn host_with_more_paths_than_a_batch_holds_behaves_as_predicted() {
+    let annotations: [&[(&str, &str)]; 3] = [
+        &[],
+        &[("rewrite-target", "/")],
+        &[("whitelist-source-range", "10.0.0.0/8")],
+    ];
+    let mut objects = vec![with_tls(ingress("root", "a.example.com/", &[]))];
+    for (number, annotations) in annotations.iter().cycle().take(21).enumerate() {
+        objects.push(ingress(
+            &format!("i{number}"),
+            &format!("a.example.com/p{number}"),
+            annotations,
+        ));
+    }
+    assert_eq!(
+        outcome(&checked(&objects), "https://a.example.com/p1x"),
+        "/ at i1/i1:80"
+    );
+}
+
+#[test]
 fn broken_ingress_is_an_error_with_file_line_and_field() {
     let text =
         "kind: Other\n---\napiVersion: networking.k8s.io/v1\nkind: Ingress\nmetadata: {name: a}\nspec: {rules: 1}\n";
