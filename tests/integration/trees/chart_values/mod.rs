@@ -294,17 +294,17 @@ fn diff_lists_the_changed_values_of_a_release_and_the_change_of_its_route() {
 fn with_failing_chart(values: &str) -> Repository {
     let shop = application(
         "shop",
-        "path: chart, helm: {valueFiles: [secret.yaml]}",
+        "path: app-template, helm: {valueFiles: [secret.yaml]}",
         "namespace: shop",
     );
     Repository::with_gateway(&[
         ("argo/apps.yaml", &joined(&[&infra(), &shop])),
         (
-            "chart/Chart.yaml",
+            "app-template/Chart.yaml",
             "apiVersion: v2\nname: app-template\nversion: 4.2.0\n",
         ),
-        ("chart/values.yaml", values),
-        ("chart/templates/all.yaml", "{{ fail \"no password\" }}\n"),
+        ("app-template/values.yaml", values),
+        ("app-template/templates/all.yaml", "{{ fail \"no password\" }}\n"),
     ])
 }
 
