@@ -52,6 +52,20 @@ const REGEX_ANNOTATIONS: &[(&str, &str)] = &[
     ("rewrite-target", "https://other.example.com/y"),
 ];
 
+/// A controller that doesn't validate annotations. With validation, it refuses a redirect whose URL has `%` or `#`.
+const CONTROLLER: &str = "apiVersion: apps/v1
+kind: Deployment
+metadata: {name: ingress-nginx-controller, namespace: ingress-nginx}
+spec:
+  template:
+    spec:
+      containers:
+      - name: controller
+        args:
+        - /nginx-ingress-controller
+        - --configmap=ingress-nginx/ingress-nginx-controller
+        - --enable-annotation-validation=false";
+
 /// An Ingress with one path.
 struct Generated {
     path: String,
@@ -181,7 +195,7 @@ fn server(host: usize, ingresses: &[Generated], ports: &[u16]) -> String {
 /// A response in the words of [`Outcome`]. `port` is the listener's, which stands for port 80.
 fn describe(response: &TestResponse, port: u16) -> String {
     match (response.status, response.header("location")) {
-        (200, _) => {
+        (200, _) if !response.backend().is_empty() => {
             format!(
                 "{} at default/{}:80",
                 response.echoed("path").as_str().unwrap_or_default(),
@@ -223,8 +237,12 @@ async fn prediction_equals_nginx_and_envoy_differs_only_as_reported() {
         .zip(&ports)
         .map(|(name, port)| service("default", name, &[("127.0.0.1", *port)]));
     let nginx = Nginx::start(ports::server(1), &servers).await;
-    let gateway = ConvertedGateway::start(&ingresses, &services.collect::<Vec<_>>().join("---"));
-    let conversion = conversion_of(&[CONTROLLER_CONFIG, &ingresses], &Options::default()).expect("a conversion");
+    let gateway = ConvertedGateway::start(
+        &format!("{ingresses}---\n{CONTROLLER}"),
+        &services.collect::<Vec<_>>().join("---"),
+    );
+    let conversion =
+        conversion_of(&[CONTROLLER, CONTROLLER_CONFIG, &ingresses], &Options::default()).expect("a conversion");
     let check = prove(&conversion, &stand_in_certificate());
     assert!(
         check.holds(),

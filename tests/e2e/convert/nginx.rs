@@ -14,7 +14,8 @@ pub(super) struct Nginx {
 }
 
 impl Nginx {
-    /// Starts one with `servers`, in which `PORT` stands for `port`. Unknown hosts get 404.
+    /// Starts one with `servers`, in which `PORT` stands for `port`. Unknown hosts get 404, except for the
+    /// health check of ingress-nginx.
     pub(super) async fn start(port: u16, servers: &str) -> Self {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let temporary = ["client_body", "proxy", "fastcgi", "uwsgi", "scgi"]
@@ -24,7 +25,7 @@ impl Nginx {
             "daemon off; master_process off; pid pid; error_log stderr crit; events {{}}
             http {{
                 {temporary} access_log off; port_in_redirect off; server_names_hash_bucket_size 128;
-                server {{ listen 127.0.0.1:PORT default_server; return 404; }}
+                server {{ listen 127.0.0.1:PORT default_server; location /healthz {{ return 200; }} location / {{ return 404; }} }}
                 {servers}
             }}"
         );
