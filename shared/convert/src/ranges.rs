@@ -19,10 +19,14 @@ impl Range {
             Ok(address) => AddressRange::single(address),
             Err(_) => AddressRange::read(text)?,
         };
-        Some(Self {
-            first: range.network(),
-            length: range.length,
-        })
+        // nginx reads an IPv4 address in IPv6 notation as IPv4.
+        let first = range.network().to_canonical();
+        let length = if first == range.network() {
+            range.length
+        } else {
+            range.length.saturating_sub(96)
+        };
+        Some(Self { first, length })
     }
 
     pub(crate) fn overlaps(&self, other: &Self) -> bool {

@@ -21,15 +21,19 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<B
     let kind = annotations.take("auth-type");
     let secret = annotations.reference("auth-secret", Closure::Paths);
     let has_key_per_user = annotations.take("auth-secret-type") == Some("auth-map");
-    if annotations.take("auth-realm").is_some() {
-        annotations
-            .notes
-            .approximated("auth-realm", "Envoy uses the URL as the realm");
-    }
-
     let why = match (kind, secret) {
         (None, None) => return None,
-        (Some("basic"), Some(secret)) => return convert_secret(annotations, input, &secret, has_key_per_user),
+        (Some("basic"), Some(secret)) => {
+            let subject = if annotations.take("auth-realm").is_some() {
+                "auth-realm"
+            } else {
+                "auth-type"
+            };
+            annotations
+                .notes
+                .approximated(subject, "Envoy uses the URL as the realm");
+            return convert_secret(annotations, input, &secret, has_key_per_user);
+        }
         (Some("digest"), _) => "Envoy has no digest authentication; use basic authentication or OIDC",
         _ => "basic authentication needs `auth-type: basic` and auth-secret; set both",
     };
@@ -45,16 +49,18 @@ fn convert_secret(
     has_key_per_user: bool,
 ) -> Option<BasicAuth> {
     let secret = converted_secret(original);
-    for existing in [&secret, original] {
-        if has_users_for_envoy(input, existing) {
-            return Some(BasicAuth {
-                secret: existing.clone(),
-                new_users: None,
-            });
-        }
+    if users_for_envoy(input, &secret).is_some() {
+        return Some(BasicAuth {
+            secret,
+            new_users: None,
+        });
     }
 
     match read_users(input, original, has_key_per_user) {
+        Ok(users) if users_for_envoy(input, original).as_ref() == Some(&users) => Some(BasicAuth {
+            secret: original.clone(),
+            new_users: None,
+        }),
         Ok(users) => {
             let difference = format!("its password hashes are copied to Secret {secret}");
             annotations.notes.approximated("auth-secret", &difference);
@@ -71,10 +77,9 @@ fn convert_secret(
     }
 }
 
-/// Whether a SecurityPolicy can use `secret` as it is.
-fn has_users_for_envoy(input: &Input, secret: &ObjectKey) -> bool {
-    let users = input.secrets.get(secret).and_then(|data| data.get(USERS_KEY));
-    users.is_some_and(|users| htpasswd::read(users).is_ok())
+/// The users that a SecurityPolicy reads from `secret` as it is.
+fn users_for_envoy(input: &Input, secret: &ObjectKey) -> Option<String> {
+    htpasswd::read(input.secrets.get(secret)?.get(USERS_KEY)?).ok()
 }
 
 /// The users that nginx reads from `secret`, as a password file for Envoy.

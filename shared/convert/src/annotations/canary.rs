@@ -45,7 +45,14 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
         let closest = "a canary's default backend isn't converted; add a weighted backend to the rule without a host";
         annotations.notes.not_converted("canary", closest);
     }
-    let header = annotations.valid("canary-by-header", is_header_name).map(str::to_owned);
+    annotations.notes.approximated(
+        "canary",
+        "while the canary has no ready endpoint, its requests get 503, and don't go to the main backend",
+    );
+    // nginx reads the header from a variable, whose name has `_` for `-`.
+    let header = annotations
+        .valid("canary-by-header", is_header_name)
+        .map(|name| name.replace('_', "-"));
     let value = header_value(annotations);
     let (weight, total) = weight_and_total(annotations);
     Some(Canary {

@@ -68,7 +68,10 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input) -> Option<C
         note_differences(annotations, &secret, data.is_some());
     } else {
         annotations.ignore("auth-tls-error-page", "verification is off");
-        annotations.notes.not_needed(SECRET, "verification is off");
+        annotations.notes.approximated(
+            SECRET,
+            "verification is off, and no ssl-client-* header of a client reaches the backend",
+        );
     }
     Some(ClientCertificates {
         has_crl: data.is_some_and(|data| data.contains_key("ca.crl")),

@@ -21,8 +21,11 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
         annotations.ignore("cors-", "it has no effect without an allowed origin");
         return None;
     }
-    let is_public = origins == ["*"];
-    let difference = "Envoy responds only to a real preflight request, with 200; it names the request's origin in place of *, \
+    // With an invalid entry, ingress-nginx may send `*` as well.
+    let written = annotations.ingress.annotation(ALLOW_ORIGIN).unwrap_or_default();
+    let is_valid = |entry: &str| entry == "null" || is_origin(entry) || is_authority(entry);
+    let is_public = origins == ["*"] || written.contains(char::is_control) || !list(written).all(is_valid);
+    let difference = "Envoy responds to every real preflight request with 200, and to no other OPTIONS; it names the request's origin in place of *, \
                       and sends the allowed methods and headers only in that response";
     annotations.notes.approximated("enable-cors", difference);
 

@@ -43,8 +43,6 @@ pub(crate) struct ForwardAuth {
     pub(crate) sign_in: Option<String>,
     /// Whether the service's cookies also reach the client with an error.
     pub(crate) always_sets_cookie: bool,
-    /// Whether no other 2xx than 200 allows a request.
-    pub(crate) needs_200: bool,
 }
 
 /// Where the requests to the service go.
@@ -111,6 +109,23 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, is_lua_enab
         return None;
     }
 
+    if !annotations.controller.uses_http2 && annotations.number("auth-keepalive").is_some_and(|count| count > 0) {
+        let why = "without use-http2, ingress-nginx then accepts only 200 from the service; remove the annotation";
+        annotations.close("auth-keepalive", why);
+    }
+    if own_url.is_none()
+        && annotations
+            .controller
+            .for_ingresses
+            .get(&subject)
+            .is_some_and(|written| written != url)
+    {
+        annotations.close(
+            &subject,
+            "ingress-nginx ignores a URL with a space or a line break around it; remove that",
+        );
+    }
+
     let (server, mut url) = match server_and_url(url, annotations, input) {
         Ok(found) => found,
         Err(why) => {
@@ -126,11 +141,7 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, is_lua_enab
     }
     note_script(annotations, &subject, is_lua_enabled);
 
-    // With kept connections, ingress-nginx asks from Lua code of its own, which accepts only 200.
-    let keeps_connections =
-        matches!(origin, Origin::Annotations) && annotations.number("auth-keepalive").is_some_and(|count| count > 0);
     Some(ForwardAuth {
-        needs_200: keeps_connections && !url.host.contains('$'),
         server,
         url,
         method: method.map(str::to_owned),
@@ -302,6 +313,10 @@ fn server_and_url(text: &str, annotations: &Annotations<'_>, input: &Input) -> R
             return Err("the client would choose the server, because a host isn't fixed; name the server".to_owned());
         }
         AuthServer::RequestHost
+    } else if is_short_service_name(host, input) {
+        return Err(format!(
+            "nginx doesn't resolve the short name {host}, and responds with 500; use NAME.NAMESPACE.svc.cluster.local"
+        ));
     } else if let Some(endpoint) = cluster_endpoint(host, url.port_or_default(), annotations, input) {
         AuthServer::Service(endpoint)
     } else if is_remote_address(host) {
@@ -312,6 +327,15 @@ fn server_and_url(text: &str, annotations: &Annotations<'_>, input: &Input) -> R
         ));
     };
     Ok((server, url))
+}
+
+/// Whether `host` needs the search domains of a pod. Two labels can also be a public domain.
+fn is_short_service_name(host: &str, input: &Input) -> bool {
+    match host.split('.').collect::<Vec<_>>().as_slice() {
+        [_, _, "svc"] => true,
+        [name, namespace] => input.services.contains_key(&ObjectKey::new(namespace, name)),
+        _ => false,
+    }
 }
 
 /// Whether a Backend can have `host`. It can't be the proxy's own pod.
@@ -325,12 +349,10 @@ fn is_remote_address(host: &str) -> bool {
 /// The Service whose DNS name in the cluster is `host`, if a client of that name reaches its pods on `port`.
 fn cluster_endpoint(host: &str, port: u16, annotations: &Annotations<'_>, input: &Input) -> Option<Endpoint> {
     let labels: Vec<&str> = host.split('.').collect();
-    let service = match labels.as_slice() {
-        [name, namespace, "svc", ..] => annotations.ingress.reference(&format!("{namespace}/{name}"))?,
-        // Two labels can also be a public domain, so the Service has to be in the input.
-        [name, namespace] => Some(ObjectKey::new(namespace, name)).filter(|key| input.services.contains_key(key))?,
-        _ => return None,
+    let [name, namespace, "svc", ..] = labels.as_slice() else {
+        return None;
     };
+    let service = annotations.ingress.reference(&format!("{namespace}/{name}"))?;
     let endpoint = input.resolve(&Backend::Service(service, port.to_string())).ok()?;
     (endpoint.dns_port == port).then_some(endpoint)
 }

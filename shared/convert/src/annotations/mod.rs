@@ -175,6 +175,7 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input, options: &Options)
         traffic: Map::new(),
     };
     note_satisfy(annotations, &settings);
+    note_order(annotations, &settings);
     limits::read(annotations, &mut traffic);
     Settings { traffic, ..settings }
 }
@@ -207,5 +208,30 @@ fn note_satisfy(annotations: &mut Annotations<'_>, settings: &Settings) {
     if annotations.take("satisfy") == Some("any") && checks > 1 {
         let closest = "a request has to pass all checks; give the trusted clients a hostname of their own";
         annotations.notes.not_converted("satisfy", closest);
+    }
+}
+
+/// Envoy authenticates before it checks addresses, and the script of forward authentication comes after basic authentication.
+fn note_order(annotations: &mut Annotations<'_>, settings: &Settings) {
+    let server_addresses = settings.server_snippet.iter().flat_map(|snippet| &snippet.addresses);
+    let has_addresses = settings
+        .addresses
+        .iter()
+        .chain(&settings.blocked)
+        .chain(server_addresses)
+        .next()
+        .is_some();
+    if has_addresses && (settings.basic_auth.is_some() || settings.forward_auth.is_some()) {
+        let difference = "a client that an address list refuses is first asked to authenticate";
+        annotations.notes.approximated("order of checks", difference);
+    }
+    if settings.basic_auth.is_some()
+        && settings
+            .forward_auth
+            .as_ref()
+            .is_some_and(|auth| auth.sign_in.is_some())
+    {
+        let difference = "a wrong or missing password gets 401, and not the redirect to the sign-in page";
+        annotations.notes.approximated("order of checks", difference);
     }
 }

@@ -82,6 +82,11 @@ fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16, max
     if let Some(reply) = Reply::from_return(&[&status.unwrap_or(default_status).to_string(), url], None) {
         if reply.adds_query() {
             annotations.notes.approximated(&name, KEEPS_QUERY);
+        } else if matches!(reply, Reply::Respond { .. }) {
+            annotations.notes.approximated(
+                &name,
+                "nginx doesn't redirect with this status, and Envoy adds a Location",
+            );
         }
         return Some(reply);
     }
@@ -94,13 +99,18 @@ fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16, max
 
 /// The further names of the Ingress's hosts.
 pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Vec<String> {
-    let names = list(annotations.take("server-alias").unwrap_or_default()).flat_map(str::split_whitespace);
+    let names = list(annotations.take("server-alias").unwrap_or_default());
     let (valid, others): (Vec<_>, Vec<_>) = names.map(str::to_ascii_lowercase).partition(|name| is_hostname(name));
     for name in others {
         annotations.notes.not_converted(
             "server-alias",
             &format!("{name} isn't a hostname; list the names that it matches"),
         );
+    }
+    if !valid.is_empty() && !annotations.ingress.tls.is_empty() {
+        let difference =
+            "an alias gets the host's certificate and its redirect to HTTPS, even if the certificate lacks the name";
+        annotations.notes.approximated("server-alias", difference);
     }
     valid
 }

@@ -13,7 +13,7 @@ pub(crate) struct Rewrites {
     /// The response, if the target is a URL or can't be converted.
     pub(crate) reply: Option<Reply>,
     pub(crate) host: Option<String>,
-    /// An Envoy format string.
+    /// An Envoy format string. It is empty if only the client's value is removed.
     pub(crate) forwarded_prefix: Option<String>,
 }
 
@@ -78,7 +78,7 @@ fn upstream_host(annotations: &mut Annotations<'_>) -> Option<String> {
     if ["$host", "$http_host", "$best_http_host"].contains(&host) {
         annotations
             .notes
-            .not_needed("upstream-vhost", "the backend gets the client's Host anyway");
+            .approximated("upstream-vhost", "the backend gets the client's Host as it was sent");
         return None;
     }
 
@@ -89,6 +89,11 @@ fn upstream_host(annotations: &mut Annotations<'_>) -> Option<String> {
             "a URLRewrite filter takes only a hostname, without a port or variables",
         );
         return None;
+    }
+    if name != host {
+        annotations
+            .notes
+            .approximated("upstream-vhost", "the backend gets it in lower case");
     }
     Some(name)
 }
@@ -103,5 +108,5 @@ fn forwarded_prefix(annotations: &mut Annotations<'_>) -> Option<String> {
             "a header filter takes only ASCII, and no groups; give each prefix its own rule",
         );
     }
-    format.filter(|format| !format.is_empty())
+    Some(format.unwrap_or_default())
 }

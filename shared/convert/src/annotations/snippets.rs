@@ -9,7 +9,7 @@ use crate::nginx::reply::Reply;
 use crate::nginx::url::is_plain_path;
 use crate::nginx::variables;
 use crate::ranges::ranges;
-use crate::syntax::{is_header_name, look_up_by_beginning, starts_with_any};
+use crate::syntax::{is_header_name, is_one_of, look_up_by_beginning, starts_with_any};
 
 /// The beginnings of directives that only tune nginx.
 const TUNING: &str = "proxy_buffer proxy_busy_buffers_size proxy_request_buffering proxy_max_temp_file_size \
@@ -37,6 +37,10 @@ const HARMLESS: &[(&str, &str)] = &[
     ),
     ("log_format", "set telemetry.accessLog in an EnvoyProxy"),
 ];
+
+/// Directives that each location already has.
+const SET_IN_LOCATIONS: &str = "proxy_buffering proxy_buffer_size proxy_buffers proxy_request_buffering \
+    proxy_max_temp_file_size proxy_http_version";
 
 /// The beginnings of variables that nginx or the controller reads.
 const USED_VARIABLES: &str = "$proxy_ $pass_ $best_http_host $http_ $arg $limit_ $auth $force_ $ssl_ $cors $target $preserve_ \
@@ -162,7 +166,11 @@ impl SnippetReader<'_, '_> {
         let sets_own_variable =
             matches!(words.as_slice(), ["set", variable, _] if !starts_with_any(variable, USED_VARIABLES));
 
-        if is_default || sets_own_variable || starts_with_any(name, TUNING) {
+        let is_root_location = matches!(words.as_slice(), ["location", "/"]);
+        if is_root_location || (self.scope == Closure::Paths && is_one_of(name, SET_IN_LOCATIONS)) {
+            let why = format!("nginx rejects `{directive}`, because ingress-nginx writes that too; remove it");
+            self.annotations.close_scope(self.scope, subject, &why);
+        } else if is_default || sets_own_variable || starts_with_any(name, TUNING) {
             self.annotations.notes.not_needed(subject, "");
         } else if let Some(closest) = look_up_by_beginning(HARMLESS, name) {
             self.annotations
@@ -297,6 +305,11 @@ impl SnippetReader<'_, '_> {
                     .not_converted(self.subject, "set the Host with hostname of a URLRewrite filter");
             }
             return Some(());
+        }
+
+        if starts_with_any(&lowercase, "x-forwarded- x-real-ip x-scheme x-request-id") {
+            let difference = "a header that ingress-nginx also sets gets only the snippet's value, and not both";
+            self.annotations.notes.approximated(self.subject, difference);
         }
 
         let format = self.format(name, value);

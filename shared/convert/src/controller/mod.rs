@@ -2,6 +2,7 @@
 
 pub(crate) mod admission;
 pub(crate) mod client_address;
+pub(crate) mod headers;
 pub(crate) mod keys;
 mod reader;
 
@@ -11,9 +12,11 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 
 use self::admission::AnnotationAdmission;
 use self::client_address::ClientAddress;
+use self::headers::{GlobalHeaders, HeaderMaps};
 use self::keys::ACME_CHALLENGE;
 use self::reader::ConfigKeys;
 use crate::input::workloads::{ControllerFlags, ControllerVersion};
+use crate::nginx::url::is_plain_path;
 use crate::summary::Notes;
 use crate::syntax::{is_one_of, look_up_by_beginning};
 
@@ -63,15 +66,6 @@ const CLOSEST: &[(&str, &str)] = &[
         "enable-opentelemetry otel- otlp- opentelemetry-",
         "set telemetry.tracing in an EnvoyProxy",
     ),
-    (
-        "add-headers hide-headers",
-        "set headers.lateResponseHeaders in the ClientTrafficPolicies",
-    ),
-    (
-        "proxy-set-headers",
-        "set headers.earlyRequestHeaders in the ClientTrafficPolicies",
-    ),
-    ("use-http2", "set tls.alpnProtocols in the ClientTrafficPolicies"),
     ("ssl-", "set tls in the ClientTrafficPolicies"),
     ("use-geoip", "use clientIPGeoLocations of a SecurityPolicy"),
     (
@@ -85,6 +79,7 @@ const CLOSEST: &[(&str, &str)] = &[
 pub(crate) struct ControllerSettings {
     /// The data of its ConfigMap.
     pub(crate) data: Option<BTreeMap<String, String>>,
+    pub(crate) header_maps: HeaderMaps,
     pub(crate) flags: Option<ControllerFlags>,
     pub(crate) version: Option<ControllerVersion>,
     /// Whether the input shows that it is ingress-nginx, and not only the name of its class or the user.
@@ -105,8 +100,11 @@ pub(crate) struct Controller {
     pub(crate) paths_without_auth: Vec<String>,
     /// The beginnings of the paths that are exempt from the redirect to HTTPS.
     pub(crate) paths_without_tls_redirect: Vec<String>,
-    /// The value of Strict-Transport-Security.
-    pub(crate) hsts: Option<String>,
+    /// The path on which it responds to the health checks of load balancers, for unknown hosts.
+    pub(crate) health_path: String,
+    pub(crate) refuses_external_names: bool,
+    pub(crate) headers: GlobalHeaders,
+    pub(crate) uses_http2: bool,
     pub(crate) allows_underscores: bool,
     pub(crate) redirect_status: u16,
     pub(crate) connect_seconds: u32,
@@ -119,6 +117,7 @@ impl Controller {
     pub(crate) fn read(settings: &ControllerSettings, notes: &mut Notes) -> Self {
         let ControllerSettings {
             data,
+            header_maps,
             flags,
             version,
             is_confirmed,
@@ -135,6 +134,7 @@ impl Controller {
         }
 
         let redirect_status = |text: &str| text.parse().ok().filter(|status| [301, 302, 307, 308].contains(status));
+        let health_path = flags.as_ref().and_then(|flags| flags.text("health-check-path"));
         let controller = Self {
             for_ingresses: keys_for_ingresses(&mut keys),
             is_confirmed: *is_confirmed,
@@ -150,7 +150,13 @@ impl Controller {
             passes_tls_through: is_on("enable-ssl-passthrough") == Some(true),
             paths_without_auth: keys.list("no-auth-locations", ACME_CHALLENGE),
             paths_without_tls_redirect: keys.list("no-tls-redirect-locations", ACME_CHALLENGE),
-            hsts: hsts(&mut keys),
+            health_path: health_path
+                .filter(|path| is_plain_path(path))
+                .unwrap_or("/healthz")
+                .to_owned(),
+            refuses_external_names: is_on("disable-svc-external-name") == Some(true),
+            headers: GlobalHeaders::read(&mut keys, header_maps),
+            uses_http2: keys.flag("use-http2", true),
             allows_underscores: keys.flag("enable-underscores-in-headers", false),
             redirect_status: keys.take("http-redirect-code", redirect_status).unwrap_or(308),
             connect_seconds: keys.number("proxy-connect-timeout", 5),
@@ -159,6 +165,11 @@ impl Controller {
             keep_alive_seconds: keys.number("keep-alive", 75),
         };
         note_remaining(keys);
+        if controller.passes_tls_through {
+            let difference =
+                "on port 443, address lists and backends get the client's address, where nginx may see 127.0.0.1";
+            notes.approximated("--enable-ssl-passthrough", difference);
+        }
         for (key, value) in data.iter().flatten() {
             if notes.has(key) {
                 continue;
@@ -222,16 +233,4 @@ pub(crate) fn note_body_limit(limit: &str, notes: &mut Notes) {
     let difference = "larger bodies are accepted; requestBuffer of a BackendTrafficPolicy sets a limit, but holds each \
                       body in memory and breaks WebSockets";
     notes.approximated(BODY_SIZE, difference);
-}
-
-/// The value of Strict-Transport-Security; `None` if the header is turned off.
-fn hsts(keys: &mut ConfigKeys<'_>) -> Option<String> {
-    let mut value = format!("max-age={}", keys.number("hsts-max-age", 31_536_000));
-    if keys.flag("hsts-include-subdomains", true) {
-        value.push_str("; includeSubDomains");
-    }
-    if keys.flag("hsts-preload", false) {
-        value.push_str("; preload");
-    }
-    keys.flag("hsts", true).then_some(value)
 }

@@ -19,7 +19,11 @@ pub use self::releases::ChartRelease;
 use self::services::Endpoint;
 use self::workloads::ControllerWorkload;
 use crate::ingress::{Backend, Ingress};
-use crate::syntax::text_at;
+use crate::summary::Notes;
+use crate::syntax::{text_at, texts_by_name};
+
+/// The keys of a controller's ConfigMap that name one with headers: for requests, and for responses.
+pub(crate) const HEADER_MAP_KEYS: [&str; 2] = ["proxy-set-headers", "add-headers"];
 
 /// The type of Secret that a listener accepts.
 const TLS_SECRET: &str = "kubernetes.io/tls";
@@ -35,6 +39,7 @@ pub struct Input {
     /// The ConfigMaps with several definitions, which were merged.
     pub(crate) redefined_config_maps: BTreeSet<ObjectKey>,
     pub(crate) classes: BTreeMap<String, IngressClass>,
+    pub(crate) namespace_labels: BTreeMap<String, BTreeMap<String, String>>,
     pub(crate) workloads: Vec<ControllerWorkload>,
     pub(crate) releases: Vec<ChartRelease>,
     /// What could not be read, and may hold an Ingress or a setting.
@@ -110,6 +115,10 @@ impl Input {
             ("v1", "Service") => self.add_service(key, &object),
             ("v1", "Secret") => self.add_secret(key, &object),
             ("v1", "ConfigMap") => self.add_config_map(key, object)?,
+            ("v1", "Namespace") => {
+                self.namespace_labels
+                    .insert(key.name.to_string(), texts_by_name(&object, "/metadata/labels"));
+            }
             ("apps/v1", "Deployment" | "DaemonSet" | "StatefulSet") => {
                 self.workloads.extend(ControllerWorkload::read(key, &object));
             }
@@ -207,11 +216,14 @@ impl Input {
         secrets
     }
 
-    /// The ConfigMaps that the flags of controllers and the annotations of Ingresses name.
+    /// The ConfigMaps that the flags and ConfigMaps of controllers, and the annotations of Ingresses, name.
     pub fn referenced_config_maps(&self) -> BTreeSet<ObjectKey> {
         let mut keys = BTreeSet::new();
         for workload in &self.workloads {
             keys.extend(workload.flags.config_maps());
+        }
+        for data in self.config_maps.values().filter_map(|map| map.data.as_ref()) {
+            keys.extend(HEADER_MAP_KEYS.iter().filter_map(|name| object_named(data.get(*name)?)));
         }
         for ingress in self.ingresses.values() {
             for name in ["auth-proxy-set-headers", "custom-headers"] {
@@ -225,10 +237,20 @@ impl Input {
         Some(self.config_maps.get(key)?.data.clone().unwrap_or_default())
     }
 
-    /// Whether a listener can use `secret`; `None` if that is unknown.
-    pub(crate) fn is_tls_secret(&self, secret: &ObjectKey) -> Option<bool> {
-        let is_known = self.has_all_tls_secrets || self.secrets.contains_key(secret);
-        is_known.then(|| self.tls_secrets.contains(secret))
+    /// Why a listener can't use `secret`. If that is unknown, `unknowns` gets a note.
+    pub(crate) fn check_tls_secret(&self, secret: &ObjectKey, unknowns: &mut Notes) -> Option<String> {
+        if self.tls_secrets.contains(secret) {
+            return None;
+        }
+        if self.has_all_tls_secrets || self.secrets.contains_key(secret) {
+            return Some(format!(
+                "Secret {secret} is missing or lacks the type {TLS_SECRET}, so its listener is invalid; create it"
+            ));
+        }
+        let unknown = "a listener needs its Secret, of the type kubernetes.io/tls, while ingress-nginx also works without; the \
+                       input lacks some, so check the result with `kubectl gateway diff`";
+        unknowns.approximated("TLS Secrets", unknown);
+        None
     }
 
     /// The port of the Service that `backend` names.
@@ -242,6 +264,12 @@ impl Input {
         let spec = self.services.get(service).and_then(|service| service.spec.as_ref());
         services::endpoint(service, spec, port)
     }
+}
+
+/// The object that `text` names as `NAMESPACE/NAME`.
+pub(crate) fn object_named(text: &str) -> Option<ObjectKey> {
+    let (namespace, name) = text.trim().split_once('/')?;
+    Some(ObjectKey::new(namespace, name))
 }
 
 fn object_key(object: &Value, default_namespace: &str) -> ObjectKey {

@@ -43,6 +43,10 @@ pub(super) fn reference(
         };
         summary.notes_for(source).approximated(subject, difference);
     }
+    if tls.is_some() && from != Kind::EnvoyExtensionPolicy {
+        let difference = "Envoy always sends an SNI: proxy-ssl-name, or else the name of the host or of the backend";
+        summary.notes_for(source).approximated("backend-protocol", difference);
+    }
     let wanted = ObjectKey::new(&source.namespace, &service.name);
     add(
         &wanted,

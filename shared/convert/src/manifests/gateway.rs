@@ -175,7 +175,22 @@ pub(super) fn write(
                        if a load balancer connects without, move its certificate and its routes to the listener https";
         summary.controller.not_converted("default certificate", closest);
     }
+    if servers.contains_key("") {
+        let difference = "a name with several labels in place of the * gets 404, and not the rules without a host";
+        for (_, server) in servers
+            .iter()
+            .filter(|(host, server)| host.starts_with('*') && !server.is_alias)
+        {
+            for source in &server.sources {
+                summary
+                    .notes_for(&source.ingress.key)
+                    .approximated("spec.rules[].host", difference);
+            }
+        }
+    }
     if !gateway.listeners.is_empty() {
+        let difference = "a request gets 404 or 421 on a connection with the SNI of another host";
+        summary.controller.approximated("SNI", difference);
         summary
             .prerequisites
             .push("ListenerSets need the CRDs of Gateway API 1.5 or newer".to_owned());

@@ -19,6 +19,20 @@ const MAX_PARALLEL: u32 = 65_536;
 /// browsers, `kubectl exec`, Tailscale and Docker.
 const UPGRADES: [&str; 5] = ["websocket", "spdy/3.1", "tailscale-control-protocol", "derp", "tcp"];
 
+const HSTS: &str = "Strict-Transport-Security";
+
+/// The names of the headers that nginx drops. A backend may take `X.User` for `X-User`.
+const INVALID_HEADER: &str = ".*[^a-z0-9_:-].*";
+
+/// Differences that no setting causes or removes.
+const SMALL_DIFFERENCES: [&str; 5] = [
+    "the redirect to HTTPS keeps a final slash",
+    "a TRACE request gets 403, an unreachable backend 503, and an unusual request may get another 4xx",
+    "the proxy's own responses have Strict-Transport-Security too, and authentication comes before a 503",
+    "backends get the Host without a final dot",
+    "a listener presents its certificate even if that lacks the name",
+];
+
 const DEFAULTS: &str = "The defaults of ingress-nginx";
 
 pub(super) fn write(
@@ -35,23 +49,24 @@ pub(super) fn write(
 
     // nginx matches the decoded path. If a host has several, an escaped slash must not select another one than there.
     let difference = if client.has_paths {
-        "backends get the normalized path, with / for %2F; path.escapedSlashesAction: KeepUnchanged keeps %2F, \
+        "rules and backends get the normalized path, with / for %2F and %5C, and /a for /../a; path.escapedSlashesAction: KeepUnchanged keeps %2F, \
          but then a request can bypass the rule for a path"
     } else {
-        "backends get the path with merged slashes and without dot segments"
+        "backends get the path with merged slashes and without dot segments, also /a for /../a"
     };
     summary.controller.approximated("request path", difference);
     let upgrades = format!(
-        "an Upgrade to another protocol than {} gets 403; add it to httpUpgrade",
+        "an Upgrade to another protocol than {} gets 403, and h2c is ignored; add it to httpUpgrade",
         UPGRADES.join(", ")
     );
     summary.controller.approximated("Upgrade", &upgrades);
-    summary
-        .controller
-        .approximated("TRACE", "a TRACE request gets 403, not 405");
+    for difference in SMALL_DIFFERENCES {
+        summary.controller.approximated("small differences", difference);
+    }
 
     write_defaults(gateway, &client, objects);
     write_client_validation(gateway, servers, &client, objects);
+    write_passthrough_policies(gateway, servers, objects);
 }
 
 fn has_several_paths(server: &Server<'_>) -> bool {
@@ -130,6 +145,20 @@ fn write_client_validation(
     }
 }
 
+/// Adds a SecurityPolicy for each listener that passes TLS through.
+fn write_passthrough_policies(gateway: &Gateway, servers: &Servers<'_>, objects: &mut Objects) {
+    for (host, SetListener { set, name, source }) in &gateway.listeners {
+        if servers.get(host).and_then(Server::passthrough).is_none() {
+            continue;
+        }
+        let target = section(Kind::ListenerSet.reference(&set.name), name);
+        let spec = json!({"targetRefs": [target], "authorization": {"defaultAction": "Allow"}});
+        let policy = objects.add(Kind::SecurityPolicy, &suffixed(set, "passthrough"), Some(source), spec);
+        let comment = "Replaces the Gateway's policy, whose rule for an HTTP method would refuse every connection";
+        objects.add_comment(Kind::SecurityPolicy, &set.namespace, &policy, comment.to_owned());
+    }
+}
+
 /// `reference`, narrowed to the listener `name`.
 fn section(mut reference: Value, name: &str) -> Value {
     if let Some(fields) = reference.as_object_mut() {
@@ -161,20 +190,17 @@ struct ClientSettings<'a> {
 impl ClientSettings<'_> {
     fn spec(&self, target: Value, is_secure: bool, validation: Option<Value>) -> Value {
         let controller = self.controller;
-        let response_headers = match &controller.hsts {
-            Some(hsts) if is_secure => {
-                Some(json!({"addIfAbsent": [{"name": "Strict-Transport-Security", "value": hsts}]}))
-            }
-            _ => None,
-        };
         let headers = json!({
             "requestID": "PreserveOrGenerate",
             "withUnderscoresAction": if controller.allows_underscores { "Allow" } else { "DropHeader" },
             "host": {"stripTrailingHostDot": true},
             "earlyRequestHeaders": self.request_headers(is_secure, validation.is_some()),
-            "lateResponseHeaders": response_headers,
+            "lateResponseHeaders": self.response_headers(is_secure),
+            "disableRateLimitHeaders": true,
         });
 
+        let protocols = (is_secure && !controller.uses_http2).then_some(["http/1.1"]);
+        let tls = without_empty(json!({"clientValidation": validation, "alpnProtocols": protocols}));
         let client = &controller.client_address;
         let trusted: Vec<String> = client.trusted_proxies.iter().map(ToString::to_string).collect();
         let detection = (!trusted.is_empty()).then(|| json!({"xForwardedFor": {"trustedCIDRs": trusted}}));
@@ -183,7 +209,7 @@ impl ClientSettings<'_> {
         let proxy_protocol = without_empty(json!({"optional": false, "forwardProtoConfig": schemes}));
         without_empty(json!({
             "targetRefs": [target],
-            "tls": validation.map(|validation| json!({"clientValidation": validation})),
+            "tls": (tls != json!({})).then_some(tls),
             "proxyProtocol": client.uses_proxy_protocol.then_some(proxy_protocol),
             "clientIPDetection": detection,
             "headers": without_empty(headers),
@@ -191,6 +217,25 @@ impl ClientSettings<'_> {
             "http1": {"http10": {}, "ignoredUpgradeTypes": [{"type": "Prefix", "value": "TLS/"}]},
             "timeout": {"http": {"idleTimeout": duration(controller.keep_alive_seconds.max(1))}},
         }))
+    }
+
+    fn response_headers(&self, is_secure: bool) -> Option<Value> {
+        let headers = &self.controller.headers;
+        let hsts = if is_secure { headers.hsts.as_deref() } else { None };
+        let mut set = Vec::from_iter(hsts.map(|value| (HSTS, value)));
+        let mut remove = Vec::new();
+        for (name, value) in &headers.response {
+            if hsts.is_some() && name.eq_ignore_ascii_case(HSTS) {
+                continue;
+            }
+            if value.is_empty() {
+                remove.push(name);
+            } else {
+                set.push((name, value));
+            }
+        }
+        (!set.is_empty() || !remove.is_empty())
+            .then(|| without_empty(json!({"set": header_list(&set), "remove": remove})))
     }
 
     /// The changes before routing. Those that depend on a proxy in front are filters of the routes.
@@ -235,6 +280,7 @@ impl ClientSettings<'_> {
             "set": header_list(&set),
             "addIfAbsent": header_list(&if_absent),
             "remove": remove,
+            "removeOnMatch": [{"type": "RegularExpression", "value": INVALID_HEADER}],
         }))
     }
 }

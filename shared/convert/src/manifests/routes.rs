@@ -130,17 +130,7 @@ fn write_tls_route(
     let backend = backends::reference(Kind::TlsRoute, source, endpoint, None, objects, summary);
     let parents = gateway.tls_parents(&[host], &source.namespace);
     let spec = json!({"parentRefs": parents, "hostnames": [host], "rules": [{"backendRefs": [backend]}]});
-    let name = objects.add(Kind::TlsRoute, source, Some(source), spec);
-
-    let spec = json!({"targetRefs": [Kind::TlsRoute.reference(&name)], "authorization": {"defaultAction": "Allow"}});
-    let policy = objects.add(
-        Kind::SecurityPolicy,
-        &suffixed(source, "passthrough"),
-        Some(source),
-        spec,
-    );
-    let comment = "Replaces the Gateway's policy, whose rule for HTTP methods would refuse every connection".to_owned();
-    objects.add_comment(Kind::SecurityPolicy, &source.namespace, &policy, comment);
+    objects.add(Kind::TlsRoute, source, Some(source), spec);
 }
 
 fn keep_only_plain_http(rules: &mut Vec<Rule<'_>>) {

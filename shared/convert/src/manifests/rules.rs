@@ -302,7 +302,7 @@ pub(super) fn regex_header(name: &str, expression: &str) -> Value {
 }
 
 fn cookie_header(name: &str, value: &str) -> Value {
-    regex_header("Cookie", &format!(r"(.*;\s*)?{}={value}(;.*)?", quoted(name)))
+    regex_header("Cookie", &format!(r"(.*;\s*)?(?i:{})={value}(;.*)?", quoted(name)))
 }
 
 /// The choices between two backendRefs, in ingress-nginx's order: by the header, by the cookie, then by weight.

@@ -157,6 +157,13 @@ impl Merger<'_> {
                 return None;
             }
         };
+        if endpoint.external_name.is_some() && source.controller.refuses_external_names {
+            self.note_unknown_backend(
+                source,
+                "ingress-nginx responds with 503, because of --disable-svc-external-name",
+            );
+            return None;
+        }
         let is_http2 = matches!(endpoint.app_protocol.as_deref(), Some("kubernetes.io/h2c" | "grpc"));
         if is_http2 && !source.settings.traffic.contains_key("useClientProtocol") {
             let difference = "Envoy follows appProtocol of the Service, so the backend gets HTTP/2";
@@ -200,7 +207,7 @@ impl Merger<'_> {
             .retain_mut(|location| self.check_path(location, is_regex));
 
         for location in &mut server.locations {
-            self.check_redirect_pattern(location);
+            self.check_rewrite(location);
         }
         server.finish();
 
@@ -209,6 +216,7 @@ impl Merger<'_> {
             self.check_host_setting(server, setting);
         }
         self.check_backend_tls(server);
+        self.check_twin_prefixes(server);
         self.note_passthrough(host, server);
     }
 
@@ -271,7 +279,13 @@ impl Merger<'_> {
         true
     }
 
-    fn check_redirect_pattern(&mut self, location: &mut Location<'_>) {
+    fn check_rewrite(&mut self, location: &mut Location<'_>) {
+        if location.rewrite_target() == Some(&location.path) {
+            let difference = "a path that only begins with the same letters is rewritten too";
+            self.summary
+                .notes_for(&location.source.ingress.key)
+                .approximated("rewrite-target", difference);
+        }
         if matches!(location.reply(), Some(Reply::RedirectByPattern { .. })) && !fits_cel(&location.path) {
             let why = "the path is too complex for a redirect with its groups; use ReplacePrefixMatch of a RequestRedirect filter";
             self.summary
@@ -304,23 +318,26 @@ impl Merger<'_> {
         }
 
         if let Some((_, secret)) = &server.certificate
-            && self.input.is_tls_secret(secret) == Some(false)
+            && let Some(why) = self.input.check_tls_secret(secret, &mut self.summary.input)
         {
-            let why = format!(
-                "Secret {secret} is missing or doesn't have the type kubernetes.io/tls, so its listener is invalid; \
-                 create it with that type"
-            );
             self.summary
                 .notes_for(&source.ingress.key)
                 .not_converted("spec.tls", &why);
-        } else if server
-            .certificate
-            .as_ref()
-            .is_some_and(|(_, secret)| self.input.is_tls_secret(secret).is_none())
-        {
-            let unknown = "a listener needs its Secret, of the type kubernetes.io/tls, while ingress-nginx also works without; \
-                           the input lacks some, so check the result with `kubectl gateway diff`";
-            self.summary.input.approximated("TLS Secrets", unknown);
+        }
+    }
+
+    /// The prefixes `/a` and `/a/` both become the location `/a/`.
+    fn check_twin_prefixes(&mut self, server: &Server<'_>) {
+        for location in &server.locations {
+            if !server.is_regex && !location.is_exact && server.is_exact_match(location) {
+                let why = format!(
+                    "nginx rejects a host with both prefixes {0} and {0}/; remove one",
+                    location.path
+                );
+                self.summary
+                    .notes_for(&location.source.ingress.key)
+                    .not_converted(PATHS, &why);
+            }
         }
     }
 

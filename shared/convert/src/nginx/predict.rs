@@ -1,9 +1,7 @@
 //! What ingress-nginx does with a request.
 
 use super::reply::{Kept, Reply};
-use super::servers::{
-    HEALTH_PATH, Location, Server, Servers, Target, answers_health_checks, wildcard_of, wildcards_above,
-};
+use super::servers::{Location, Server, Servers, Target, answers_health_checks, wildcard_of, wildcards_above};
 use super::url::Url;
 use crate::annotations::address_lists::admits;
 use crate::annotations::canary::{Canary, HeaderValue};
@@ -22,7 +20,7 @@ fn named_server<'s, 'a>(servers: &'s Servers<'a>, host: &str) -> Option<&'s Serv
 
 pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &TestRequest) -> Prediction {
     let named = named_server(servers, &request.host);
-    if named.is_none() && request.target == HEALTH_PATH && answers_health_checks(servers) {
+    if named.is_none() && request.target == controller.health_path && answers_health_checks(servers, controller) {
         return Outcome::Status { status: 200 }.into();
     }
     let Some(server) = named.or(servers.get("")) else {
@@ -305,7 +303,7 @@ fn selected_by_cookie(canary: &Canary, request: &TestRequest) -> Option<bool> {
     let wanted = canary.cookie.as_deref()?;
     for cookie in request.headers.get("cookie")?.split(';') {
         if let Some((name, value)) = cookie.trim().split_once('=')
-            && name == wanted
+            && name.eq_ignore_ascii_case(wanted)
         {
             return always_or_never(value);
         }

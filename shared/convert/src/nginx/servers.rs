@@ -12,10 +12,8 @@ use crate::annotations::canary::Canary;
 use crate::annotations::client_certificates::ClientCertificates;
 use crate::annotations::reader::Closure;
 use crate::annotations::snippets::{Snippet, SnippetPath};
+use crate::controller::Controller;
 use crate::input::services::Endpoint;
-
-/// The path on which the server for all other hosts responds to the health checks of load balancers.
-pub(crate) const HEALTH_PATH: &str = "/healthz";
 
 pub(crate) type Source<'a> = &'a ConfiguredIngress<'a>;
 
@@ -279,14 +277,14 @@ impl<'a> Location<'a> {
         (self.target == Target::Unconverted).then_some(&Reply::Closed)
     }
 
-    /// What replaces the path. A target that equals the location's path has no effect.
+    /// What replaces the path. A target that equals the path has no effect, unless nginx also has the path with a slash.
     pub(crate) fn rewrite_target(&self) -> Option<&str> {
         self.source
             .settings
             .rewrites
             .target
             .as_deref()
-            .filter(|target| *target != self.path)
+            .filter(|target| *target != self.path || !(self.is_exact || target.ends_with('/')))
     }
 }
 
@@ -313,13 +311,13 @@ pub(crate) fn wildcards_above<'s, 'a>(host: &str, servers: &'s Servers<'a>) -> V
     wildcards
 }
 
-/// Whether nginx itself responds to [`HEALTH_PATH`] of an unknown host. The rules without a host can take that path.
-pub(crate) fn answers_health_checks(servers: &Servers<'_>) -> bool {
+/// Whether nginx itself responds to a health check for an unknown host. The rules without a host can take that path.
+pub(crate) fn answers_health_checks(servers: &Servers<'_>, controller: &Controller) -> bool {
     servers.get("").is_none_or(|server| {
         let has_path = server
             .locations
             .iter()
-            .any(|location| location.path.starts_with(HEALTH_PATH));
+            .any(|location| location.path.starts_with(&controller.health_path));
         !has_path && !server.is_regex && server.reply().is_none() && server.snippet_locations().is_empty()
     })
 }

@@ -12,7 +12,7 @@ use crate::annotations::snippets::SnippetPath;
 use crate::controller::Controller;
 use crate::manifests::gateway::Gateway;
 use crate::nginx::predict::predict;
-use crate::nginx::servers::{HEALTH_PATH, Location, Server, Servers, wildcards_above};
+use crate::nginx::servers::{Location, Server, Servers, wildcards_above};
 
 /// A host that no Ingress has (RFC 2606).
 const UNKNOWN_HOST: &str = "unknown.invalid";
@@ -39,7 +39,7 @@ pub(crate) fn derive(
     for (index, hosts) in host_groups(servers).iter().enumerate() {
         let mut requests = requests_for_hosts(gateway, hosts, servers);
         if index == 0 {
-            for target in ["/", HEALTH_PATH] {
+            for target in ["/", &controller.health_path] {
                 requests.insert(request_to(UNKNOWN_HOST, target), None);
             }
         }

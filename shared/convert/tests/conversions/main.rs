@@ -121,9 +121,15 @@ fn objects_of<'c>(conversion: &'c Conversion, kind: &str) -> Vec<&'c Value> {
 
 const UNCONVERTIBLE: &[&[(&str, &str)]] = &[
     &[("auth-url", "http://127.0.0.1:4180/check")],
-    &[("auth-url", "http://auth.sso.svc/check/$cookie_tenant")],
-    &[("auth-response-headers", "Host"), ("auth-url", "http://auth.sso.svc/")],
-    &[("auth-cache-duration", "5m;"), ("auth-url", "http://auth.sso.svc/")],
+    &[("auth-url", "http://auth.sso.svc.cluster.local/check/$cookie_tenant")],
+    &[
+        ("auth-response-headers", "Host"),
+        ("auth-url", "http://auth.sso.svc.cluster.local/"),
+    ],
+    &[
+        ("auth-cache-duration", "5m;"),
+        ("auth-url", "http://auth.sso.svc.cluster.local/"),
+    ],
     &[("whitelist-source-range", "")],
     &[("denylist-source-range", "10.0.0.0/8,")],
     &[("auth-tls-secret", "ca")],
@@ -131,11 +137,11 @@ const UNCONVERTIBLE: &[&[(&str, &str)]] = &[
     &[("auth-url", "not a url")],
     &[
         ("auth-snippet", "proxy_pass_request_headers off;"),
-        ("auth-url", "http://auth.sso.svc/"),
+        ("auth-url", "http://auth.sso.svc.cluster.local/"),
     ],
     &[
         ("auth-proxy-set-headers", "groups"),
-        ("auth-url", "http://auth.sso.svc/"),
+        ("auth-url", "http://auth.sso.svc.cluster.local/"),
     ],
     &[("auth-secret", "users"), ("auth-type", "basic")],
     &[("auth-type", "digest"), ("auth-secret", "users")],
@@ -303,7 +309,9 @@ fn second_definition_of_an_ingress_or_the_config_map_is_an_error() {
 #[test]
 fn protections_of_the_config_map_apply_to_every_ingress_that_does_not_opt_out() {
     let objects = [
-        config(json!({"global-auth-url": "http://auth.sso.svc/check", "whitelist-source-range": "10.0.0.0/8"})),
+        config(
+            json!({"global-auth-url": "http://auth.sso.svc.cluster.local/check", "whitelist-source-range": "10.0.0.0/8"}),
+        ),
         ingress("inside", "a.example.com/", &[]),
         ingress("staff", "b.example.com/", &[("whitelist-source-range", "0.0.0.0/0")]),
         ingress(
@@ -344,7 +352,11 @@ fn auth_url_with_the_request_host_calls_each_host_and_closes_a_wildcard() {
 fn auth_url_needs_a_decision_until_lua_is_known_to_be_enabled() {
     let objects = [
         config(json!({})),
-        ingress("app", "a.example.com/", &[("auth-url", "http://auth.sso.svc/")]),
+        ingress(
+            "app",
+            "a.example.com/",
+            &[("auth-url", "http://auth.sso.svc.cluster.local/")],
+        ),
     ];
     for is_lua_enabled in [false, true] {
         let options = Options {
@@ -533,7 +545,7 @@ const GROUPS: &[&[(&str, &str)]] = &[
         ("auth-signin", "https://login.example.com/?rd=a:$host"),
     ],
     &[
-        ("auth-url", "https://auth.sso.svc/check?group=a"),
+        ("auth-url", "https://auth.sso.svc.cluster.local/check?group=a"),
         ("auth-response-headers", "X-User"),
     ],
     &[("auth-type", "basic"), ("auth-secret", "users")],
@@ -752,8 +764,8 @@ fn odd_value_in_a_directive_or_a_url_gives_valid_manifests() {
         0,
         "location /b { default_type 'VALUE'; return 200 ok; }",
     );
-    let sign_in = [("auth-url", "http://auth.sso.svc/"), ("auth-signin", "")];
-    check_odd_values(&sign_in, 0, "http://auth.sso.svc/VALUE");
+    let sign_in = [("auth-url", "http://auth.sso.svc.cluster.local/"), ("auth-signin", "")];
+    check_odd_values(&sign_in, 0, "http://auth.sso.svc.cluster.local/VALUE");
     check_odd_values(&sign_in, 1, "https://login.example.com/VALUE");
 }
 
