@@ -121,8 +121,14 @@ default-envoy-accepts:
 oldest-envoy-accepts:
 	@ENVOY_BINARY="$$(hack/get-envoy.sh oldest)" $(TARGET)/debug/gateway-tools envoy-accepts $(CASES)/translate $(ACCEPTS)
 
+.PHONY: ingress-nginx
+ingress-nginx: .venv/feature-pairs ## Compare converted Ingresses with the recorded responses of the real ingress-nginx ([INGRESS_NGINX="--only cors --verbose"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent --bin kubectl-gateway)
+	@envoy=$$(hack/get-envoy.sh) && $(PYTHON) tests/ingress-nginx/compare.py \
+	  --bin "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" $(INGRESS_NGINX)
+
 .PHONY: ingress-samples
-ingress-samples: ## Convert real Ingresses, and check the proof and that Envoy accepts each result (SAMPLES=DIR)
+ingress-samples: ## Convert real Ingresses, and check them against our model and that Envoy accepts each result (SAMPLES=DIR)
 	@INGRESS_SAMPLES="$(abspath $(SAMPLES))" hack/nextest.sh --test ingress_samples --run-ignored only
 
 fuzz: ## Fuzz manifests or one parser, and fail on a panic ([CORPUS=DIR] [FUZZ="--minutes 60 --seed 2 --parser cel --envoy"])
@@ -159,7 +165,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/feature-pairs tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt

@@ -1,0 +1,1 @@
+"""The comparison of `convert` with ingress-nginx."""
