@@ -72,7 +72,10 @@ fn parse_command(text: &str) -> Result<(), String> {
     }
     let words: Vec<String> = text
         .split_whitespace()
-        .map(|word| fill_placeholders(word.trim_end_matches(['.', ',', ':'])))
+        .map(|word| match word {
+            "." => word.to_owned(),
+            _ => fill_placeholders(word.trim_end_matches(['.', ',', ':'])),
+        })
         .collect();
     let mut why = String::new();
     for length in (1..=words.len()).rev() {

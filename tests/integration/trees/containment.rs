@@ -301,7 +301,7 @@ fn dependency_whose_copy_links_outside_is_listed_as_not_checked() {
 }
 
 /// The commands that take the output of kustomize as it is, and need no agent.
-const PLAIN_COMMANDS: [&str; 5] = ["translate", "snapshot", "ir", "convert", "explain xds infra/edge/http"];
+const PLAIN_COMMANDS: [&str; 4] = ["translate", "snapshot", "ir", "explain xds infra/edge/http"];
 
 #[test]
 fn translate_with_k_prints_the_same_as_for_the_output_of_kubectl() {
@@ -338,6 +338,9 @@ fn plain_commands_with_k_fetch_a_remote_resource_only_with_download() {
             .run(&format!("{command} -k TREE"))
             .is(Exit::BadInput, &[&server.url, "pass --download"]);
     }
+    repository
+        .run("convert -k TREE")
+        .is(Exit::Problem, &[&server.url, "pass --download"]);
     assert_eq!(server.connections(), 0);
     repository
         .run("translate -k TREE --download")

@@ -100,17 +100,17 @@ pub(super) fn run(
     }
 }
 
-/// The requests of `probes`, without those for which `proof` has a known difference.
-/// Each has the known difference that a trace may not show.
+/// The requests of `probes`, each with the difference that is expected for it. Those for which `proof` has a known
+/// difference are left out, but for the ones with another server name: the new gateway has to refuse these.
 fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeMap<TestRequest, Option<KnownDifference>> {
-    let known_differences: BTreeSet<&str> = proof
-        .differences
-        .iter()
-        .filter(|difference| difference.known.is_some())
-        .map(|difference| difference.request.as_str())
-        .collect();
+    let mut known_differences = BTreeMap::new();
+    for difference in &proof.differences {
+        if let Some(known) = difference.known {
+            known_differences.insert(difference.request.as_str(), known);
+        }
+    }
 
-    let mut requests = BTreeMap::new();
+    let mut requests: BTreeMap<TestRequest, Option<KnownDifference>> = BTreeMap::new();
     let mut known_to_differ = BTreeSet::new();
     for probe in probes {
         // All requests come from this machine, so probes that differ only in their client become one request.
@@ -118,11 +118,18 @@ fn comparable_requests(probes: &[Probe], proof: &Proof) -> BTreeMap<TestRequest,
             from: None,
             ..probe.request.clone()
         };
-        if known_differences.contains(probe.request.to_string().as_str()) {
-            known_to_differ.insert(request);
-        } else {
-            let known: &mut Option<KnownDifference> = requests.entry(request).or_default();
-            *known = known.or(probe.prediction.known_difference);
+        match known_differences.get(probe.request.to_string().as_str()) {
+            Some(KnownDifference::OtherServerName) => {
+                requests.insert(request, Some(KnownDifference::OtherServerName));
+            }
+            Some(_) => {
+                known_to_differ.insert(request);
+            }
+            // A trace doesn't show the location of every redirect.
+            None => {
+                let expected = requests.entry(request).or_default();
+                *expected = expected.or(probe.prediction.known_difference);
+            }
         }
     }
     requests.retain(|request, _| !known_to_differ.contains(request));
@@ -186,7 +193,10 @@ fn compare(all_replies: Vec<Replies<'_>>, hosts_with_client_certificates: &BTree
     for replies in all_replies {
         let request = replies.request;
         let lacks_certificate = request.is_secure && hosts_with_client_certificates.contains(request.host.as_str());
-        if replies.agree() || (lacks_certificate && replies.both_refuse_the_client()) {
+        if replies.agree()
+            || replies.new_refuses_server_name()
+            || (lacks_certificate && replies.both_refuse_the_client())
+        {
             continue;
         }
 
@@ -217,6 +227,15 @@ impl Replies<'_> {
         old.location == new.location
             || old_url == *new_url
             || (may_keep_slash && new_url.strip_suffix('/') == Some(old_url.as_str()))
+    }
+
+    /// Whether the new gateway refuses a request with another server name, as the summary says that it does.
+    fn new_refuses_server_name(&self) -> bool {
+        let is_refused = match &self.new {
+            Ok(response) => response.status >= 400,
+            Err(_) => true,
+        };
+        self.known == Some(KnownDifference::OtherServerName) && is_refused
     }
 
     /// Whether both gateways refuse a client without a certificate. nginx responds to it, and Envoy ends the handshake.

@@ -55,7 +55,8 @@ pub(super) fn write(directory: &Path, objects: &[Manifest]) -> Result<Vec<String
     if !stale.is_empty() {
         let names: Vec<String> = stale.iter().map(|path| path.display().to_string()).collect();
         sentences.push(format!(
-            "From an earlier run, and not in {KUSTOMIZATION}: {}. Delete these files and their objects in the cluster",
+            "From an earlier run, and not in {KUSTOMIZATION}: {}. If their Ingresses are gone, delete these files \
+             and their objects. Otherwise complete the input before you apply",
             names.join(", ")
         ));
     }

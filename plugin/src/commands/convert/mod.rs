@@ -14,7 +14,6 @@ use gateway_shared::convert::options::Options;
 use gateway_shared::convert::proof::stand_ins::StandInCertificate;
 use gateway_shared::convert::proof::{Proof, prove_with_progress};
 use gateway_shared::convert::report::ConversionReport;
-use gateway_shared::reports::words::list;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::args::convert::Convert;
@@ -77,7 +76,6 @@ fn read_and_convert(args: &Convert, reader: &mut Reader<'_>, printer: &mut Print
     let ConversionInput {
         mut input,
         gaps,
-        releases_with_ingresses,
         configuration,
     } = read_input(args, named.as_ref(), reader, printer)?;
     let gaps = gaps.sentences(args.all || args.output == DocumentFormat::Json);
@@ -92,12 +90,6 @@ fn read_and_convert(args: &Convert, reader: &mut Reader<'_>, printer: &mut Print
     };
     // What is missing may be in what wasn't read.
     let mut failure = selection_failure(error);
-    if !releases_with_ingresses.is_empty() {
-        failure = failure.hint(format!(
-            "{}: the values have an Ingress, but the chart wasn't rendered; pass --download or --chart-dir DIR",
-            list(&releases_with_ingresses, "and")
-        ));
-    }
     for gap in gaps {
         failure = failure.hint(gap);
     }

@@ -21,6 +21,9 @@ const SHOWN_NAMES: usize = 3;
 /// How many notes on one subject that need no decision are shown without `--all`.
 const SHOWN_GROUPS: usize = 3;
 
+/// How many details of one note are shown without `--all`.
+const SHOWN_DETAILS: usize = 10;
+
 /// The lines of the summary. What the input lacks comes first, because all else depends on it. What else needs a
 /// decision comes last, where it stays on the screen. `files` are the sentences on what was written.
 pub fn summary(report: &ConversionReport<'_>, files: &[String], shows_all: bool, style: &Style) -> Vec<String> {
@@ -56,8 +59,8 @@ pub fn summary(report: &ConversionReport<'_>, files: &[String], shows_all: bool,
     lines.section("Ingresses to decide on", |lines| lines.groups(&groups, true));
 
     let open = open_besides_ingresses(report);
-    lines.push("", &treatment_totals(ingresses));
-    lines.push("", &ingress_totals(ingresses, open.is_empty()));
+    lines.lines.push(treatment_totals(ingresses));
+    lines.lines.push(ingress_totals(ingresses, open.is_empty()));
     if !open.is_empty() {
         lines.heading(&format!("Still to decide on: {}", list(open, "and")));
     }
@@ -138,8 +141,16 @@ struct Lines<'s> {
 
 impl Lines<'_> {
     fn push(&mut self, indent: &str, text: &str) {
-        let wrapped = wrap(&line(text), self.style.width.saturating_sub(indent.len()).max(20));
-        self.lines.extend(wrapped.iter().map(|text| format!("{indent}{text}")));
+        self.hanging(indent, indent, text);
+    }
+
+    /// Adds `text` after `start`, and its further lines after `indent`.
+    fn hanging(&mut self, start: &str, indent: &str, text: &str) {
+        let mut prefix = start;
+        for part in wrap(text, self.style.width.saturating_sub(indent.len()).max(20)) {
+            self.lines.push(format!("{prefix}{part}"));
+            prefix = indent;
+        }
     }
 
     fn heading(&mut self, text: &str) {
@@ -147,11 +158,7 @@ impl Lines<'_> {
     }
 
     fn marked(&mut self, mark: Mark, text: &str) {
-        let mut start = format!("  {} ", self.style.painted_sign(mark));
-        for part in wrap(text, self.style.width.saturating_sub(4).max(20)) {
-            self.lines.push(format!("{start}{part}"));
-            start = "    ".to_owned();
-        }
+        self.hanging(&format!("  {} ", self.style.painted_sign(mark)), "    ", text);
     }
 
     /// Adds the lines of `write` below `heading`, if there are any.
@@ -168,7 +175,7 @@ impl Lines<'_> {
 
     fn sentences(&mut self, sentences: &[String]) {
         for sentence in sentences {
-            self.push("  ", sentence);
+            self.hanging("  ", "    ", sentence);
         }
     }
 
@@ -209,9 +216,7 @@ impl Lines<'_> {
                 continue;
             }
             self.note_heading(&heading, "");
-            for detail in &note.details {
-                self.push("      ", detail);
-            }
+            self.details(&note.details);
         }
     }
 
@@ -227,9 +232,7 @@ impl Lines<'_> {
             }
             for NoteGroup { details, ingresses } in groups.iter().take(limit) {
                 self.note_heading(heading, &format!(" ({})", self.names(ingresses)));
-                for detail in details {
-                    self.push("      ", detail);
-                }
+                self.details(details);
             }
             if groups.len() > limit {
                 let rest: BTreeSet<&&str> = groups.iter().skip(limit).flat_map(|group| &group.ingresses).collect();
@@ -239,6 +242,23 @@ impl Lines<'_> {
                     &format!(" ({notes} for {}; --all lists them)", ingress_count(rest.len())),
                 );
             }
+        }
+    }
+
+    /// Adds the `details` of one note. Where there are several, the further lines of each are indented.
+    fn details(&mut self, details: &[impl AsRef<str>]) {
+        if let [only] = details {
+            return self.push("      ", only.as_ref());
+        }
+        let limit = if self.shows_all { usize::MAX } else { SHOWN_DETAILS };
+        for detail in details.iter().take(limit) {
+            self.hanging("      ", "        ", detail.as_ref());
+        }
+        if details.len() > limit {
+            self.push(
+                "      ",
+                &format!("and {} more; --all lists them", details.len() - limit),
+            );
         }
     }
 

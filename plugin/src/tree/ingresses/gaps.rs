@@ -8,26 +8,53 @@ use gateway_shared::reports::words::list;
 use crate::tree::content::Content;
 use crate::tree::document::Document;
 
-/// The files, objects and releases that weren't read as they are deployed, by reason.
+/// The files, objects and releases that weren't read as they are deployed.
 #[derive(Default)]
-pub(crate) struct InputGaps(BTreeMap<String, BTreeSet<String>>);
+pub(crate) struct InputGaps {
+    by_reason: BTreeMap<String, BTreeSet<String>>,
+    /// The variables without a value.
+    variables: BTreeSet<String>,
+    /// The objects that have one of `variables`.
+    with_placeholders: BTreeSet<String>,
+}
 
 impl InputGaps {
     pub(crate) fn add(&mut self, what: impl Into<String>, why: impl Into<String>) {
-        self.0.entry(why.into()).or_default().insert(what.into());
+        self.by_reason.entry(why.into()).or_default().insert(what.into());
+    }
+
+    /// Notes that the object `what` has a placeholder for `variable`.
+    pub(super) fn add_variable(&mut self, what: String, variable: &str) {
+        self.with_placeholders.insert(what);
+        self.variables.insert(variable.to_owned());
     }
 
     /// One sentence for each reason. Unless it `lists_all`, the tail of a long list is only counted.
     pub(crate) fn sentences(&self, lists_all: bool) -> Vec<String> {
-        let mut sentences = Vec::new();
-        for (why, subjects) in &self.0 {
+        let sentence = |subjects: &BTreeSet<String>, why: &str| {
             let subjects: Vec<&str> = subjects.iter().map(String::as_str).collect();
-            let listed = if lists_all {
-                subjects.join(", ")
+            if lists_all {
+                format!("{}: {why}", subjects.join(", "))
             } else {
-                list(subjects, "and")
-            };
-            sentences.push(format!("{listed}: {why}"));
+                format!("{}: {why}", list(subjects, "and"))
+            }
+        };
+
+        let mut sentences = Vec::new();
+        if !self.variables.is_empty() {
+            let flags: Vec<String> = self
+                .variables
+                .iter()
+                .map(|name| format!("--var {name}=VALUE"))
+                .collect();
+            let why = format!(
+                "a placeholder stands for each variable without a value; pass {}",
+                flags.join(" ")
+            );
+            sentences.push(sentence(&self.with_placeholders, &why));
+        }
+        for (why, subjects) in &self.by_reason {
+            sentences.push(sentence(subjects, why));
         }
         sentences
     }

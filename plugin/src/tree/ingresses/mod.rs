@@ -28,8 +28,6 @@ pub(crate) struct ConversionInput {
     pub(crate) input: Input,
     /// What may have or change an Ingress or the controller's settings, and wasn't read as it is deployed.
     pub(crate) gaps: InputGaps,
-    /// The releases that weren't rendered, and whose values have an Ingress.
-    pub(crate) releases_with_ingresses: Vec<String>,
     /// The configuration of the control plane, if one was found.
     pub(crate) configuration: Option<Configuration>,
 }
@@ -70,15 +68,12 @@ fn read_within(
     result.gaps.add_notes_of(&content);
     let namespace = request.namespace.unwrap_or("default");
     for release in content.releases.iter().chain(&releases::others(&content, budget)) {
-        if release.unrendered.is_none() {
+        if release.unrendered.is_some() {
+            let chart_release = releases::for_conversion(release, namespace, budget);
+            result.input.add_release(chart_release);
+        } else {
             releases::note_doubts(release, &mut result.gaps);
-            continue;
         }
-        let chart_release = releases::for_conversion(release, namespace, budget);
-        if release.has_ingress_in_values() {
-            result.releases_with_ingresses.push(chart_release.origin.clone());
-        }
-        result.input.add_release(chart_release);
     }
     budget.check()?;
 

@@ -158,7 +158,8 @@ fn name_of(document: &Document) -> String {
 /// Notes why `document` may be another object in the cluster.
 fn note_doubts(document: &Document, gaps: &mut InputGaps) {
     if document.is_encrypted() {
-        gaps.add(name_of(document), "encrypted, or made from a file that can't be read");
+        let why = "encrypted, or made from a file that can't be read; convert a decrypted copy, or the cluster";
+        gaps.add(name_of(document), why);
         return;
     }
     if let Some(why) = &document.partial {
@@ -171,8 +172,7 @@ fn note_doubts(document: &Document, gaps: &mut InputGaps) {
 fn note_variables(document: &Document, prefixes: &[&str], gaps: &mut InputGaps) {
     for (path, variable) in &document.unknown_fields {
         if prefixes.iter().any(|prefix| path.starts_with(prefix)) {
-            let why = format!("a placeholder stands for a variable without a value; pass --var {variable}=VALUE");
-            gaps.add(name_of(document), why);
+            gaps.add_variable(name_of(document), variable);
         }
     }
 }

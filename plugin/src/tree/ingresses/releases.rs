@@ -16,7 +16,7 @@ const K3S: &str = "helm.cattle.io";
 
 /// The unrendered `release` as a conversion reads it. `namespace` is that of a release without one.
 pub(super) fn for_conversion(release: &Release, namespace: &str, budget: &RenderBudget) -> ChartRelease {
-    let mut unread_values = release.first_doubt();
+    let mut unread_values = doubt_about_values(release);
     if unread_values.is_none() && has_invalid_values(release, budget) {
         unread_values = Some("some of its values are no valid YAML".to_owned());
     }
@@ -42,6 +42,15 @@ fn origin(release: &Release) -> String {
     } else {
         declaration.reported().to_string()
     }
+}
+
+/// Why `release` may have other values, with the flag that sets them if there is one.
+fn doubt_about_values(release: &Release) -> Option<String> {
+    let why = release.first_doubt()?;
+    if release.is_undeployed() && release.arguments.is_empty() {
+        return Some(format!("{why}; pass the values with --values FILE"));
+    }
+    Some(why)
 }
 
 fn has_invalid_values(release: &Release, budget: &RenderBudget) -> bool {
@@ -77,7 +86,7 @@ pub(super) fn why_incomplete(release: &Release) -> Option<String> {
     match &release.unrendered {
         Some(Unrendered::Failed(why)) => Some(format!("the chart wasn't rendered: {why}")),
         Some(Unrendered::Remote | Unrendered::Rejected) => Some("the chart wasn't rendered".to_owned()),
-        None => release.first_doubt(),
+        None => doubt_about_values(release),
     }
 }
 

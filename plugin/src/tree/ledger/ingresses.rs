@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use super::format::Format;
 use super::reason::Reason;
 use super::search::{Inventory, SearchedFile, canonical};
+use crate::tree::files::Files;
 
 /// The files and charts that a tree was rendered from, by canonical path.
 pub(in crate::tree) struct ReadFiles {
@@ -43,6 +44,11 @@ impl ReadFiles {
             return Some(format!("this template gave no Ingress, but {why}"));
         }
         let reason = match file.format {
+            Format::Manifest if path.ancestors().any(Files::is_chart) => {
+                let why = "nothing in the files installs its chart; pass the chart with -f and its values with \
+                           --values, or skip it with --exclude";
+                return Some(why.to_owned());
+            }
             Format::Manifest => {
                 let why = "nothing in the files deploys its Ingress; add it with -f, or skip it with --exclude";
                 return Some(why.to_owned());

@@ -97,8 +97,9 @@ fn defines_ingress(text: &str, format: Format) -> bool {
     if format.is_configuration_language() && (text.contains("kubernetes_ingress") || text.contains("ingress.new(")) {
         return true;
     }
-    // A reference, such as the target of a patch, has no `metadata`.
-    names_kind(text, "Ingress") && text.contains("metadata")
+    // A reference, such as the target of a patch or an entry of a status, has no rules. A template may fill them in.
+    let has_rules = || ["rules", "defaultBackend", "{{"].iter().any(|word| text.contains(word));
+    names_kind(text, "Ingress") && text.contains("metadata") && has_rules()
 }
 
 /// The files of a tree, by canonical path.

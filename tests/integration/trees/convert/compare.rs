@@ -18,10 +18,10 @@ struct MockGateway {
     server_names: Arc<Mutex<BTreeSet<Option<String>>>>,
 }
 
-/// Responds to one request, and returns its host.
-fn respond(mut stream: impl Read + Write, location: &str) -> std::io::Result<String> {
+/// Reads the head of one request, and returns its host.
+fn read_host(stream: impl Read) -> std::io::Result<String> {
     let mut host = String::new();
-    for line in BufReader::new(&mut stream).lines() {
+    for line in BufReader::new(stream).lines() {
         let line = line?;
         if line.is_empty() {
             break;
@@ -30,19 +30,19 @@ fn respond(mut stream: impl Read + Write, location: &str) -> std::io::Result<Str
             value.clone_into(&mut host);
         }
     }
-    let head = if host == "www.cart.example.com" {
-        format!("308 Permanent Redirect\r\nlocation: {location}")
-    } else {
-        "200 OK".to_owned()
-    };
-    write!(stream, "HTTP/1.1 {head}\r\ncontent-length: 0\r\n\r\n")?;
-    stream.flush()?;
     Ok(host)
+}
+
+/// Sends a response whose first line ends with `head`.
+fn respond(mut stream: impl Write, head: &str) -> std::io::Result<()> {
+    write!(stream, "HTTP/1.1 {head}\r\ncontent-length: 0\r\n\r\n")?;
+    stream.flush()
 }
 
 #[expect(clippy::unwrap_used, reason = "a server that can't start fails the test")]
 impl MockGateway {
-    fn start(tls: &Arc<ServerConfig>, location: &'static str) -> Self {
+    /// One that `is_strict` responds with 421 if the server name isn't the host.
+    fn start(tls: &Arc<ServerConfig>, location: &'static str, is_strict: bool) -> Self {
         let http = TcpListener::bind("127.0.0.1:0").unwrap();
         let https = TcpListener::bind("127.0.0.1:0").unwrap();
         let gateway = Self {
@@ -52,8 +52,13 @@ impl MockGateway {
 
         std::thread::spawn(move || {
             for stream in http.incoming() {
-                // The plugin's first connection has no request.
-                let _ = respond(stream.unwrap(), location);
+                let stream = stream.unwrap();
+                match read_host(&stream).unwrap().as_str() {
+                    // The plugin's first connection has no request.
+                    "" => {}
+                    "www.cart.example.com" => respond(&stream, &format!("308 Moved\r\nlocation: {location}")).unwrap(),
+                    _ => respond(&stream, "200 OK").unwrap(),
+                }
             }
         });
         let tls = Arc::clone(tls);
@@ -61,55 +66,52 @@ impl MockGateway {
         std::thread::spawn(move || {
             for stream in https.incoming() {
                 let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&tls)).unwrap(), stream.unwrap());
-                // The lock is held while the response is sent, so the test sees the name afterwards.
-                let mut names = server_names.lock().unwrap();
-                if respond(&mut stream, location).unwrap() == "cart.example.com" {
-                    names.insert(stream.conn.server_name().map(str::to_owned));
+                let host = read_host(&mut stream).unwrap();
+                let name = stream.conn.server_name().map(str::to_owned);
+                let is_refused = is_strict && name.as_ref() != Some(&host);
+                if host == "cart.example.com" {
+                    server_names.lock().unwrap().insert(name);
                 }
+                respond(stream, if is_refused { "421 Misdirected" } else { "200 OK" }).unwrap();
             }
         });
         gateway
     }
 }
 
-fn with_tls(ingress: &str) -> String {
-    format!("{ingress}  tls: [{{hosts: [cart.example.com], secretName: cart}}]\n")
+fn with_tls(name: &str) -> String {
+    ingress(name, &[]) + &format!("  tls: [{{hosts: [{name}.example.com], secretName: {name}}}]\n")
 }
 
 #[test]
-fn compare_sends_requests_with_the_host_another_server_name_and_none() {
-    let tls = TestCa::new().server_config(None);
-    let old = MockGateway::start(&tls, "/");
-    let new = MockGateway::start(&tls, "/");
-    let cart = with_tls(&ingress("cart", &["whitelist-source-range: 192.0.2.0/24"]));
-    let flags = [
-        "--default-certificate",
-        "shop/default",
-        "--compare",
-        &old.address,
-        &new.address,
-    ];
-    let (exit, out, err) = convert(&[&cart, CONTROLLER], &flags);
+fn compare_sends_another_server_name_and_none_and_accepts_only_that_the_new_gateway_refuses_them() {
+    let tls = TestCa::new().certificate("cart.example.com").server_config(None);
+    let lenient = MockGateway::start(&tls, "/", false);
+    let strict = MockGateway::start(&tls, "/", true);
+    let documents = [&with_tls("cart"), &with_tls("other"), CONTROLLER];
+    let (exit, out, err) = convert(&documents, &["--compare", &lenient.address, &strict.address]);
     assert!(exit == Exit::Success && err.is_empty(), "{out}{err}");
+    let expected = [None, Some("cart.example.com"), Some("other.example.com")];
+    let expected = BTreeSet::from(expected.map(|name| name.map(str::to_owned)));
+    assert_eq!(*strict.server_names.lock().unwrap(), expected);
 
-    let names = new.server_names.lock().unwrap();
+    let (exit, out, _) = convert(&documents, &["--compare", &strict.address, &lenient.address]);
     assert!(
-        names.contains(&None) && names.contains(&Some("cart.example.com".to_owned())),
-        "{names:?}"
+        exit == Exit::Problem && out.contains("without SNI\n  old  421\n  new  200"),
+        "{out}"
     );
-    assert!(names.len() >= 3, "{names:?}");
 }
 
 #[test]
 fn port_in_the_www_redirect_of_ingress_nginx_is_no_difference_but_another_host_is() {
-    let tls = TestCa::new().server_config(None);
-    let old = MockGateway::start(&tls, "http://cart.example.com:80/");
+    let tls = TestCa::new().certificate("cart.example.com").server_config(None);
+    let old = MockGateway::start(&tls, "http://cart.example.com:80/", false);
     let cart = ingress("cart", &["from-to-www-redirect: 'true'"]);
     for (location, expected) in [
         ("http://cart.example.com/", Exit::Success),
         ("http://other.example.com/", Exit::Problem),
     ] {
-        let new = MockGateway::start(&tls, location);
+        let new = MockGateway::start(&tls, location, false);
         let (exit, out, err) = convert(&[&cart, CONTROLLER], &["--compare", &old.address, &new.address]);
         assert_eq!(exit, expected, "{out}{err}");
     }
@@ -117,7 +119,11 @@ fn port_in_the_www_redirect_of_ingress_nginx_is_no_difference_but_another_host_i
 
 #[test]
 fn compare_with_the_proxy_protocol_asks_for_the_load_balancers() {
-    let gateway = MockGateway::start(&TestCa::new().server_config(None), "/");
+    let gateway = MockGateway::start(
+        &TestCa::new().certificate("cart.example.com").server_config(None),
+        "/",
+        false,
+    );
     let controller = CONTROLLER.replace("data: {}", "data: {use-proxy-protocol: 'true'}");
     let flags = ["--compare", &gateway.address, &gateway.address];
     let (_, _, err) = convert(&[&ingress("cart", &[]), &controller], &flags);

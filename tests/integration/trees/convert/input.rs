@@ -107,7 +107,7 @@ fn overlays_are_clusters_and_the_chosen_one_is_converted_with_its_patch() {
         ("base/controller.yaml", CONTROLLER),
     ]);
     for name in ["prod", "staging"] {
-        let patch = format!("[{{op: replace, path: /spec/rules/0/host, value: {name}.example.com}}]");
+        let patch = format!("- {{op: replace, path: /spec/rules/0/host, value: {name}.example.com}}");
         let overlay = format!("resources: [../../base]\npatches: [{{target: {{kind: Ingress}}, patch: '{patch}'}}]\n");
         repository.write(&format!("overlays/{name}/kustomization.yaml"), &overlay);
     }
@@ -164,6 +164,12 @@ fn variable_in_the_controllers_settings_needs_a_decision_but_not_in_another_conf
 fn ingress_that_nothing_deploys_is_listed_until_it_is_named_or_excluded() {
     let repository = flux_repository(&ingress("cart", &[]), "");
     repository.write("manual/admin.yaml", &ingress("admin", &[]));
+    repository.write("charts/wiki/Chart.yaml", "apiVersion: v2\nname: wiki\nversion: 1.0.0\n");
+    repository.write("charts/wiki/templates/all.yaml", &ingress("wiki", &[]));
+    repository
+        .run("convert -f TREE")
+        .is(Exit::Problem, &["all.yaml: nothing in the files installs its chart"]);
+    std::fs::remove_dir_all(repository.path("charts")).unwrap();
     repository
         .run("convert -f TREE")
         .is(Exit::Problem, &["manual/admin.yaml: nothing in the files deploys"])
@@ -216,6 +222,7 @@ fn sources_that_cannot_have_an_ingress_need_no_decision() {
         ("job/kustomization.yaml", "resources: [job.yaml, job.yaml]\n"),
         ("job/job.yaml", job),
         ("broken.yaml", "a: [\n"),
+        ("status.json", r#"{"metadata": {}, "resources": [{"kind": "Ingress"}]}"#),
         (
             "redis.yaml",
             &helm_release("redis", "values: {password: '${PASSWORD}'}"),
@@ -304,7 +311,7 @@ fn ingress_in_the_values_of_an_unrendered_chart_is_named() {
     let repository = Repository::with(&[("wiki.yaml", &release), ("controller.yaml", CONTROLLER)]);
     repository
         .run("convert -f TREE")
-        .is(Exit::BadInput, &["HelmRelease edge/wiki", "--download"]);
+        .is(Exit::Problem, &["HelmRelease edge/wiki", "--chart-dir"]);
     repository.write("cart.yaml", &ingress("cart", &[]));
     repository
         .run("convert -f TREE")

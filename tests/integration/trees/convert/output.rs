@@ -108,10 +108,9 @@ fn stale_file_is_named_and_kept_but_leaves_the_kustomization() {
     repository.write("out/shop/notes.yaml", "mine\n");
     repository.run(WRITE).is(Exit::Success, &[]);
     std::fs::remove_file(repository.path("in/cart.yaml")).unwrap();
-    repository.run(WRITE).is(
-        Exit::Success,
-        &["not in kustomization.yaml: out/shop/cart.yaml. Delete"],
-    );
+    repository
+        .run(WRITE)
+        .is(Exit::Success, &["not in kustomization.yaml: out/shop/cart.yaml. If"]);
     assert!(repository.path("out/shop/cart.yaml").exists());
     assert!(!repository.read("out/kustomization.yaml").contains("cart"));
 }
@@ -174,7 +173,9 @@ fn missing_controller_is_named_first_and_nothing_is_called_ready() {
 #[test]
 fn string_that_kubectl_reads_as_a_number_is_quoted() {
     let snippet = "configuration-snippet: 'more_set_headers \"X-A: 1_000\";'";
-    let (_, out, _) = convert(&[&ingress("cart", &[snippet]), CONTROLLER], &[]);
+    let settings = "data: {allow-snippet-annotations: 'true', annotations-risk-level: Critical}";
+    let controller = CONTROLLER.replace("data: {}", settings);
+    let (_, out, _) = convert(&[&ingress("cart", &[snippet]), &controller], &[]);
     assert!(out.contains("value: '1_000'"), "{out}");
 }
 
