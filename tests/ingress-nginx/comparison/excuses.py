@@ -103,7 +103,7 @@ def _has_other_server_name(request: Request, _nginx: Observation) -> bool:
 
 
 def _gets_default_certificate(request: Request, nginx: Observation) -> bool:
-    return request.server_name == request.host and nginx.get("certificate") == "fallback"
+    return request.server_name == request.host and nginx.get("certificate") in ("self-signed", "fallback")
 
 
 def _is_redirected_without_slash(request: Request, nginx: Observation) -> bool:
@@ -125,7 +125,7 @@ def _is_own_response(_request: Request, nginx: Observation) -> bool:
 
 
 def _has_final_dot(request: Request, _nginx: Observation) -> bool:
-    return request.host.endswith(".")
+    return request.authority.partition(":")[0].endswith(".")
 
 
 def _gets_any_default_certificate(_request: Request, nginx: Observation) -> bool:
@@ -147,6 +147,7 @@ GENERAL = [
     GeneralNote("SNI", "status *>404, status *>421", _has_other_server_name),
     GeneralNote("default certificate", "status *>none", _gets_generated_certificate),
     GeneralNote("TLS Secrets", "status *>none, status *>421", _gets_default_certificate),
+    GeneralNote("Services", "status 503>500", _has_no_backend),
     GeneralNote("Upgrade", "status 101>403, status 200>403, sent upgrade, sent connection", _has_other_upgrade),
     GeneralNote("small differences", "location", _is_redirected_without_slash),
     GeneralNote("small differences", "status [34]??>4??, further auth", _is_unusual),
@@ -215,7 +216,7 @@ def explains(note: Note, difference: Difference, request: Request, nginx: Observ
     # Envoy refuses an upgrade on a route that responds itself.
     if difference.envoy == "403" and request.header("upgrade") and note.returns_500:
         return True
-    if difference.envoy == "500":
+    if difference.envoy == "500" and note.subject != "Services":
         return note.stops_the_switch
     if note.treatment == "skipped":
         return _matches(difference.field, ["status *", "backend", "outcomes", "pods", "certificate"])

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 
 use crate::annotations::snippets::SnippetPath;
 use crate::nginx::patterns::{literal_beginning, whole};
-use crate::nginx::reply::{Kept, Reply};
+use crate::nginx::reply::Reply;
 use crate::nginx::servers::{Location, Server, Source};
 
 /// An empty group, which only makes an expression longer.
@@ -58,10 +58,9 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     }
     ranked.extend(snippet_matches(server));
     for (bare, location) in server.slash_redirects() {
-        let reply = Reply::redirect(301, &location.path, Kept::Query).unwrap_or(Reply::Closed);
         ranked.push((
             PathMatch::Exact(bare.to_owned()),
-            Handler::Reply(location.source, reply),
+            Handler::Reply(location.source, location.slash_redirect()),
         ));
     }
     for location in &server.locations {

@@ -157,6 +157,11 @@ impl Merger<'_> {
                 return None;
             }
         };
+        if !self.input.services.contains_key(&endpoint.service) {
+            let unknown = "the input lacks some; a route returns 500 if its Service is missing, or has the Ingress's number only \
+                           as a targetPort";
+            self.summary.input.approximated("Services", unknown);
+        }
         if endpoint.external_name.is_some() && source.controller.refuses_external_names {
             self.note_unknown_backend(
                 source,

@@ -121,7 +121,7 @@ fn exact_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 
     }
 
     let (_, with_slash) = server.slash_redirects().find(|(bare, _)| *bare == path)?;
-    Reply::redirect(301, &with_slash.path, Kept::Query).map(Chosen::Reply)
+    Some(Chosen::Reply(with_slash.slash_redirect()))
 }
 
 fn first_regex_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Chosen<'s, 'a>> {

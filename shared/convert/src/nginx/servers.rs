@@ -235,6 +235,14 @@ impl<'a> Location<'a> {
         beginnings.iter().any(|beginning| self.path.starts_with(beginning))
     }
 
+    /// The response to its path without the final slash.
+    pub(crate) fn slash_redirect(&self) -> Reply {
+        match Reply::redirect(301, &self.path, Kept::Query) {
+            Some(redirect) if !self.source.is_dropped => redirect,
+            _ => Reply::Closed,
+        }
+    }
+
     /// Whether basic and forward authentication apply.
     pub(crate) fn authenticates(&self) -> bool {
         !self.is_below(&self.source.controller.paths_without_auth)
