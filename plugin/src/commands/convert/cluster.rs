@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::convert::input::{Input, is_controller_config};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
-use k8s_openapi::api::core::v1::{ConfigMap, Secret, Service};
+use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret, Service};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use kube::api::{ApiResource, DynamicObject, ListParams, ObjectMeta, TypeMeta};
 
@@ -58,6 +58,11 @@ async fn read_objects(
             Err(failure) if failure.is_forbidden() => result.gaps.add("the controller's flags", failure.short_reason()),
             other => other?,
         }
+    }
+    match add_all(cluster, &ApiResource::erase::<Namespace>(&()), &mut result.input).await {
+        // The conversion reports it if the controller selects namespaces by their labels.
+        Err(failure) if failure.is_forbidden() => {}
+        other => other?,
     }
     add_config_maps(cluster, config, &mut result).await?;
 
@@ -283,7 +288,7 @@ mod tests {
 
     #[tokio::test]
     async fn forbidden_workloads_and_config_map_are_gaps_but_forbidden_secrets_are_not() {
-        let (gaps, _) = read_with(&["daemonsets", "configmaps", "settings", "secrets"])
+        let (gaps, _) = read_with(&["daemonsets", "configmaps", "settings", "secrets", "namespaces"])
             .await
             .unwrap();
         let expected = [

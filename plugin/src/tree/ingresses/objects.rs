@@ -13,7 +13,7 @@ use crate::tree::content::Content;
 use crate::tree::document::{Document, field_name, first_non_empty, string_at, walk};
 
 /// The kinds that a conversion reads, besides lists.
-const KINDS: [&str; 7] = [
+const KINDS: [&str; 8] = [
     "Ingress",
     "IngressClass",
     "Service",
@@ -21,6 +21,7 @@ const KINDS: [&str; 7] = [
     "ConfigMap",
     "Deployment",
     "DaemonSet",
+    "Namespace",
 ];
 
 /// The fields in which an object of the controller has its name.

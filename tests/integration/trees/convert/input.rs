@@ -341,3 +341,26 @@ extensionApis: {enableBackend: true, enableLua: true, enableExtensionBackends: t
         "a script is on one line: {out}"
     );
 }
+
+#[test]
+fn labels_of_the_namespaces_in_a_tree_decide_what_the_controller_watches() {
+    let controller = CONTROLLER.replace("--configmap=", "--watch-namespace-selector=edge=public, --configmap=");
+    let namespace = |name: &str, edge: &str| {
+        format!("apiVersion: v1\nkind: Namespace\nmetadata: {{name: {name}, labels: {{edge: {edge}}}}}\n")
+    };
+    Repository::with(&[
+        ("controller.yaml", &controller),
+        (
+            "namespaces.yaml",
+            &joined(&[&namespace("shop", "public"), &namespace("team", "private")]),
+        ),
+        ("cart.yaml", &ingress("cart", &[])),
+        (
+            "wiki.yaml",
+            &ingress("wiki", &[]).replace("namespace: shop", "namespace: team"),
+        ),
+    ])
+    .run("convert -f TREE")
+    .is(Exit::Success, &["cart.example.com", "Ingress team/wiki"])
+    .lacks("wiki.example.com");
+}
