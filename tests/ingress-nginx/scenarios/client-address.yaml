@@ -6,6 +6,15 @@ scenarios:
     config: {use-forwarded-headers: true, proxy-real-ip-cidr: 10.0.0.0/8}
     set: {denylist-source-range: 198.51.100.0/24}
     send: [forwarded-for, {from: balancer, X-Forwarded-For: "198.51.100.50:4000"}, {from: balancer, X-Forwarded-For: "unknown, 198.51.100.50"}]
+  forwarded headers that hide a denied client:
+    set: {denylist-source-range: 203.0.113.9}
+    config: {use-forwarded-headers: true}
+    send:
+      - {from: balancer, X-Forwarded-For: 203.0.113.8}
+      - {from: balancer, X-Forwarded-For: ", 203.0.113.9"}
+      - {from: balancer, X-Forwarded-For: "::ffff:203.0.113.9"}
+      - {from: balancer, X-Forwarded-For: "203.0.113.9 192.0.2.10"}
+      - {from: balancer, X-Forwarded-For: "203.0.113.9,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1,1.1.1.1"}
   forwarded headers in unusual forms:
     like: office-only
     config: {use-forwarded-headers: true, proxy-real-ip-cidr: 10.0.0.0/8}

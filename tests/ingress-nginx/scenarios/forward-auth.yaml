@@ -198,6 +198,7 @@ annotations:
     like: auth snippets
     valid:
       - proxy_set_header X-Forwarded-Method $request_method;
+      - proxy_set_header X-Session $http_Cookie;
       - "proxy_set_header X-Forwarded-Host $http_host;\nproxy_set_header X-Forwarded-Uri $request_uri;\n"
       - proxy_set_header X-Team shop;
       - proxy_set_header Cookie "";

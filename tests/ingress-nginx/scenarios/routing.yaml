@@ -33,6 +33,40 @@ scenarios:
     older: [{}]
     paths: [/admin other]
     send: [/admin, //admin, /x/../admin, /%61dmin, /admin%2Fa, /x%2F..%2Fadmin, /x/%2e%2e/admin, /admin/../a, "/admin;a", /x%5C..%5Cadmin]
+  protected expression with an end and a dot:
+    like: office-only
+    older: [{}]
+    set: {use-regex: true}
+    paths: [Specific /admin$ other, Specific /v./edit other]
+    send: [/admin, /admin%0A, /v1/edit, /v%40/edit, /v12/edit]
+  public expression with a negated class:
+    like: office-only
+    younger: [{set: {use-regex: true}, paths: ["Specific /public/[^,]+$ other"]}]
+    send: [/public/a, "/public/a,b", /public/a%2Cb]
+  protected exact root: {like: office-only, older: [{}], paths: [Exact / other], send: [/, "http://app.NS.test//", /a]}
+  exact root beside a protected expression:
+    like: office-only
+    set: {use-regex: true}
+    younger: [{paths: [Exact / other]}]
+    send: [/, /secret]
+  exact path beside the same protected expression:
+    like: office-only
+    set: {use-regex: true}
+    paths: [/a]
+    younger: [{paths: [Exact /a other]}]
+    send: [/a, /a/secret]
+  wildcard below a protected alias:
+    like: office-only
+    set: {server-alias: "*.wild.NS.test"}
+    younger: [{hosts: "*.dev.wild", paths: [/ other]}]
+    send: [//a.dev.wild.NS.test/]
+  path that looks like a directive: {paths: ["Specific /root;v=1"], send: ["/root;v=1"]}
+  Service of a canary as a main backend:
+    older: [{}, {paths: [/ canary], set: {canary: true}}]
+    hosts: other
+    paths: [/ canary]
+    send: [/, //other.NS.test/]
+  status page beside a default backend: {hosts: "", send: [//unknown.NS.test/nginx_status, //unknown.NS.test/a]}
   other spellings of a protected expression:
     like: office-only
     older: [{}]

@@ -86,3 +86,19 @@ config:
   location-snippet: {valid: [deny 198.51.100.50;, add_header X-Team shop;], send: [peers]}
   server-snippet: {valid: ["location /admin { deny all; }", deny 198.51.100.50;], send: [peers, /admin]}
   http-snippet: {valid: [deny 198.51.100.50;, "map $host $unused { default 1; }"], send: [peers]}
+
+scenarios:
+  snippet before that of the ConfigMap:
+    like: snippets
+    config: {location-snippet: allow 198.51.100.0/24;}
+    set: {configuration-snippet: "allow 192.0.2.0/24; deny all;"}
+    send: [peers]
+  server snippet before that of the ConfigMap:
+    like: snippets
+    config: {server-snippet: allow 198.51.100.0/24;}
+    set: {server-snippet: deny all;}
+  empty server snippet beside a younger one:
+    like: snippets
+    config: {server-snippet: server_tokens off;}
+    set: {server-snippet: ""}
+    younger: [{paths: [/a], set: {server-snippet: deny all;}}]

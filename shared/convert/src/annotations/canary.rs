@@ -47,7 +47,8 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Canary> {
     }
     annotations.notes.approximated(
         "canary",
-        "while the canary has no ready endpoint, its requests get 503, and don't go to the main backend",
+        "while the canary has no ready endpoint, its requests get 503, and don't go to the main backend; \
+         if a request has its cookie twice, `always` wins",
     );
     // nginx reads the header from a variable, whose name has `_` for `-`.
     let header = annotations

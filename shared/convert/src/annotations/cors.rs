@@ -26,7 +26,7 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> Option<Value> {
     let is_valid = |entry: &str| entry == "null" || is_origin(entry) || is_authority(entry);
     let is_public = origins == ["*"] || written.contains(char::is_control) || !list(written).all(is_valid);
     let difference = "Envoy responds to every real preflight request with 200, and to no other OPTIONS; it names the request's origin in place of *, \
-                      and sends the allowed methods and headers only in that response";
+                      sends the allowed methods and headers only in that response, and compares origins in their case";
     annotations.notes.approximated("enable-cors", difference);
 
     let mut cors = Map::new();

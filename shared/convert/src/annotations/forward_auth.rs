@@ -15,7 +15,7 @@ use crate::input::services::Endpoint;
 use crate::nginx::directives;
 use crate::nginx::url::{Url, is_hostname};
 use crate::nginx::variables;
-use crate::syntax::{boolean, is_header_name, is_one_of, list};
+use crate::syntax::{boolean, contains_any, is_header_name, is_one_of, list};
 
 /// The variables that the script knows, besides those for request headers.
 const VARIABLES: &str = "host http_host best_http_host scheme pass_access_scheme request_uri escaped_request_uri \
@@ -206,6 +206,13 @@ fn request_headers(
         let is_text = value.chars().all(|c| c == ' ' || c.is_ascii_graphic());
         if is_header_name(&name) && is_text && has_known_variables(&value) {
             set(&name, &value);
+            if contains_any(
+                &value.to_ascii_lowercase(),
+                "http_x_forwarded_ http_x_real_ip http_x_scheme",
+            ) {
+                let difference = "a variable for an X-Forwarded-* header has the proxy's value, and not the client's";
+                annotations.notes.approximated(&origin.subject(setting), difference);
+            }
         } else {
             let why =
                 format!("the service may decide by the header {name}, whose value Envoy can't make; use a fixed one");

@@ -24,7 +24,7 @@ use self::canary::Canary;
 use self::client_certificates::ClientCertificates;
 use self::forward_auth::ForwardAuth;
 use self::reader::{Annotations, Closure};
-use self::redirects::Redirects;
+use self::redirects::{Aliases, Redirects};
 use self::rewrites::Rewrites;
 use self::snippets::Snippet;
 use self::upstream::Upstream;
@@ -70,7 +70,7 @@ pub(crate) struct Settings {
     pub(crate) snippet: Snippet,
     /// What applies to each of its hosts.
     pub(crate) server_snippet: Option<Snippet>,
-    pub(crate) aliases: Vec<String>,
+    pub(crate) aliases: Aliases,
     pub(crate) passes_tls_through: bool,
 }
 
@@ -150,6 +150,12 @@ fn settings(annotations: &mut Annotations<'_>, input: &Input, options: &Options)
             annotations.ignore(
                 name,
                 "ingress-nginx neither redirects nor rewrites for an Ingress without rules",
+            );
+        }
+        if annotations.ingress.annotation("server-snippet").is_some() {
+            annotations.notes.approximated(
+                "server-snippet",
+                "it applies, although ingress-nginx ignores it without rules",
             );
         }
     }
@@ -233,5 +239,20 @@ fn note_order(annotations: &mut Annotations<'_>, settings: &Settings) {
     {
         let difference = "a wrong or missing password gets 401, and not the redirect to the sign-in page";
         annotations.notes.approximated("order of checks", difference);
+    }
+    let copies_headers = settings
+        .forward_auth
+        .as_ref()
+        .is_some_and(|auth| !auth.response_headers.is_empty());
+    if copies_headers
+        && settings
+            .snippet
+            .request
+            .set
+            .iter()
+            .any(|(_, value)| value.contains("%REQ("))
+    {
+        let difference = "a variable for a request header has the value of the authentication service, if that sets it";
+        annotations.notes.approximated("configuration-snippet", difference);
     }
 }

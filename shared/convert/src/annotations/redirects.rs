@@ -21,6 +21,13 @@ pub(crate) struct Redirects {
     pub(crate) from_www: bool,
 }
 
+#[derive(Debug, Default)]
+pub(crate) struct Aliases {
+    pub(crate) names: Vec<String>,
+    /// Whether there are also expressions, which can't be converted.
+    pub(crate) has_others: bool,
+}
+
 pub(super) fn read(annotations: &mut Annotations<'_>) -> Redirects {
     if let Some(name) = unusable_setting(annotations.ingress) {
         let why = format!(
@@ -98,10 +105,10 @@ fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16, max
 }
 
 /// The further names of the Ingress's hosts.
-pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Vec<String> {
+pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Aliases {
     let names = list(annotations.take("server-alias").unwrap_or_default());
     let (valid, others): (Vec<_>, Vec<_>) = names.map(str::to_ascii_lowercase).partition(|name| is_hostname(name));
-    for name in others {
+    for name in &others {
         annotations.notes.not_converted(
             "server-alias",
             &format!("{name} isn't a hostname; list the names that it matches"),
@@ -112,5 +119,8 @@ pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Vec<String> {
             "an alias gets the host's certificate and its redirect to HTTPS, even if the certificate lacks the name";
         annotations.notes.approximated("server-alias", difference);
     }
-    valid
+    Aliases {
+        names: valid,
+        has_others: !others.is_empty(),
+    }
 }

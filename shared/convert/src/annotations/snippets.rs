@@ -83,7 +83,28 @@ pub(crate) enum SnippetPath {
     },
 }
 
+impl HeaderChanges {
+    /// Adds the changes of the enclosing block. nginx applies those first, and inherits `add_header` only where there is none.
+    pub(crate) fn inherit(&mut self, Self { set, add, remove }: Self) {
+        self.set.splice(0..0, set);
+        if self.add.is_empty() {
+            self.add = add;
+        }
+        self.remove.extend(remove);
+    }
+}
+
 impl Snippet {
+    /// Adds what the enclosing block has. Its address rules apply only where there are none.
+    fn inherit(&mut self, outer: Self) {
+        self.response.inherit(outer.response);
+        if self.addresses.is_empty() {
+            self.addresses = outer.addresses;
+        }
+        self.reply = self.reply.take().or(outer.reply);
+        self.locations.extend(outer.locations);
+    }
+
     pub(crate) const fn may_restrict(&self) -> bool {
         self.reply.is_some() || !self.addresses.is_empty() || !self.locations.is_empty()
     }
@@ -107,17 +128,21 @@ pub(super) fn read(annotations: &mut Annotations<'_>) -> (Snippet, Option<Snippe
         }
     }
 
+    // The template has an annotation before the key of the ConfigMap.
     let location_snippets = [
-        ("location-snippet", annotations.global("location-snippet")),
         ("configuration-snippet", annotations.take_own("configuration-snippet")),
+        ("location-snippet", annotations.global("location-snippet")),
     ];
     let server_snippets = [
-        ("http-snippet", annotations.global("http-snippet")),
-        ("server-snippet", annotations.global("server-snippet")),
         ("server-snippet", annotations.take_own("server-snippet")),
+        ("server-snippet", annotations.global("server-snippet")),
     ];
     let for_paths = combine(annotations, &location_snippets, Closure::Paths);
-    let for_hosts = combine(annotations, &server_snippets, Closure::Hosts);
+    let mut for_hosts = combine(annotations, &server_snippets, Closure::Hosts);
+    let http_snippet = [("http-snippet", annotations.global("http-snippet"))];
+    if let Some(inherited) = combine(annotations, &http_snippet, Closure::Hosts) {
+        for_hosts.get_or_insert_default().inherit(inherited);
+    }
     (for_paths.unwrap_or_default(), for_hosts)
 }
 

@@ -48,10 +48,15 @@ pub(super) fn read(annotations: &mut Annotations<'_>, input: &Input, traffic: &m
         _ => None,
     };
     // An invalid reference makes ingress-nginx refuse the requests, whatever the protocol.
-    if annotations.reference("proxy-ssl-secret", Closure::Paths).is_some() {
-        annotations
+    match annotations.reference("proxy-ssl-secret", Closure::Paths) {
+        Some(secret) if input.secrets.contains_key(&secret) => annotations
             .notes
-            .not_needed("proxy-ssl-secret", "the backend doesn't use TLS");
+            .not_needed("proxy-ssl-secret", "the backend doesn't use TLS"),
+        Some(_) => annotations.close(
+            "proxy-ssl-secret",
+            "ingress-nginx responds with 503 if its Secret is missing; add that to the input",
+        ),
+        None => {}
     }
     annotations.ignore(
         "proxy-ssl-",

@@ -29,7 +29,7 @@ const SMALL_DIFFERENCES: [&str; 5] = [
     "the redirect to HTTPS keeps a final slash",
     "a TRACE request gets 403, an unreachable backend 503, and an unusual request may get another 4xx",
     "the proxy's own responses have Strict-Transport-Security too, and authentication comes before a 503",
-    "backends get the Host without a final dot",
+    "backends get the Host without a final dot, and no X-Forwarded-Client-Cert or x-envoy-* header of a client",
     "a listener presents its certificate even if that lacks the name",
 ];
 
@@ -269,9 +269,10 @@ impl ClientSettings<'_> {
             set.push((CHAIN_HEADER, "%DOWNSTREAM_PEER_CHAIN_FINGERPRINTS_256%"));
         }
 
+        // Behind a trusted proxy this is still the peer's address, and the routes replace it.
+        set.push(("X-Real-IP", CLIENT_ADDRESS));
         let mut remove = vec!["Proxy"];
         if !reads_header {
-            set.push(("X-Real-IP", CLIENT_ADDRESS));
             remove.push("X-Forwarded-For");
         }
         without_empty(json!({

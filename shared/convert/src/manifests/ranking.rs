@@ -4,11 +4,11 @@ use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
 use gateway_ir::values::regular_expression::quoted;
-use regex_syntax::hir::{Class, HirKind};
+use regex_syntax::hir::{Class, ClassUnicode, HirKind};
 use serde_json::{Value, json};
 
 use crate::annotations::snippets::SnippetPath;
-use crate::nginx::patterns::{literal_beginning, whole};
+use crate::nginx::patterns::{literal_beginning, whole, with_escapes};
 use crate::nginx::reply::Reply;
 use crate::nginx::servers::{Location, Server, Source};
 
@@ -23,6 +23,7 @@ pub(super) enum PathMatch {
 }
 
 /// What handles the requests of a match.
+#[derive(Clone)]
 pub(super) enum Handler<'s, 'a> {
     Location(&'s Location<'a>),
     Reply(Source<'a>, Reply),
@@ -66,6 +67,10 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     for location in &server.locations {
         ranked.push((location_match(server, location), Handler::Location(location)));
     }
+    if let Some(handler) = handler_of_exact_root(&ranked) {
+        // Envoy merges the slashes of every path but this one.
+        ranked.insert(0, (PathMatch::Regex("//+".to_owned()), handler));
+    }
 
     let mut distinct: Vec<(PathMatch, Handler<'s, 'a>)> = Vec::new();
     for (path, handler) in ranked {
@@ -75,6 +80,19 @@ pub(super) fn matches<'s, 'a>(server: &'s Server<'a>) -> Vec<(PathMatch, Handler
     }
     pad(&mut distinct);
     distinct
+}
+
+/// What handles the path `/`, if that isn't the prefix for all paths.
+fn handler_of_exact_root<'s, 'a>(ranked: &[(PathMatch, Handler<'s, 'a>)]) -> Option<Handler<'s, 'a>> {
+    let (_, handler) = ranked.iter().find(|(path, handler)| match (path, handler) {
+        (PathMatch::Exact(path), _) => path == "/",
+        (PathMatch::Regex(_), Handler::Location(location)) => location
+            .regex
+            .as_ref()
+            .is_some_and(|regex| regex.is_match(b"/") && !regex.is_match(b"//")),
+        (PathMatch::Regex(_) | PathMatch::Prefix(_), _) => false,
+    })?;
+    Some(handler.clone())
 }
 
 /// The matches for the `location` blocks of the server snippet, and for the exact paths that rank above them.
@@ -116,6 +134,9 @@ fn location_match(server: &Server<'_>, location: &Location<'_>) -> PathMatch {
     match &location.regex {
         // A prefix ranks below all expressions, as the root does in nginx.
         Some(_) if path == "/" => PathMatch::root(),
+        Some(_) if location.source.is_protected() => {
+            PathMatch::Regex(format!("(?i){}", whole(&format!("^{}", with_escapes(path)))))
+        }
         Some(_) => PathMatch::Regex(format!("(?i){}", whole(&format!("^{path}")))),
         None if server.is_exact_match(location) => PathMatch::Exact(path.clone()),
         None => PathMatch::Prefix(path.clone()),
@@ -214,6 +235,10 @@ fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, '
         }
     }
 
+    if source.is_some() {
+        collect_bytes_that_end_a_match(server, &mut bytes);
+    }
+
     bytes.retain(|byte| !byte.is_ascii_alphanumeric() && !b"/-._~".contains(byte));
     if bytes.is_empty() {
         return None;
@@ -221,6 +246,45 @@ fn escape_guard<'s, 'a>(server: &Server<'a>) -> Option<(PathMatch, Handler<'s, '
     let codes: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     let path = PathMatch::Regex(format!("(?i).*%({}).*", codes.join("|")));
     Some((path, Handler::Reply(source?, Reply::status(400))))
+}
+
+/// Adds the bytes at which an expression of `server` stops in nginx, while it goes on over their escapes.
+fn collect_bytes_that_end_a_match(server: &Server<'_>, bytes: &mut BTreeSet<u8>) {
+    // `.` stops at a line feed, and `$` also matches before one.
+    let is_anchored = |pattern: &str| pattern.contains('$');
+    for (path, _) in server.snippet_locations() {
+        if matches!(path, SnippetPath::Regex { pattern, .. } if is_anchored(pattern)) {
+            bytes.insert(b'\n');
+        }
+    }
+    for location in server.locations.iter().filter(|location| location.regex.is_some()) {
+        if is_anchored(&location.path) {
+            bytes.insert(b'\n');
+        }
+        if !location.source.is_protected()
+            && let Ok(hir) = regex_syntax::parse(&location.path)
+        {
+            collect_excluded(hir.kind(), bytes);
+        }
+    }
+}
+
+/// Adds the bytes that a class lacks although it has `%`.
+fn collect_excluded(kind: &HirKind, bytes: &mut BTreeSet<u8>) {
+    if let HirKind::Class(Class::Unicode(class)) = kind
+        && has_byte(class, b'%')
+    {
+        bytes.extend((b' '..=b'~').filter(|byte| !has_byte(class, *byte)));
+    }
+    for sub in kind.subs() {
+        collect_excluded(sub.kind(), bytes);
+    }
+}
+
+fn has_byte(class: &ClassUnicode, byte: u8) -> bool {
+    class
+        .iter()
+        .any(|range| (range.start()..=range.end()).contains(&char::from(byte)))
 }
 
 /// Adds the bytes that `pattern` matches only if they aren't escaped.
@@ -234,14 +298,9 @@ fn collect_literals(kind: &HirKind, bytes: &mut BTreeSet<u8>) {
     match kind {
         HirKind::Literal(literal) => bytes.extend(literal.0.iter()),
         HirKind::Class(Class::Unicode(class)) => {
-            let contains = |byte: u8| {
-                class
-                    .iter()
-                    .any(|range| (range.start()..=range.end()).contains(&char::from(byte)))
-            };
             // A class with `%` matches the escape itself.
-            if !contains(b'%') {
-                bytes.extend((b' '..=b'~').filter(|byte| contains(*byte)));
+            if !has_byte(class, b'%') {
+                bytes.extend((b' '..=b'~').filter(|byte| has_byte(class, *byte)));
             }
         }
         other => {

@@ -13,8 +13,13 @@ use crate::annotations::client_certificates::CHAIN_HEADER;
 use crate::nginx::servers::{Location, Server};
 use crate::summary::Summary;
 
-/// Matches a request whose X-Forwarded-For has a port. Envoy would take the proxy in front for the client.
-const HAS_FORWARDED_PORT: &str = "request.headers['x-forwarded-for'].matches('[.][0-9]+:|]')";
+/// Matches a request whose X-Forwarded-For has a port, or an IPv4 address in IPv6 notation. Envoy reads neither as nginx.
+const HAS_UNUSUAL_ADDRESS: &str = "request.headers['x-forwarded-for'].matches('[.][0-9]+:|]|(^|[ ,])[0:]+[fF]{4}:')";
+
+/// Matches a request whose X-Forwarded-For Envoy could not use, so that it takes the peer for the client. The listener
+/// writes the peer's address to X-Real-IP.
+const HAS_PEER_AS_CLIENT: &str = "'x-original-forwarded-for' in request.headers && \
+    request.headers['x-real-ip'] == request.headers['x-envoy-external-address']";
 
 /// The length of a SHA-256 fingerprint in a list: its digits and a comma.
 const FINGERPRINT_SIZE: u32 = 65;
@@ -89,9 +94,13 @@ fn authorization<'a>(wide_host: Option<&str>, server: &Server<'a>, location: &Lo
         rules.push(json!({"name": "chain-too-long", "action": "Deny", "cel": is_too_long}));
     }
     let addresses = server.addresses(location);
-    let reads_header = !location.source.controller.client_address.trusted_proxies.is_empty();
-    if reads_header && addresses.iter().any(|rule| rule.ranges.is_some()) {
-        rules.push(json!({"name": "unreadable-client-address", "action": "Deny", "cel": HAS_FORWARDED_PORT}));
+    let trusted = &location.source.controller.client_address.trusted_proxies;
+    if !trusted.is_empty() && addresses.iter().any(|rule| rule.ranges.is_some()) {
+        let proxies = json!({"clientCIDRs": Vec::from_iter(trusted.iter().map(ToString::to_string))});
+        rules.push(json!({"name": "unusual-client-address", "action": "Deny", "cel": HAS_UNUSUAL_ADDRESS}));
+        rules.push(
+            json!({"name": "unread-client-address", "action": "Deny", "principal": proxies, "cel": HAS_PEER_AS_CLIENT}),
+        );
     }
 
     let action = |allows| if allows { "Allow" } else { "Deny" };

@@ -43,6 +43,7 @@ pub(crate) fn merge<'a>(ingresses: &'a [ConfiguredIngress<'a>], input: &Input, s
         merger.add_canary(&mut servers, source);
     }
     add_aliases(&mut servers);
+    merger.close_hosts_behind_aliases(&mut servers);
     for source in main.into_iter().filter(|source| source.settings.redirects.from_www) {
         for Rule { host, paths: _ } in &source.ingress.rules {
             merger.add_www_redirect(&mut servers, source, host);
@@ -204,9 +205,16 @@ impl Merger<'_> {
             .iter()
             .any(|location| location.source.settings.rewrites.uses_regex || location.rewrite_target().is_some());
         server.is_regex = is_regex;
-        server
-            .locations
-            .sort_by_key(|location| Reverse((location.path.len(), location.path.clone(), location.is_exact)));
+        server.locations.sort_by_cached_key(|location| {
+            Reverse((
+                location.path.len(),
+                location.path.clone(),
+                location.comes_before_twin(is_regex),
+            ))
+        });
+        if is_regex {
+            self.check_twin_expressions(server);
+        }
         server
             .locations
             .retain_mut(|location| self.check_path(location, is_regex));
@@ -235,13 +243,28 @@ impl Merger<'_> {
         {
             return;
         }
-        let target = match &oldest.ingress.default_backend {
+        let mut target = match &oldest.ingress.default_backend {
             Some(backend) if !host.is_empty() => self.target(oldest, backend),
             _ => Target::NotFound,
         };
         if target == Target::NotFound && host.is_empty() {
             // This root has no Ingress in nginx, so no annotation applies to it.
             return;
+        }
+        let has_default_backend = server
+            .sources
+            .iter()
+            .any(|source| source.ingress.default_backend.is_some());
+        if oldest.ingress.created.is_none() && server.sources.len() > 1 && has_default_backend {
+            let why = format!(
+                "the oldest Ingress of {host} gets the paths that no rule has, and the ages are unknown; add a path /"
+            );
+            let notes = self.summary.notes_for(&oldest.ingress.key);
+            notes.not_converted(PATHS, &why);
+            if target != Target::NotFound && server.sources.iter().skip(1).any(|source| source.is_protected()) {
+                notes.closed(PATHS, "");
+                target = Target::Unusable;
+            }
         }
         if target == Target::NotFound && (oldest.is_protected() || oldest.settings.cors.is_some()) {
             let difference = "a path that no rule has gets 404 at once; ingress-nginx first applies the checks and CORS of \
@@ -328,6 +351,30 @@ impl Merger<'_> {
             self.summary
                 .notes_for(&source.ingress.key)
                 .not_converted("spec.tls", &why);
+        }
+    }
+
+    /// In regex mode, an Exact and a Prefix path with the same text match the same requests.
+    fn check_twin_expressions(&mut self, server: &mut Server<'_>) {
+        for twins in server.locations.chunk_by_mut(|a, b| a.path == b.path) {
+            let [first, second] = twins else { continue };
+            let is_one_ingress = first.source.ingress.key == second.source.ingress.key;
+            if first.path == "/" || (is_one_ingress && first.target == second.target) {
+                continue;
+            }
+            let why = format!(
+                "in regex mode, the Exact and the Prefix path {} compete for the same requests; remove one",
+                first.path
+            );
+            let is_protected = !is_one_ingress && (first.source.is_protected() || second.source.is_protected());
+            for location in [first, second] {
+                let notes = self.summary.notes_for(&location.source.ingress.key);
+                notes.not_converted(PATHS, &why);
+                if is_protected {
+                    notes.closed(PATHS, "");
+                    location.target = Target::Unusable;
+                }
+            }
         }
     }
 
@@ -443,8 +490,60 @@ impl Merger<'_> {
                 if let Some(endpoint) = self.endpoint(source, &path.backend)
                     && matches!(main, Target::Service(_))
                 {
+                    self.close_main_paths_to_canary(servers, source, &endpoint);
                     self.attach_canary(servers, &main, source, canary, &endpoint);
                 }
+            }
+        }
+    }
+
+    /// The oldest Ingress that names a Service decides whether it is a canary. Then no main path leads to it.
+    fn close_main_paths_to_canary(&mut self, servers: &mut Servers<'_>, canary: Source<'_>, endpoint: &Endpoint) {
+        for location in servers.values_mut().flat_map(|server| &mut server.locations) {
+            if !matches!(&location.target, Target::Service(main) if main == endpoint) {
+                continue;
+            }
+            let main = location.source.ingress;
+            let why = format!(
+                "Service {} is both a canary and a main backend, and only the older use counts; keep one",
+                endpoint.service
+            );
+            self.summary
+                .notes_for(&canary.ingress.key)
+                .not_converted("canary", &why);
+            if main.created.is_none() || main.created >= canary.ingress.created {
+                self.summary.notes_for(&main.key).closed("backend", &why);
+                location.target = Target::Unconverted;
+            }
+        }
+    }
+
+    /// Closes the wildcards, and the rules without a host, whose requests an alias takes in nginx and can't take here.
+    fn close_hosts_behind_aliases(&mut self, servers: &mut Servers<'_>) {
+        let wildcard_aliases: Vec<String> = servers
+            .iter()
+            .filter(|(_, server)| server.is_alias)
+            .filter_map(|(name, _)| Some(name.strip_prefix('*')?.to_owned()))
+            .collect();
+        let has_lost_protection = servers.values().any(|server| {
+            server.sources.iter().any(|source| source.settings.aliases.has_others)
+                && server
+                    .sources
+                    .iter()
+                    .any(|source| source.is_protected() || source.server_snippet_may_restrict())
+        });
+
+        for (host, server) in servers.iter_mut().filter(|(_, server)| !server.is_alias) {
+            let is_wildcard = host.starts_with('*');
+            let is_behind_alias = is_wildcard && wildcard_aliases.iter().any(|suffix| host.ends_with(suffix));
+            if (is_behind_alias || (has_lost_protection && (is_wildcard || host.is_empty())))
+                && let Some(&source) = server.sources.first()
+            {
+                let why = "server-alias of another Ingress takes some of its requests in nginx; list the names there";
+                self.summary
+                    .notes_for(&source.ingress.key)
+                    .closed("spec.rules[].host", why);
+                server.closed_by = Some(source);
             }
         }
     }
@@ -506,11 +605,14 @@ impl Merger<'_> {
 fn add_aliases(servers: &mut Servers<'_>) {
     let mut aliases = Vec::new();
     for (host, server) in servers.iter() {
-        let first = server.sources.iter().find(|source| !source.settings.aliases.is_empty());
+        let first = server
+            .sources
+            .iter()
+            .find(|source| source.settings.aliases.has_others || !source.settings.aliases.names.is_empty());
         if let Some(source) = first
             && !host.is_empty()
         {
-            for name in &source.settings.aliases {
+            for name in &source.settings.aliases.names {
                 let mut alias = server.clone();
                 alias.is_alias = true;
                 aliases.push((name.clone(), alias));

@@ -1,5 +1,8 @@
 //! nginx's regular expressions, which match a part of the path, while Envoy's match all of it.
 
+use regex_syntax::ast::parse::Parser;
+use regex_syntax::ast::{Ast, RepetitionKind, Span};
+
 /// The expression that matches the whole of each path in which `pattern` matches a part. It has the same groups.
 pub(crate) fn whole(pattern: &str) -> String {
     let is_open = (pattern.ends_with(".*") && !pattern.ends_with("\\.*")) || pattern.ends_with("(.*)");
@@ -13,9 +16,49 @@ pub(crate) fn whole(pattern: &str) -> String {
 
 /// Whether `pattern` has a `|` outside all groups.
 fn has_alternatives(pattern: &str) -> bool {
-    match regex_syntax::ast::parse::Parser::new().parse(pattern) {
-        Ok(ast) => matches!(ast, regex_syntax::ast::Ast::Alternation(_)),
+    match Parser::new().parse(pattern) {
+        Ok(ast) => matches!(ast, Ast::Alternation(_)),
         Err(_) => pattern.contains('|'),
+    }
+}
+
+/// `pattern`, in which each `.` or negated class that stands for a counted character also matches an escape. nginx decodes a
+/// path before it matches, and Envoy doesn't.
+pub(crate) fn with_escapes(pattern: &str) -> String {
+    let mut spans = Vec::new();
+    if let Ok(ast) = Parser::new().parse(pattern) {
+        find_counted_wildcards(&ast, &mut spans);
+    }
+    let mut widened = pattern.to_owned();
+    for span in spans.into_iter().rev() {
+        widened.insert(span.end.offset, ')');
+        widened.insert_str(span.start.offset, "(?:%..|");
+    }
+    widened
+}
+
+fn find_counted_wildcards(ast: &Ast, spans: &mut Vec<Span>) {
+    let parts = match ast {
+        Ast::Dot(span) => return spans.push(**span),
+        Ast::ClassBracketed(class) if class.negated => return spans.push(class.span),
+        Ast::Repetition(repetition) => {
+            // A run of any length matches the three characters of an escape too.
+            let is_open = matches!(
+                repetition.op.kind,
+                RepetitionKind::ZeroOrMore | RepetitionKind::OneOrMore
+            );
+            if is_open && !matches!(*repetition.ast, Ast::Group(_)) {
+                return;
+            }
+            std::slice::from_ref(&*repetition.ast)
+        }
+        Ast::Group(group) => std::slice::from_ref(&*group.ast),
+        Ast::Alternation(alternation) => &alternation.asts,
+        Ast::Concat(concat) => &concat.asts,
+        _ => return,
+    };
+    for part in parts {
+        find_counted_wildcards(part, spans);
     }
 }
 

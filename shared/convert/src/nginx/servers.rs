@@ -89,9 +89,12 @@ impl<'a> Server<'a> {
 
     /// Derives what applies to the whole host from its final sources and locations.
     pub(super) fn finish(&mut self) {
-        // Each has the ConfigMap's snippet, followed by its own.
+        // Each has its own snippet together with the ConfigMap's.
         let from_annotation = self.first(|source| {
-            source.ingress.annotation("server-snippet")?;
+            source
+                .ingress
+                .annotation("server-snippet")
+                .filter(|text| !text.trim().is_empty())?;
             source.settings.server_snippet.as_ref()
         });
         self.snippet = from_annotation.or_else(|| self.first(|source| source.settings.server_snippet.as_ref()));
@@ -228,6 +231,16 @@ impl<'a> Location<'a> {
             regex: None,
             target,
             canary: None,
+        }
+    }
+
+    /// Whether it is tried before a location with the same path and the other type. In regex mode, that is the older one,
+    /// and the prefix `/` is the oldest of all.
+    pub(super) fn comes_before_twin(&self, is_regex: bool) -> bool {
+        if is_regex {
+            self.path == "/" && !self.is_exact
+        } else {
+            self.is_exact
         }
     }
 

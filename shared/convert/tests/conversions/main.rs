@@ -420,6 +420,15 @@ fn oldest_ingress_wins_a_path_and_a_guess_closes_a_protected_one() {
 }
 
 #[test]
+fn default_backend_is_closed_if_a_protected_ingress_of_its_host_may_be_older() {
+    let fallback = json!({"service": {"name": "app", "port": {"number": 80}}});
+    let protected = ingress("a", "a.example.com/a", &[("whitelist-source-range", "10.0.0.0/8")]);
+    let objects = [protected, ingress("b", "a.example.com/b", &[])]
+        .map(|object| with(object, "/spec", "defaultBackend", fallback.clone()));
+    assert_eq!(outcome(&checked(&objects), "http://a.example.com/"), "500");
+}
+
+#[test]
 fn each_class_gets_its_own_gateway_and_other_controllers_are_skipped() {
     let of = |name: &str, class: &str| {
         with(
