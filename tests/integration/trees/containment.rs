@@ -340,7 +340,7 @@ fn plain_commands_with_k_fetch_a_remote_resource_only_with_download() {
     }
     repository
         .run("convert -k TREE")
-        .is(Exit::Problem, &[&server.url, "pass --download"]);
+        .is(Exit::BadInput, &[&server.url, "pass --download"]);
     assert_eq!(server.connections(), 0);
     repository
         .run("translate -k TREE --download")

@@ -338,11 +338,10 @@ impl Merger<'_> {
             server.certificate = entry.secret.clone().map(|secret| (source, secret));
         } else if let Some(secret) = entries.iter().find_map(|entry| entry.secret.as_ref()) {
             server.certificate = Some((source, secret.clone()));
-            let assumption =
-                format!("no entry lists {host}; the certificate in Secret {secret} is assumed to cover it");
+            let assumption = "no entry lists a host, so the certificate of the first one is assumed to cover it";
             self.summary
                 .notes_for(&source.ingress.key)
-                .approximated("spec.tls", &assumption);
+                .approximated("spec.tls", assumption);
         }
 
         if let Some((_, secret)) = &server.certificate

@@ -113,10 +113,14 @@ impl Proof {
         }
 
         let known = prediction.explanation(request, &actual);
+        let converted = match (&actual, known) {
+            (Outcome::Unanswered { .. }, Some(KnownDifference::OtherServerName)) => "no connection".to_owned(),
+            _ => actual.to_string(),
+        };
         self.differences.push(Difference {
             request: request.to_string(),
             ingress_nginx: prediction.outcome.to_string(),
-            converted: actual.to_string(),
+            converted,
             known,
         });
         if known.is_none() {
