@@ -59,7 +59,9 @@ pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed
     )
     .await?;
 
-    let counting = "rateLimit: {backend: {type: Redis, redis: {url: 'redis.limits:6379'}}, failClosed: true}";
+    // Redis also counts a request whose answer comes after the timeout, 20 ms by default, and which therefore gets 500.
+    let counting =
+        "rateLimit: {backend: {type: Redis, redis: {url: 'redis.limits:6379'}}, failClosed: true, timeout: 5s}";
     cluster.configure(counting).await?;
     // A changed ConfigMap reaches a pod after a minute or more.
     wait::within(WAIT_TIMEOUT * 2, "requests that are counted", async || {
