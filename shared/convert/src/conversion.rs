@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::annotations::ConfiguredIngress;
-use crate::controller::Controller;
+use crate::controller::NginxController;
 use crate::input::{Input, SelectionError};
 use crate::manifests::gateway::GatewaySettings;
 use crate::manifests::objects::{Manifest, Objects};
@@ -54,7 +54,7 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
     let mut batches = Vec::new();
     let mut uses_proxy_protocol = false;
     for installation in &installations {
-        let controller = Controller::read(&installation.settings, &mut summary.controller);
+        let controller = NginxController::read(&installation.settings, &mut summary.controller);
         let mut configured = Vec::new();
         for ingress in &installation.ingresses {
             let (with_settings, notes) = ConfiguredIngress::read(ingress, input, &controller, options);

@@ -11,7 +11,7 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use super::reader::Annotations;
 use crate::ingress::Backend;
 use crate::input::Input;
-use crate::input::services::Endpoint;
+use crate::input::services::ResolvedPort;
 use crate::nginx::directives;
 use crate::nginx::url::{Url, is_hostname};
 use crate::nginx::variables;
@@ -48,7 +48,7 @@ pub(crate) struct ForwardAuth {
 /// Where the requests to the service go.
 #[derive(Debug)]
 pub(crate) enum AuthServer {
-    Service(Endpoint),
+    Service(ResolvedPort),
     /// A DNS name or an IP address.
     Address(String),
     /// The host of the client's request.
@@ -354,7 +354,7 @@ fn is_remote_address(host: &str) -> bool {
 }
 
 /// The Service whose DNS name in the cluster is `host`, if a client of that name reaches its pods on `port`.
-fn cluster_endpoint(host: &str, port: u16, annotations: &Annotations<'_>, input: &Input) -> Option<Endpoint> {
+fn cluster_endpoint(host: &str, port: u16, annotations: &Annotations<'_>, input: &Input) -> Option<ResolvedPort> {
     let labels: Vec<&str> = host.split('.').collect();
     let [name, namespace, "svc", ..] = labels.as_slice() else {
         return None;

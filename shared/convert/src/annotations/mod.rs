@@ -24,11 +24,11 @@ use self::canary::Canary;
 use self::client_certificates::ClientCertificates;
 use self::forward_auth::ForwardAuth;
 use self::reader::{Annotations, Closure};
-use self::redirects::{Aliases, Redirects};
+use self::redirects::{Redirects, ServerAliases};
 use self::rewrites::Rewrites;
 use self::snippets::Snippet;
 use self::upstream::Upstream;
-use crate::controller::Controller;
+use crate::controller::NginxController;
 use crate::ingress::Ingress;
 use crate::input::Input;
 use crate::options::Options;
@@ -42,7 +42,7 @@ const ROUTING: &str = "app-root force-ssl-redirect from-to-www-redirect permanen
 #[derive(Debug)]
 pub(crate) struct ConfiguredIngress<'a> {
     pub(crate) ingress: &'a Ingress,
-    pub(crate) controller: &'a Controller,
+    pub(crate) controller: &'a NginxController,
     pub(crate) settings: Settings,
     /// Whether ingress-nginx ignores it. It then has no settings, and affects no other Ingress.
     pub(crate) is_dropped: bool,
@@ -70,7 +70,7 @@ pub(crate) struct Settings {
     pub(crate) snippet: Snippet,
     /// What applies to each of its hosts.
     pub(crate) server_snippet: Option<Snippet>,
-    pub(crate) aliases: Aliases,
+    pub(crate) aliases: ServerAliases,
     pub(crate) passes_tls_through: bool,
 }
 
@@ -78,7 +78,7 @@ impl<'a> ConfiguredIngress<'a> {
     pub(crate) fn read(
         ingress: &'a Ingress,
         input: &Input,
-        controller: &'a Controller,
+        controller: &'a NginxController,
         options: &Options,
     ) -> (Self, Notes) {
         let mut annotations = Annotations::new(ingress, controller, options.allow_unprotected.contains(&ingress.key));

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 
-use crate::controller::Controller;
+use crate::controller::NginxController;
 use crate::ingress::{Ingress, PREFIX};
 use crate::input::Input;
 use crate::summary::Notes;
@@ -22,7 +22,7 @@ pub(crate) enum Closure {
 
 pub(crate) struct Annotations<'a> {
     pub(super) ingress: &'a Ingress,
-    pub(super) controller: &'a Controller,
+    pub(super) controller: &'a NginxController,
     pub(super) notes: Notes,
     /// The annotations of ingress-nginx that haven't been read, without their prefix.
     pub(super) unread: BTreeMap<&'a str, &'a str>,
@@ -31,7 +31,7 @@ pub(crate) struct Annotations<'a> {
 }
 
 impl<'a> Annotations<'a> {
-    pub(super) fn new(ingress: &'a Ingress, controller: &'a Controller, may_be_unprotected: bool) -> Self {
+    pub(super) fn new(ingress: &'a Ingress, controller: &'a NginxController, may_be_unprotected: bool) -> Self {
         let unread = ingress
             .annotations
             .iter()
@@ -168,7 +168,7 @@ pub(super) fn read_annotations<T>(pairs: &[(&str, &str)], read: impl FnOnce(&mut
             .annotations
             .insert(format!("{PREFIX}{name}"), (*value).to_owned());
     }
-    let controller = Controller::read(&Default::default(), &mut Notes::default());
+    let controller = NginxController::read(&Default::default(), &mut Notes::default());
     let mut annotations = Annotations::new(&ingress, &controller, false);
     let result = read(&mut annotations);
     (result, annotations.finish().0)

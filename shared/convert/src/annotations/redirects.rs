@@ -22,7 +22,7 @@ pub(crate) struct Redirects {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct Aliases {
+pub(crate) struct ServerAliases {
     pub(crate) names: Vec<String>,
     /// Whether there are also expressions, which can't be converted.
     pub(crate) has_others: bool,
@@ -105,7 +105,7 @@ fn fixed(annotations: &mut Annotations<'_>, kind: &str, default_status: u16, max
 }
 
 /// The further names of the Ingress's hosts.
-pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Aliases {
+pub(super) fn aliases(annotations: &mut Annotations<'_>) -> ServerAliases {
     let names = list(annotations.take("server-alias").unwrap_or_default());
     let (valid, others): (Vec<_>, Vec<_>) = names.map(str::to_ascii_lowercase).partition(|name| is_hostname(name));
     for name in &others {
@@ -119,7 +119,7 @@ pub(super) fn aliases(annotations: &mut Annotations<'_>) -> Aliases {
             "an alias gets the host's certificate and its redirect to HTTPS, even if the certificate lacks the name";
         annotations.notes.approximated("server-alias", difference);
     }
-    Aliases {
+    ServerAliases {
         names: valid,
         has_others: !others.is_empty(),
     }

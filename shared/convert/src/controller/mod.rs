@@ -87,7 +87,7 @@ pub(crate) struct ControllerSettings {
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Controller {
+pub(crate) struct NginxController {
     /// The keys that are read for each Ingress.
     pub(crate) for_ingresses: BTreeMap<String, String>,
     pub(crate) is_confirmed: bool,
@@ -113,7 +113,7 @@ pub(crate) struct Controller {
     pub(crate) keep_alive_seconds: u32,
 }
 
-impl Controller {
+impl NginxController {
     pub(crate) fn read(settings: &ControllerSettings, notes: &mut Notes) -> Self {
         let ControllerSettings {
             data,
@@ -201,7 +201,7 @@ fn keys_for_ingresses(keys: &mut ConfigKeys<'_>) -> BTreeMap<String, String> {
     taken
 }
 
-/// Notes the keys that don't become a field of [`Controller`].
+/// Notes the keys that don't become a field of [`NginxController`].
 fn note_remaining(ConfigKeys { mut unread, notes }: ConfigKeys<'_>) {
     let limit = unread.remove(BODY_SIZE);
     note_body_limit(limit.as_deref().unwrap_or("1m"), notes);

@@ -16,7 +16,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 pub use self::releases::ChartRelease;
-use self::services::Endpoint;
+use self::services::ResolvedPort;
 use self::workloads::ControllerWorkload;
 use crate::ingress::{Backend, Ingress};
 use crate::summary::Notes;
@@ -257,7 +257,7 @@ impl Input {
     ///
     /// # Errors
     /// Why it is unknown.
-    pub(crate) fn resolve(&self, backend: &Backend) -> Result<Endpoint, String> {
+    pub(crate) fn resolve(&self, backend: &Backend) -> Result<ResolvedPort, String> {
         let Backend::Service(service, port) = backend else {
             return Err("only a Service with a port is supported".to_owned());
         };

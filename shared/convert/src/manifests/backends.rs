@@ -6,19 +6,19 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::{Map, Value, json};
 
 use super::objects::{Kind, Objects, without_empty};
-use crate::input::services::Endpoint;
+use crate::input::services::ResolvedPort;
 use crate::summary::Summary;
 
 /// The backendRef to `endpoint` from an object of the kind `from` that comes from the Ingress `source`.
 pub(super) fn reference(
     from: Kind,
     source: &ObjectKey,
-    endpoint: &Endpoint,
+    endpoint: &ResolvedPort,
     tls: Option<&Value>,
     objects: &mut Objects,
     summary: &mut Summary,
 ) -> Map<String, Value> {
-    let Endpoint {
+    let ResolvedPort {
         service,
         port,
         external_name,

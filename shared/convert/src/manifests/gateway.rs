@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 
 use super::objects::{Kind, Objects, without_empty};
 use crate::annotations::remaining::is_of_cert_manager;
-use crate::controller::Controller;
+use crate::controller::NginxController;
 use crate::ingress::Ingress;
 use crate::nginx::servers::{Server, Servers, Source, wildcards_above};
 use crate::options::Options;
@@ -30,7 +30,7 @@ pub(crate) struct GatewaySettings<'a> {
     pub(crate) class: &'a str,
     /// `envoyService` of its EnvoyProxy; `None` if it needs none.
     pub(crate) envoy_service: Option<&'a Value>,
-    pub(crate) controller: &'a Controller,
+    pub(crate) controller: &'a NginxController,
     pub(crate) options: &'a Options,
 }
 
@@ -320,7 +320,7 @@ fn has_special_listener(server: &Server<'_>, default_certificate: Option<&Object
 /// The Secret for the hosts without a certificate of their own; `None` if they don't answer on port 443.
 fn default_certificate(
     servers: &Servers<'_>,
-    controller: &Controller,
+    controller: &NginxController,
     options: &Options,
     summary: &mut Summary,
 ) -> Option<ObjectKey> {

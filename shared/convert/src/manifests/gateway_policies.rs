@@ -7,7 +7,7 @@ use super::headers::CLIENT_ADDRESS;
 use super::objects::{Kind, Objects, suffixed, without_empty};
 use super::route_policies::default_authorization;
 use crate::annotations::client_certificates::CHAIN_HEADER;
-use crate::controller::Controller;
+use crate::controller::NginxController;
 use crate::nginx::servers::{Server, Servers};
 use crate::summary::Summary;
 use crate::syntax::duration;
@@ -38,7 +38,7 @@ const DEFAULTS: &str = "The defaults of ingress-nginx";
 pub(super) fn write(
     gateway: &Gateway,
     servers: &Servers<'_>,
-    controller: &Controller,
+    controller: &NginxController,
     objects: &mut Objects,
     summary: &mut Summary,
 ) {
@@ -167,7 +167,7 @@ fn section(mut reference: Value, name: &str) -> Value {
     reference
 }
 
-fn backend_spec(target: &Value, controller: &Controller) -> Value {
+fn backend_spec(target: &Value, controller: &NginxController) -> Value {
     let idle = duration(controller.read_seconds.max(controller.send_seconds));
     json!({
         "targetRefs": [target],
@@ -183,7 +183,7 @@ fn backend_spec(target: &Value, controller: &Controller) -> Value {
 }
 
 struct ClientSettings<'a> {
-    controller: &'a Controller,
+    controller: &'a NginxController,
     has_paths: bool,
 }
 

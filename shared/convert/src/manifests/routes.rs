@@ -12,8 +12,8 @@ use super::ranking::PathMatch;
 use super::route_policies::RoutePolicies;
 use super::rules::{self, Purpose, Rule, RuleWriter, Schemes};
 use super::{backends, shared_routes};
-use crate::controller::Controller;
-use crate::input::services::Endpoint;
+use crate::controller::NginxController;
+use crate::input::services::ResolvedPort;
 use crate::nginx::servers::Servers;
 use crate::summary::Summary;
 
@@ -72,7 +72,7 @@ impl RouteRule {
 pub(super) fn write(
     gateway: &Gateway,
     servers: &Servers<'_>,
-    controller: &Controller,
+    controller: &NginxController,
     objects: &mut Objects,
     summary: &mut Summary,
 ) {
@@ -123,7 +123,7 @@ fn write_tls_route(
     gateway: &Gateway,
     host: &str,
     source: &ObjectKey,
-    endpoint: &Endpoint,
+    endpoint: &ResolvedPort,
     objects: &mut Objects,
     summary: &mut Summary,
 ) {

@@ -9,8 +9,8 @@ use super::ranking::{self, Handler, PathMatch};
 use super::route_policies::{self, RoutePolicies};
 use super::{backends, headers};
 use crate::annotations::canary::{Canary, HeaderValue};
-use crate::controller::Controller;
-use crate::input::services::Endpoint;
+use crate::controller::NginxController;
+use crate::input::services::ResolvedPort;
 use crate::nginx::patterns::{substitution, whole};
 use crate::nginx::reply::{RedirectParts, Reply};
 use crate::nginx::servers::{Location, Server, Source, Target};
@@ -56,7 +56,7 @@ pub(super) struct RuleWriter<'w> {
     pub(super) host: &'w str,
     /// Whether the host's routes match a Host that belongs to another listener.
     pub(super) covers_other_listener: bool,
-    pub(super) controller: &'w Controller,
+    pub(super) controller: &'w NginxController,
     pub(super) objects: &'w mut Objects,
     pub(super) summary: &'w mut Summary,
 }
@@ -146,7 +146,7 @@ impl RuleWriter<'_> {
         &mut self,
         server: &Server<'a>,
         location: &Location<'a>,
-        main: &Endpoint,
+        main: &ResolvedPort,
         path: &PathMatch,
         schemes: Schemes,
     ) -> Vec<Rule<'a>> {
@@ -174,7 +174,7 @@ impl RuleWriter<'_> {
     }
 
     /// The backends of a location, by the header match that selects them.
-    fn backends(&mut self, location: &Location<'_>, main: &Endpoint) -> Vec<BackendChoice> {
+    fn backends(&mut self, location: &Location<'_>, main: &ResolvedPort) -> Vec<BackendChoice> {
         let source = &location.source.ingress.key;
         let tls = location.source.settings.upstream.tls.as_ref();
         let main = backends::reference(Kind::HttpRoute, source, main, tls, self.objects, self.summary);
@@ -277,7 +277,7 @@ pub(super) fn matched(path: &PathMatch, header: Option<Value>) -> Value {
     without_empty(json!({"path": path.to_json(), "headers": Vec::from_iter(header)}))
 }
 
-pub(super) fn redirect_to_tls(controller: &Controller) -> Value {
+pub(super) fn redirect_to_tls(controller: &NginxController) -> Value {
     let redirect = json!({"scheme": "https", "statusCode": controller.redirect_status});
     json!({"filters": [{"type": "RequestRedirect", "requestRedirect": redirect}]})
 }

@@ -14,7 +14,7 @@ use crate::annotations::ConfiguredIngress;
 use crate::annotations::canary::Canary;
 use crate::ingress::{Backend, Path, Rule, Tls};
 use crate::input::Input;
-use crate::input::services::Endpoint;
+use crate::input::services::ResolvedPort;
 use crate::summary::Summary;
 
 /// The subject of notes about paths.
@@ -150,7 +150,7 @@ impl Merger<'_> {
     }
 
     /// The port of the Service that `backend` names. If it is unknown, the Ingress gets a note.
-    fn endpoint(&mut self, source: Source<'_>, backend: &Backend) -> Option<Endpoint> {
+    fn endpoint(&mut self, source: Source<'_>, backend: &Backend) -> Option<ResolvedPort> {
         let endpoint = match self.input.resolve(backend) {
             Ok(endpoint) => endpoint,
             Err(why) => {
@@ -497,7 +497,7 @@ impl Merger<'_> {
     }
 
     /// The oldest Ingress that names a Service decides whether it is a canary. Then no main path leads to it.
-    fn close_main_paths_to_canary(&mut self, servers: &mut Servers<'_>, canary: Source<'_>, endpoint: &Endpoint) {
+    fn close_main_paths_to_canary(&mut self, servers: &mut Servers<'_>, canary: Source<'_>, endpoint: &ResolvedPort) {
         for location in servers.values_mut().flat_map(|server| &mut server.locations) {
             if !matches!(&location.target, Target::Service(main) if main == endpoint) {
                 continue;
@@ -554,7 +554,7 @@ impl Merger<'_> {
         main: &Target,
         source: Source<'a>,
         canary: &'a Canary,
-        endpoint: &Endpoint,
+        endpoint: &ResolvedPort,
     ) {
         let splits_by_weight = (1..canary.total).contains(&canary.weight);
         let locations = servers.values_mut().flat_map(|server| &mut server.locations);

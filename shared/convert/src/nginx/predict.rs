@@ -6,8 +6,8 @@ use super::url::Url;
 use crate::annotations::address_lists::admits;
 use crate::annotations::canary::{Canary, HeaderValue};
 use crate::annotations::snippets::SnippetPath;
-use crate::controller::Controller;
-use crate::input::services::Endpoint;
+use crate::controller::NginxController;
+use crate::input::services::ResolvedPort;
 use crate::proof::outcome::{KnownDifference, Outcome, Prediction, Protections, ServerName, TestRequest};
 
 /// The server that has `host` as a name.
@@ -18,7 +18,7 @@ fn named_server<'s, 'a>(servers: &'s Servers<'a>, host: &str) -> Option<&'s Serv
     servers.get(host).or_else(|| Some(wildcards.find(is_match)?.1))
 }
 
-pub(crate) fn predict(servers: &Servers<'_>, controller: &Controller, request: &TestRequest) -> Prediction {
+pub(crate) fn predict(servers: &Servers<'_>, controller: &NginxController, request: &TestRequest) -> Prediction {
     let named = named_server(servers, &request.host);
     if named.is_none() && request.target == controller.health_path && answers_health_checks(servers, controller) {
         return Outcome::Status { status: 200 }.into();
@@ -173,7 +173,7 @@ fn longest_prefix_match<'s, 'a>(server: &'s Server<'a>, path: &str) -> Option<Ch
 fn at_location<'a>(
     server: &Server<'a>,
     location: &Location<'a>,
-    controller: &Controller,
+    controller: &NginxController,
     request: &TestRequest,
     path: &str,
 ) -> Prediction {
@@ -229,7 +229,7 @@ fn at_location<'a>(
 }
 
 /// The redirect to HTTPS. Unlike Envoy, ingress-nginx drops a final slash by default.
-fn redirect_to_tls(location: &Location<'_>, controller: &Controller, request: &TestRequest) -> Prediction {
+fn redirect_to_tls(location: &Location<'_>, controller: &NginxController, request: &TestRequest) -> Prediction {
     let keeps_slash = location.source.settings.redirects.keeps_trailing_slash;
     let (target, known_difference) = match request.target.strip_suffix('/') {
         Some(bare) if !bare.is_empty() && !keeps_slash => (bare, Some(KnownDifference::TrailingSlash)),
@@ -261,7 +261,7 @@ fn rewrite(location: &Location<'_>, path: &str) -> Option<String> {
 }
 
 /// The sorted names of the backends that may get `request`.
-fn backend_names(location: &Location<'_>, main: &Endpoint, request: &TestRequest) -> Vec<String> {
+fn backend_names(location: &Location<'_>, main: &ResolvedPort, request: &TestRequest) -> Vec<String> {
     let endpoints = match &location.canary {
         Some((canary, endpoint)) => canary_backends(canary, endpoint, main, request),
         None => vec![main],
@@ -275,10 +275,10 @@ fn backend_names(location: &Location<'_>, main: &Endpoint, request: &TestRequest
 /// The backends that may get `request`: the header decides, then the cookie, then the weight.
 fn canary_backends<'e>(
     canary: &Canary,
-    alternative: &'e Endpoint,
-    main: &'e Endpoint,
+    alternative: &'e ResolvedPort,
+    main: &'e ResolvedPort,
     request: &TestRequest,
-) -> Vec<&'e Endpoint> {
+) -> Vec<&'e ResolvedPort> {
     match selected_by_header(canary, request).or_else(|| selected_by_cookie(canary, request)) {
         Some(true) => vec![alternative],
         None if canary.weight == canary.total => vec![alternative],
@@ -363,6 +363,6 @@ fn redirect_location(url: &str, kept: Kept, request: &TestRequest) -> String {
     location
 }
 
-fn backend_name(endpoint: &Endpoint) -> String {
+fn backend_name(endpoint: &ResolvedPort) -> String {
     format!("{}:{}", endpoint.service, endpoint.port)
 }

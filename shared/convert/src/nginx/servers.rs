@@ -12,8 +12,8 @@ use crate::annotations::canary::Canary;
 use crate::annotations::client_certificates::ClientCertificates;
 use crate::annotations::reader::Closure;
 use crate::annotations::snippets::{Snippet, SnippetPath};
-use crate::controller::Controller;
-use crate::input::services::Endpoint;
+use crate::controller::NginxController;
+use crate::input::services::ResolvedPort;
 
 pub(crate) type Source<'a> = &'a ConfiguredIngress<'a>;
 
@@ -55,12 +55,12 @@ pub(crate) struct Location<'a> {
     /// The path as an expression, in regex mode.
     pub(crate) regex: Option<Regex>,
     pub(crate) target: Target,
-    pub(crate) canary: Option<(&'a Canary, Endpoint)>,
+    pub(crate) canary: Option<(&'a Canary, ResolvedPort)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Target {
-    Service(Endpoint),
+    Service(ResolvedPort),
     /// The controller's default backend, which returns 404.
     NotFound,
     /// The backend can't be converted.
@@ -176,7 +176,7 @@ impl<'a> Server<'a> {
     }
 
     /// The backend that gets the host's TLS connections. Passthrough would bypass any protection, so none may exist.
-    pub(crate) fn passthrough(&self) -> Option<(Source<'a>, &Endpoint)> {
+    pub(crate) fn passthrough(&self) -> Option<(Source<'a>, &ResolvedPort)> {
         let root = self
             .locations
             .iter()
@@ -333,7 +333,7 @@ pub(crate) fn wildcards_above<'s, 'a>(host: &str, servers: &'s Servers<'a>) -> V
 }
 
 /// Whether nginx itself responds to a health check for an unknown host. The rules without a host can take that path.
-pub(crate) fn answers_health_checks(servers: &Servers<'_>, controller: &Controller) -> bool {
+pub(crate) fn answers_health_checks(servers: &Servers<'_>, controller: &NginxController) -> bool {
     servers.get("").is_none_or(|server| {
         let has_path = server
             .locations

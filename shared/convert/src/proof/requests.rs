@@ -9,7 +9,7 @@ use super::examples;
 use super::outcome::{KnownDifference, Prediction, ServerName, TestRequest};
 use crate::annotations::canary::{Canary, HeaderValue};
 use crate::annotations::snippets::SnippetPath;
-use crate::controller::Controller;
+use crate::controller::NginxController;
 use crate::manifests::gateway::Gateway;
 use crate::nginx::predict::predict;
 use crate::nginx::servers::{Location, Server, Servers, wildcards_above};
@@ -32,7 +32,7 @@ pub struct Probe {
 pub(crate) fn derive(
     gateway: &Gateway,
     servers: &Servers<'_>,
-    controller: &Controller,
+    controller: &NginxController,
     probes: &mut Vec<Probe>,
 ) -> Vec<ProbeBatch> {
     let mut batches = Vec::new();
