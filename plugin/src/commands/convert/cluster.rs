@@ -9,6 +9,7 @@ use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret, Service};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};
 use kube::api::{ApiResource, DynamicObject, ListParams, ObjectMeta, TypeMeta};
 
+use super::names::is_dns_name;
 use crate::args::convert::Convert;
 use crate::cluster::{Cluster, block_on};
 use crate::cluster_objects;
@@ -176,7 +177,7 @@ async fn add_named(
     input: &mut Input,
 ) -> Result<(), Failure> {
     // An annotation can have any text, which must not become another path of the API server.
-    if !is_name(&key.namespace) || !is_name(&key.name) {
+    if !is_dns_name(&key.namespace) || !is_dns_name(&key.name) {
         return Ok(());
     }
     let api = cluster.objects(resource, &key.namespace);
@@ -187,13 +188,6 @@ async fn add_named(
         Some(object) => add(input, resource, object),
         None => Ok(()),
     }
-}
-
-/// Whether a namespace, ConfigMap or Secret can have the name `text`.
-fn is_name(text: &str) -> bool {
-    let is_allowed = |character: char| matches!(character, 'a'..='z' | '0'..='9' | '-');
-    text.split('.')
-        .all(|label| !label.is_empty() && label.chars().all(is_allowed))
 }
 
 fn add(input: &mut Input, resource: &ApiResource, mut object: DynamicObject) -> Result<(), Failure> {

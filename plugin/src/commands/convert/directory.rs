@@ -9,6 +9,7 @@ use gateway_shared::convert::manifests::objects::Manifest;
 use gateway_shared::reports::words::count;
 use serde_json::{Value, json};
 
+use super::names::{is_dns_label, is_dns_name};
 use crate::exit::{Exit, Failure};
 use crate::input::{self, DirectoryEntry, ReadError};
 use crate::render::convert::manifests::manifests;
@@ -92,11 +93,7 @@ fn file_texts(objects: &[Manifest]) -> Result<BTreeMap<String, String>, Failure>
 
 /// `NAMESPACE/NAME.yaml`. The names that Kubernetes accepts can't leave the directory, or be those of its other files.
 fn file_of(application: &ObjectKey) -> Result<String, Failure> {
-    let is_label = |text: &str| {
-        let is_allowed = |character: char| matches!(character, 'a'..='z' | '0'..='9' | '-');
-        !text.is_empty() && text.chars().all(is_allowed)
-    };
-    if !is_label(&application.namespace) || !application.name.split('.').all(is_label) {
+    if !is_dns_label(&application.namespace) || !is_dns_name(&application.name) {
         let message = format!("Ingress {application}: its namespace or name is invalid, so it can't name a file");
         return Err(Failure::new(Exit::BadInput, message).hint("use lowercase letters, digits and -"));
     }

@@ -4,6 +4,7 @@ mod cases;
 mod cluster;
 mod compare;
 mod directory;
+mod names;
 
 use std::collections::BTreeMap;
 
@@ -119,11 +120,8 @@ fn check(conversion: &Conversion) -> Result<Proof, Failure> {
         bar.set_style(style.progress_chars("=> "));
     }
     bar.tick();
-    let proof = prove_with_progress(conversion, &certificate, &mut |done, total| {
-        if bar.length() != Some(total as u64) {
-            bar.set_length(total as u64);
-        }
-        bar.set_position(done as u64);
+    let proof = prove_with_progress(conversion, &certificate, &mut |done, _total| {
+        bar.set_position(done as u64)
     });
     bar.finish_and_clear();
     Ok(proof)
