@@ -45,7 +45,7 @@ python3 -m pip --version >/dev/null 2>&1 || report "python3 and pip" python3-pip
 require kill procps "stops the agent"
 
 if [ "$target" = test ]; then
-  require go golang-go "builds Helm and the rate limit service; Go 1.19 or newer"
+  require go golang-go "builds Helm, the rate limit service and a CEL evaluator; Go 1.19 or newer"
   require redis-server redis-server "tests of global rate limits"
   require redis-cli redis-server "tests of global rate limits"
   [ -n "${CHROMIUM_BINARY:-}" ] || on_path chromium chromium-browser google-chrome google-chrome-stable ||
@@ -58,6 +58,8 @@ if [ "$target" = test ]; then
   on_path kubectl kustomize || report kubectl kubernetes-client "tests of kustomizations"
   [ -n "${FLUX_BINARY:-}" ] || [ -x .envoy/flux/bin/flux ] || on_path flux micromamba ||
     report flux "" "tests of Flux repositories; 2.8 or newer (https://fluxcd.io/flux/installation/), or micromamba"
+  [ -n "${ARGOCD_BINARY:-}" ] || [ -x .envoy/argocd/bin/argocd ] || on_path argocd micromamba ||
+    report argocd "" "tests of the health rules (https://argo-cd.readthedocs.io/en/stable/cli_installation/), or micromamba"
   [ -n "${OAUTH2_PROXY_BINARY:-}" ] || [ -x .envoy/oauth2-proxy/bin/oauth2-proxy ] || on_path oauth2-proxy micromamba ||
     report oauth2-proxy "" "tests of the Ingress conversion (https://oauth2-proxy.github.io/oauth2-proxy/installation), or micromamba"
   require ip iproute2 "tests that run Envoy in a network namespace"

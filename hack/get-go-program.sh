@@ -1,14 +1,19 @@
 #!/usr/bin/env bash
-# Builds a program from a Go module, if the module has the given checksum. The module's go.sum pins its dependencies.
+# Builds a program from a Go module, if the module has the given checksum, or from a folder of this repository. The
+# module's go.sum pins its dependencies.
 #
 #   hack/get-go-program.sh MODULE@VERSION CHECKSUM PACKAGE ABSOLUTE_OUTPUT_PATH
+#   hack/get-go-program.sh FOLDER ABSOLUTE_OUTPUT_PATH
 #
 # `go mod download -json MODULE@VERSION` prints the checksum. If Go is older than 1.26, the script downloads a newer
 # toolchain into .envoy/.
 set -euo pipefail
 fail() { echo "error: $1" >&2; exit "${2:-1}"; }
-[ $# = 4 ] || fail "usage: hack/get-go-program.sh MODULE@VERSION CHECKSUM PACKAGE ABSOLUTE_OUTPUT_PATH" 64
-module=$1 checksum=$2 package=$3 output=$4
+case $# in
+  4) module=$1 checksum=$2 package=$3 output=$4 ;;
+  2) module=$1 package=. output=$2 ;;
+  *) fail "usage: hack/get-go-program.sh (MODULE@VERSION CHECKSUM PACKAGE | FOLDER) ABSOLUTE_OUTPUT_PATH" 64 ;;
+esac
 cd "$(dirname "$0")/.."
 command -v go >/dev/null || fail "building $module needs Go 1.19 or newer. On Debian, run: sudo hack/get-debian.sh golang-go"
 export GOTOOLCHAIN=local GOWORK=off CGO_ENABLED=0
@@ -45,7 +50,8 @@ if ! printf '%s\n' go1.26 "$(go env GOVERSION)" | sort --check=quiet --version-s
   go=$root/bin/go
 fi
 
-folder=$(download "$module" "$checksum")
+folder=$module
+if [ $# = 4 ]; then folder=$(download "$module" "$checksum"); fi
 if [ "$go" != go ]; then export GOROOT=$root; fi
 "$go" build -C "$folder" -buildvcs=false -gcflags all=-dwarf=false -ldflags '-s -w' -o "$output.new" "$package" >&2
 mv "$output.new" "$output"

@@ -22,20 +22,10 @@ for binary in "$(command -v helm || true)" "$prefix/bin/helm"; do
   fi
 done
 
-install_from_conda_forge() {
-  [ "$(uname -sm)" = "Linux x86_64" ] && command -v micromamba >/dev/null || return
-  echo "installing Helm $version from conda-forge"
-  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
-    "kubernetes-helm=$version=$conda_build" && sha256sum --check --quiet <<<"$conda_checksum  $prefix/bin/helm"
-}
-
-rm -rf "$prefix"
-if ! install_from_conda_forge >&2; then
-  rm -rf "$prefix"
-  echo "building Helm $version" >&2
-  if ! hack/get-go-program.sh "helm.sh/helm/v4@v$version" "$module_checksum" ./cmd/helm "$prefix/bin/helm"; then
-    echo "error: could not build Helm. Install Helm 4 (https://helm.sh/docs/intro/install/), or set HELM_BINARY to its path." >&2
-    exit 1
-  fi
+hack/get-conda-program.sh helm helm "kubernetes-helm=$version=$conda_build" "$conda_checksum" && exit
+echo "building Helm $version" >&2
+if ! hack/get-go-program.sh "helm.sh/helm/v4@v$version" "$module_checksum" ./cmd/helm "$prefix/bin/helm"; then
+  echo "error: could not build Helm. Install Helm 4 (https://helm.sh/docs/intro/install/), or set HELM_BINARY to its path." >&2
+  exit 1
 fi
 echo "$prefix/bin/helm"

@@ -19,21 +19,11 @@ if [[ "$("$binary" --version 2>/dev/null)" == "cargo-nextest $version"* ]]; then
   exit
 fi
 
-install_from_conda_forge() {
-  [ "$(uname -sm)" = "Linux x86_64" ] && command -v micromamba >/dev/null || return
-  echo "installing cargo-nextest $version from conda-forge"
-  micromamba create --quiet --yes --prefix "$prefix" --override-channels --channel conda-forge \
-    "cargo-nextest=$version=$conda_build" && sha256sum --check --quiet <<<"$conda_checksum  $binary"
-}
-
-rm -rf "$prefix"
-if ! install_from_conda_forge >&2; then
-  rm -rf "$prefix"
-  echo "building cargo-nextest $version" >&2
-  # It only starts other programs, so optimization would cost more than it saves.
-  if ! cargo install --quiet --locked --debug --root "$prefix" "cargo-nextest@$version" >&2; then
-    echo "error: could not build cargo-nextest. Install it (https://nexte.st), and set NEXTEST_BINARY to its path." >&2
-    exit 1
-  fi
+hack/get-conda-program.sh nextest cargo-nextest "cargo-nextest=$version=$conda_build" "$conda_checksum" && exit
+echo "building cargo-nextest $version" >&2
+# It only starts other programs, so optimization would cost more than it saves.
+if ! cargo install --quiet --locked --debug --root "$prefix" "cargo-nextest@$version" >&2; then
+  echo "error: could not build cargo-nextest. Install it (https://nexte.st), and set NEXTEST_BINARY to its path." >&2
+  exit 1
 fi
 echo "$binary"

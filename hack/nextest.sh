@@ -12,9 +12,11 @@ OLDEST_ENVOY_BINARY=$(hack/get-envoy.sh oldest)
 RATELIMIT_BINARY=$(hack/get-ratelimit.sh)
 HELM_BINARY=$(hack/get-helm.sh)
 FLUX_BINARY=$(hack/get-flux.sh)
+FLUX_HEALTH_BINARY=$(hack/get-flux-health.sh)
+ARGOCD_BINARY=$(hack/get-argocd.sh)
 OAUTH2_PROXY_BINARY=$(hack/get-oauth2-proxy.sh)
 PATH=$(dirname "$HELM_BINARY"):$PATH
-export ENVOY_BINARY OLDEST_ENVOY_BINARY RATELIMIT_BINARY HELM_BINARY FLUX_BINARY OAUTH2_PROXY_BINARY
+export ENVOY_BINARY OLDEST_ENVOY_BINARY RATELIMIT_BINARY HELM_BINARY FLUX_BINARY FLUX_HEALTH_BINARY ARGOCD_BINARY OAUTH2_PROXY_BINARY
 # A test that polls makes many errors, and none needs a backtrace. A panic still has one.
 export RUST_LIB_BACKTRACE=${RUST_LIB_BACKTRACE:-0}
 

@@ -1,19 +1,13 @@
 //! The real Flux CLI.
 
 use std::process::Command;
+use std::sync::LazyLock;
+
+use crate::tools;
 
 /// A command for Flux, without a cluster: the one in `FLUX_BINARY`, else the one that `hack/get-flux.sh` installs.
 pub fn command() -> Command {
-    static BINARY: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../hack/get-flux.sh");
-        let found = Command::new(script).output().expect("hack/get-flux.sh runs");
-        assert!(
-            found.status.success(),
-            "hack/get-flux.sh: {}",
-            String::from_utf8_lossy(&found.stderr)
-        );
-        String::from_utf8_lossy(&found.stdout).trim().to_owned()
-    });
+    static BINARY: LazyLock<String> = LazyLock::new(|| tools::path_of("flux"));
     let mut command = Command::new(&*BINARY);
     command.env_clear().env("KUBECONFIG", "/dev/null");
     command

@@ -2,6 +2,9 @@
 
 use std::path::PathBuf;
 use std::process::Command;
+use std::sync::LazyLock;
+
+use crate::tools;
 
 /// The folder of the chart.
 pub fn chart() -> PathBuf {
@@ -10,15 +13,6 @@ pub fn chart() -> PathBuf {
 
 /// A command for Helm 4: the one in `HELM_BINARY`, else the one that `hack/get-helm.sh` finds or installs.
 pub fn command() -> Command {
-    static BINARY: std::sync::LazyLock<String> = std::sync::LazyLock::new(|| {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../hack/get-helm.sh");
-        let found = Command::new(script).output().expect("hack/get-helm.sh runs");
-        assert!(
-            found.status.success(),
-            "hack/get-helm.sh: {}",
-            String::from_utf8_lossy(&found.stderr)
-        );
-        String::from_utf8_lossy(&found.stdout).trim().to_owned()
-    });
+    static BINARY: LazyLock<String> = LazyLock::new(|| tools::path_of("helm"));
     Command::new(&*BINARY)
 }

@@ -30,6 +30,7 @@ pub mod ports;
 pub mod prometheus;
 pub mod proxy_config;
 pub mod rng;
+pub mod tools;
 pub mod traffic;
 pub mod value_fragments;
 pub mod wait;

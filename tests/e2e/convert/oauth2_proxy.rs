@@ -10,7 +10,7 @@ use gateway_tests::conversion::CONTROLLER_CONFIG;
 use gateway_tests::manifests::service;
 use gateway_tests::oidc::cookies;
 use gateway_tests::plugin::plugin;
-use gateway_tests::{envoy, ports, wait};
+use gateway_tests::{envoy, ports, tools, wait};
 use kubectl_gateway::exit::Exit;
 use tempfile::TempDir;
 
@@ -29,10 +29,6 @@ struct Oauth2Proxy {
 
 impl Oauth2Proxy {
     async fn start(port: u16) -> Self {
-        let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../hack/get-oauth2-proxy.sh");
-        let found = Command::new(script).output().expect("hack/get-oauth2-proxy.sh runs");
-        assert!(found.status.success(), "{}", String::from_utf8_lossy(&found.stderr));
-
         let directory = tempfile::tempdir().expect("a temporary directory");
         let users = directory.path().join("users");
         // The password is `secret`.
@@ -40,7 +36,7 @@ impl Oauth2Proxy {
 
         // It needs a provider, which a user of the file never reaches.
         let provider = format!("http://127.0.0.1:{}", ports::CLOSED);
-        let process = Command::new(String::from_utf8_lossy(&found.stdout).trim())
+        let process = Command::new(tools::path_of("oauth2-proxy"))
             .env_clear()
             .arg(format!("--http-address=127.0.0.1:{port}"))
             .args(["--reverse-proxy", "--set-xauthrequest", "--upstream=file:///dev/null"])
