@@ -1,0 +1,125 @@
+# Health rules for Argo CD: a patch for its ConfigMap argocd-cm. See docs/operating/gitops-health.md.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: argocd-cm
+data:
+  resource.customizations.health.gateway.networking.k8s.io_GatewayClass: &health |
+    -- The status that each condition has in a healthy object. Other conditions, such as Overridden and Warning, are notes.
+    local wanted = {
+      Accepted = "True", ResolvedRefs = "True", Programmed = "True", PoliciesEnforced = "True",
+      BackendsAvailable = "True", InfrastructureApplied = "True", Conflicted = "False", PartiallyInvalid = "False",
+    }
+    if obj.kind == "Backend" then
+      -- A rejected Backend has Invalid=False.
+      wanted.Invalid = "True"
+    end
+    local spec = obj.spec or {}
+    local status = obj.status or {}
+
+    -- The reasons for Programmed=False while proxies start or a load balancer is created.
+    local starting = {Pending = true, NoResources = true, AddressNotAssigned = true, AddressNotUsable = true}
+    for _, address in ipairs(spec.addresses or {}) do
+      if address.type == "Hostname" then
+        starting.AddressNotUsable = nil
+      end
+    end
+
+    local errors = {}
+    local waits = {}
+    local judged = 0
+
+    local function isCurrent(entry)
+      for _, condition in ipairs(entry.conditions or {}) do
+        if condition.observedGeneration == obj.metadata.generation then
+          return true
+        end
+      end
+      return false
+    end
+
+    local function judge(entry, place)
+      judged = judged + 1
+      if not isCurrent(entry) then
+        table.insert(waits, place .. "Waiting for the status of generation " .. tostring(obj.metadata.generation))
+        return
+      end
+      for _, condition in ipairs(entry.conditions) do
+        if wanted[condition.type] ~= nil then
+          local text = place .. condition.type .. "=" .. condition.status .. ": " .. (condition.message or "")
+          local mayPass = condition.status == "Unknown" or condition.type == "BackendsAvailable"
+            or (condition.type == "Programmed" and starting[condition.reason])
+          if condition.observedGeneration ~= obj.metadata.generation then
+            table.insert(waits, place .. condition.type .. " is from an earlier generation")
+          elseif condition.status ~= wanted[condition.type] then
+            table.insert(mayPass and waits or errors, text)
+          end
+        end
+      end
+    end
+
+    local function nameOf(reference)
+      local name = (reference.kind or "Gateway") .. " "
+      if reference.kind ~= "GatewayClass" then
+        name = name .. (reference.namespace or obj.metadata.namespace) .. "/"
+      end
+      name = name .. reference.name
+      if reference.sectionName ~= nil then
+        name = name .. ", section " .. reference.sectionName
+      end
+      if reference.port ~= nil then
+        name = name .. ", port " .. reference.port
+      end
+      return name
+    end
+
+    if status.conditions ~= nil then
+      judge(status, "")
+    end
+    for _, listener in ipairs(status.listeners or {}) do
+      judge(listener, "Listener " .. listener.name .. ": ")
+    end
+    for _, ancestor in ipairs(status.ancestors or {}) do
+      judge(ancestor, nameOf(ancestor.ancestorRef) .. ": ")
+    end
+
+    -- A controller may leave the entry of a removed parent behind, so a Route is compared with its spec.
+    local reported = {}
+    for _, parent in ipairs(status.parents or {}) do
+      if isCurrent(parent) then
+        reported[nameOf(parent.parentRef)] = true
+        judge(parent, nameOf(parent.parentRef) .. ": ")
+      end
+    end
+    for _, reference in ipairs(spec.parentRefs or {}) do
+      local kind = reference.kind or "Gateway"
+      if (kind == "Gateway" or kind == "ListenerSet") and not reported[nameOf(reference)] then
+        table.insert(waits, nameOf(reference) .. ": Waiting for a status. None comes unless this parent exists and is accepted")
+      end
+    end
+
+    if #errors > 0 then
+      return {status = "Degraded", message = table.concat(errors, "; ")}
+    elseif #waits > 0 then
+      return {status = "Progressing", message = table.concat(waits, "; ")}
+    elseif judged > 0 then
+      return {status = "Healthy", message = "The status reports no error"}
+    elseif obj.kind == "EnvoyProxy" then
+      return {status = "Healthy", message = "No Gateway or GatewayClass uses this EnvoyProxy yet"}
+    end
+    return {status = "Progressing", message = "Waiting for a status. None comes unless the target or parent exists and is in use"}
+  resource.customizations.health.gateway.networking.k8s.io_Gateway: *health
+  resource.customizations.health.gateway.networking.k8s.io_ListenerSet: *health
+  resource.customizations.health.gateway.networking.k8s.io_HTTPRoute: *health
+  resource.customizations.health.gateway.networking.k8s.io_GRPCRoute: *health
+  resource.customizations.health.gateway.networking.k8s.io_TLSRoute: *health
+  resource.customizations.health.gateway.networking.k8s.io_TCPRoute: *health
+  resource.customizations.health.gateway.networking.k8s.io_UDPRoute: *health
+  resource.customizations.health.gateway.networking.k8s.io_BackendTLSPolicy: *health
+  resource.customizations.health.gateway.envoyproxy.io_Backend: *health
+  resource.customizations.health.gateway.envoyproxy.io_BackendTrafficPolicy: *health
+  resource.customizations.health.gateway.envoyproxy.io_ClientTrafficPolicy: *health
+  resource.customizations.health.gateway.envoyproxy.io_EnvoyExtensionPolicy: *health
+  resource.customizations.health.gateway.envoyproxy.io_EnvoyPatchPolicy: *health
+  resource.customizations.health.gateway.envoyproxy.io_EnvoyProxy: *health
+  resource.customizations.health.gateway.envoyproxy.io_SecurityPolicy: *health
