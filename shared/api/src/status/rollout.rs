@@ -15,7 +15,8 @@ pub struct RolloutFailure {
     pub message: Option<String>,
     /// The pod that shows the cause, if there is one.
     pub pod: Option<FailingPod>,
-    /// The paths of the EnvoyProxy fields that can cause it, most likely first.
+    /// The paths of the EnvoyProxy fields that can cause it, most likely first. A path that ends in `[name=NAME]`
+    /// applies only if that list has an item with this name.
     pub fields: Vec<String>,
     /// Set if proxies of an earlier template still serve.
     pub stuck: Option<StuckRollout>,
@@ -86,18 +87,33 @@ impl RolloutFailure {
 
     /// The first of the fields that is set in `manifest`, an EnvoyProxy.
     pub fn field_in(&self, manifest: &Value) -> Option<&str> {
-        let is_set = |path: &&str| {
-            let value = path.split('.').try_fold(manifest, Value::get);
-            value.is_some_and(|value| !value.is_null())
-        };
-        self.fields.iter().map(String::as_str).find(is_set)
+        self.fields.iter().find_map(|field| path_if_set(field, manifest))
     }
+}
+
+/// The path of `field`, one of [`RolloutFailure::fields`], if `manifest` sets it.
+pub fn path_if_set<'f>(field: &'f str, manifest: &Value) -> Option<&'f str> {
+    let (path, item_name) = match field.split_once("[name=") {
+        Some((path, rest)) => (path, rest.strip_suffix(']')),
+        None => (field, None),
+    };
+    let value = path.split('.').try_fold(manifest, Value::get)?;
+    let is_set = match item_name {
+        Some(name) => {
+            let mut items = value.as_array()?.iter();
+            items.any(|item| item.get("name").and_then(Value::as_str) == Some(name))
+        }
+        None => !value.is_null(),
+    };
+    is_set.then_some(path)
 }
 
 /// The cause, after the progress of the rollout if it is stuck.
 impl fmt::Display for RolloutFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if let Some(StuckRollout { current, desired }) = self.stuck {
+        if self.reason == FailureReason::NotApplied {
+            f.write_str("a change is not applied: ")?;
+        } else if let Some(StuckRollout { current, desired }) = self.stuck {
             write!(
                 f,
                 "the rollout is stuck, {current} of {desired} proxies run the current template: "

@@ -4,7 +4,7 @@ use gateway_api::status::rollout::{FailingPod, FailureReason, RolloutFailure};
 use k8s_openapi::api::core::v1::{ContainerStatus, Event, Pod};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::fields::{self, RESOURCES, SECURITY};
+use super::fields::{self, RESOURCES};
 use super::readiness::{ContainerReason, PodState, UnreadyContainer, condition, is_condition_true, pod_readiness};
 use crate::object::InfraKind;
 
@@ -15,8 +15,16 @@ const MAX_UNREADY_SECONDS: i64 = 60;
 /// For how many seconds the exit of a container explains why its successor isn't ready.
 const RECENT_EXIT_SECONDS: i64 = 60;
 
-/// The volumes of every proxy pod, as the kubelet's messages name them. No EnvoyProxy field defines them.
-const OWN_VOLUMES: [&str; 3] = ["volume \"certs\"", "volume \"sds\"", "volume \"sa-token\""];
+/// The exit code of an Envoy that rejects its arguments or its bootstrap, or lacks a permission at its start.
+const STARTUP_ERROR: i32 = 1;
+
+/// The fields that can cause a [`STARTUP_ERROR`].
+const STARTUP_FIELDS: [&str; 4] = [
+    "spec.extraArgs",
+    "spec.bootstrap",
+    "container.image",
+    "container.securityContext",
+];
 
 /// Why `pod` isn't ready; `None` if it is, or may still be starting. `events` are Warning Events about it, and `now` is
 /// in seconds since 1970.
@@ -31,11 +39,7 @@ pub fn pod_failure(pod: &Pod, events: &[Event], now: i64) -> Option<RolloutFailu
     };
     let readiness = pod_readiness(pod);
     match readiness.state {
-        PodState::Ended {
-            phase: "Failed",
-            reason: Some(reason),
-            message,
-        } => Some(reader.rejected(reason, message.unwrap_or_default())),
+        PodState::Ended { phase, reason, message } => Some(reader.ended(reason.unwrap_or(phase), message)),
         PodState::Unscheduled { reason, message } => {
             Some(reader.unscheduled(reason.unwrap_or("Unschedulable"), message.unwrap_or_default()))
         }
@@ -43,7 +47,7 @@ pub fn pod_failure(pod: &Pod, events: &[Event], now: i64) -> Option<RolloutFailu
         _ => reader
             .failing_container(&readiness.unready_containers)
             .or_else(|| reader.failing_sandbox(events))
-            .or_else(|| reader.overdue()),
+            .or_else(|| reader.overdue(&readiness.unready_containers)),
     }
 }
 
@@ -91,6 +95,18 @@ fn started_at(container: &ContainerStatus) -> Option<&Time> {
     container.state.as_ref()?.running.as_ref()?.started_at.as_ref()
 }
 
+fn is_envoy(container: &UnreadyContainer<'_>) -> bool {
+    container.name == "envoy" && !container.is_init
+}
+
+/// `cause`, followed by the `message` of Kubernetes if there is one.
+fn quoting(cause: String, message: Option<&str>) -> String {
+    match message {
+        Some(message) if !message.is_empty() => format!("{cause}: {message}"),
+        _ => cause,
+    }
+}
+
 fn memory_limit<'p>(pod: &'p Pod, container_name: &str) -> Option<&'p str> {
     let containers = &pod.spec.as_ref()?.containers;
     let container = containers.iter().find(|container| container.name == container_name)?;
@@ -128,15 +144,35 @@ impl PodReader<'_> {
         }
     }
 
-    /// The kubelet refused or evicted the pod.
-    fn rejected(&self, reason: &str, message: &str) -> RolloutFailure {
-        let fields: &[&str] = if reason == "Evicted" || reason.starts_with("OutOf") {
-            &[RESOURCES]
+    /// A failure of one container. `envoy_fields` apply if it is Envoy's.
+    fn failure_in(
+        &self,
+        container: &UnreadyContainer<'_>,
+        reason: FailureReason,
+        cause: String,
+        envoy_fields: &[&str],
+    ) -> RolloutFailure {
+        let mut failure = if is_envoy(container) {
+            self.failure(reason, cause, envoy_fields)
         } else {
-            &SECURITY
+            let field = fields::for_other_container(container.name, container.is_init);
+            self.failure(reason, cause, &[&field])
         };
-        let cause = format!("the node doesn't run pod {} ({reason}): {message}", self.name);
-        self.failure(FailureReason::Refused, cause, fields)
+        if let Some(pod) = &mut failure.pod {
+            pod.container = Some(container.name.to_owned());
+        }
+        failure
+    }
+
+    /// The kubelet refused or stopped the pod.
+    fn ended(&self, reason: &str, message: Option<&str>) -> RolloutFailure {
+        let fields = fields::for_ended_pod(reason, message.unwrap_or_default());
+        let cause = quoting(format!("the node doesn't run pod {} ({reason})", self.name), message);
+        if fields.is_empty() {
+            self.failure(FailureReason::Other, cause, fields)
+        } else {
+            self.failure(FailureReason::Refused, cause, fields)
+        }
     }
 
     fn unscheduled(&self, reason: &str, message: &str) -> RolloutFailure {
@@ -160,20 +196,10 @@ impl PodReader<'_> {
             message,
             envoy_fields,
         } = self.waiting(container).or_else(|| self.exited(container))?;
-        let fields: &[&str] = if container.is_init {
-            &["initContainers"]
-        } else if container.name == "envoy" {
-            envoy_fields
-        } else {
-            &[]
-        };
-
-        let mut failure = self.failure(reason, cause, fields);
-        failure.message = message;
-        if let Some(pod) = &mut failure.pod {
-            pod.container = Some(container.name.to_owned());
-        }
-        Some(failure)
+        Some(RolloutFailure {
+            message,
+            ..self.failure_in(container, reason, cause, envoy_fields)
+        })
     }
 
     /// A container that the kubelet can't create.
@@ -208,12 +234,9 @@ impl PodReader<'_> {
 
     fn not_created(&self, container: &UnreadyContainer<'_>, reason: &str, message: &str) -> Option<ContainerFailure> {
         let name = self.name;
-        let envoy_fields: &[&str] = match reason {
-            "CreateContainerConfigError" if message.contains("runAs") => &SECURITY,
-            "CreateContainerConfigError" => &["container.env", "container.volumeMounts"],
-            "CreateContainerError" => &["container.volumeMounts", "container.securityContext", "container.image"],
-            _ => return None,
-        };
+        if !matches!(reason, "CreateContainerConfigError" | "CreateContainerError") {
+            return None;
+        }
         Some(ContainerFailure {
             reason: FailureReason::ContainerConfig,
             cause: format!(
@@ -221,7 +244,7 @@ impl PodReader<'_> {
                 container.name
             ),
             message: None,
-            envoy_fields,
+            envoy_fields: fields::for_creation_message(message),
         })
     }
 
@@ -267,12 +290,11 @@ impl PodReader<'_> {
                 exit.exit_code
             ),
             message,
-            envoy_fields: &[
-                "spec.extraArgs",
-                "spec.bootstrap",
-                "container.image",
-                "container.securityContext",
-            ],
+            envoy_fields: if exit.exit_code == STARTUP_ERROR {
+                &STARTUP_FIELDS
+            } else {
+                &[]
+            },
         })
     }
 
@@ -286,10 +308,9 @@ impl PodReader<'_> {
         if let Some(message) = last_message(events, &["FailedMount", "FailedAttachVolume"])
             && !message.contains("failed to sync")
         {
-            let is_built_in = OWN_VOLUMES.iter().any(|volume| message.contains(volume));
-            let fields: &[&str] = if is_built_in { &[] } else { &["pod.volumes"] };
+            let field = fields::for_mount_message(message);
             let cause = format!("pod {} can't mount a volume: {message}", self.name);
-            return Some(self.failure(FailureReason::Volume, cause, fields));
+            return Some(self.failure(FailureReason::Volume, cause, field.as_deref().as_slice()));
         }
 
         let message = last_message(events, &["FailedCreatePodSandBox", "NetworkNotReady"])?;
@@ -309,16 +330,16 @@ impl PodReader<'_> {
         })
     }
 
-    /// A pod that takes too long, for no reported reason.
-    fn overdue(&self) -> Option<RolloutFailure> {
+    /// A pod that takes too long. `unready` are its containers that aren't ready.
+    fn overdue(&self, unready: &[UnreadyContainer<'_>]) -> Option<RolloutFailure> {
         if has_phase(self.pod, "Running") {
-            self.unready_too_long()
+            self.unready_too_long(unready)
         } else {
-            self.pending_too_long()
+            self.pending_too_long(unready)
         }
     }
 
-    fn pending_too_long(&self) -> Option<RolloutFailure> {
+    fn pending_too_long(&self, unready: &[UnreadyContainer<'_>]) -> Option<RolloutFailure> {
         let age = seconds_since(self.pod.metadata.creation_timestamp.as_ref(), self.now);
         if age <= MAX_PENDING_SECONDS {
             return None;
@@ -327,11 +348,24 @@ impl PodReader<'_> {
             "pod {} hasn't started its containers within {MAX_PENDING_SECONDS} s",
             self.name
         );
-        Some(self.failure(FailureReason::Other, cause, &["initContainers"]))
+        for container in unready {
+            match container.reason {
+                ContainerReason::Running { .. } if container.is_init => {
+                    let cause = format!("{cause}: it waits for the init container {}", container.name);
+                    return Some(self.failure_in(container, FailureReason::Other, cause, &[]));
+                }
+                ContainerReason::CannotStart { reason, message } => {
+                    let cause = quoting(format!("{cause} ({reason})"), message);
+                    return Some(self.failure(FailureReason::Other, cause, &[]));
+                }
+                _ => {}
+            }
+        }
+        Some(self.failure(FailureReason::Other, cause, &[]))
     }
 
     /// The time is measured from the last start of a container, or from the last change of readiness if that is later.
-    fn unready_too_long(&self) -> Option<RolloutFailure> {
+    fn unready_too_long(&self, unready: &[UnreadyContainer<'_>]) -> Option<RolloutFailure> {
         let ready = condition(self.pod, "Ready")?;
         let containers = self.pod.status.as_ref()?.container_statuses.iter().flatten();
         let times = containers.filter_map(started_at).chain(&ready.last_transition_time);
@@ -344,9 +378,22 @@ impl PodReader<'_> {
             "pod {} runs, and hasn't been ready for more than {MAX_UNREADY_SECONDS} s",
             self.name
         );
-        Some(RolloutFailure {
-            message: ready.message.clone(),
-            ..self.failure(FailureReason::NotReady, cause, &["spec.bootstrap"])
+        if unready.iter().any(is_envoy) {
+            return Some(RolloutFailure {
+                message: ready.message.clone(),
+                ..self.failure(FailureReason::NotReady, cause, &["spec.bootstrap"])
+            });
+        }
+
+        // Envoy is ready. The pod waits for another container, a readiness gate or its node.
+        let cause = match &ready.reason {
+            Some(reason) => format!("{cause} ({reason})"),
+            None => cause,
+        };
+        let cause = quoting(cause, ready.message.as_deref());
+        Some(match unready.first() {
+            Some(container) => self.failure_in(container, FailureReason::Other, cause, &[]),
+            None => self.failure(FailureReason::Other, cause, &[]),
         })
     }
 }

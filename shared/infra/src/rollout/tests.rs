@@ -112,13 +112,13 @@ fn pod_status_gives_the_cause_and_the_field() {
             waiting("init", "ImagePullBackOff", ""),
             ImagePull,
             "envoy:9",
-            "initContainers",
+            "initContainers[name=init]",
         ),
         (
             waiting("shutdown-manager", "ImagePullBackOff", ""),
             ImagePull,
             "envoy:9",
-            "patch",
+            "containers[name=shutdown-manager]",
         ),
         (
             config("secret \"key\" not found"),
@@ -215,13 +215,13 @@ fn mount_error_comes_from_the_events_of_the_waiting_pod() {
         failure("for volume \"a\" : secret \"b\" not found"),
         FailureReason::Volume,
         "\"b\"",
-        "pod.volumes",
+        "pod.volumes[name=a]",
     );
     assert_failure(
         failure("for volume \"certs\" : secret not found"),
         FailureReason::Volume,
         "certs",
-        "patch",
+        "pod.volumes[name=certs]",
     );
     assert_eq!(failure("failed to sync secret cache"), None);
 }
@@ -240,14 +240,18 @@ fn refused_pod_gives_the_api_servers_message_and_the_field() {
             Quota,
             "container.resources",
         ),
-        ("failed quota: q: must specify limits.cpu", Quota, "container.resources"),
+        (
+            "failed quota: q: must specify limits.cpu for: envoy",
+            Quota,
+            "container.resources",
+        ),
         (
             "maximum memory usage per Container is 1Mi",
             Quota,
             "container.resources",
         ),
         (
-            "violates PodSecurity \"restricted:latest\": privileged",
+            "violates PodSecurity \"restricted:latest\": privileged (container \"envoy\" must not set it)",
             Refused,
             "container.securityContext",
         ),
@@ -261,7 +265,6 @@ fn refused_pod_gives_the_api_servers_message_and_the_field() {
             Refused,
             "pod.priorityClassName",
         ),
-        ("admission webhook \"a\" denied the request", Refused, "patch"),
     ] {
         let message = format!("pods \"edge-x\" is forbidden: {why}");
         let workload = deployment(
@@ -271,6 +274,127 @@ fn refused_pod_gives_the_api_servers_message_and_the_field() {
         let cause = format!("Deployment edge can't create a pod: {why}");
         assert_failure(workload.unwrap().failure(&observed(&[], &[])), reason, &cause, field);
     }
+}
+
+/// The field that `failure` names in an EnvoyProxy that sets everything which was once blamed without a reason.
+fn blamed(failure: &RolloutFailure) -> Option<&str> {
+    let container = json!({"image": "a", "resources": {}, "securityContext": {}, "env": [], "volumeMounts": []});
+    let pod = json!({"securityContext": {}, "affinity": {}, "volumes": [{"name": "own"}]});
+    let patch = json!({"value": {"spec": {"template": {"spec": {"containers": [{"name": "own"}]}}}}});
+    let deployment = json!({"replicas": 2, "container": container, "pod": pod, "patch": patch,
+        "initContainers": [{"name": "own"}]});
+    let provider = json!({"kubernetes": {"envoyDeployment": deployment}});
+    failure.field_in(&json!({"spec": {"bootstrap": {}, "extraArgs": [], "provider": provider}}))
+}
+
+fn unready(reason: &str, message: &str, containers: Value) -> Value {
+    let ready = json!({"type": "Ready", "status": "False", "reason": reason, "message": message,
+        "lastTransitionTime": CREATED});
+    json!({"phase": "Running", "conditions": [ready], "containerStatuses": containers})
+}
+
+fn initializing(name: &str) -> Value {
+    let status = json!({"name": name, "image": "a", "imageID": "", "ready": false, "restartCount": 0,
+        "state": {"running": {}}});
+    json!({"phase": "Pending", "initContainerStatuses": [status]})
+}
+
+#[test]
+fn pod_that_fails_for_a_reason_outside_the_envoy_proxy_is_quoted_without_a_field() {
+    let ended = |reason, message| json!({"phase": "Failed", "reason": reason, "message": message});
+    let sidecar = container("mesh", json!({"running": {}}), json!({}), 0)["containerStatuses"].clone();
+    let killed = json!({"terminated": {"reason": "Error", "exitCode": 137}});
+    for (status, quoted) in [
+        (
+            unready("ReadinessGatesNotReady", "gate \"lb\" is not True", json!([])),
+            "gate \"lb\"",
+        ),
+        (unready("ContainersNotReady", "unready: [mesh]", sidecar), "[mesh]"),
+        (ended("NodeShutdown", "the node is shutting down"), "shutting down"),
+        (ended("Terminated", "imminent node shutdown"), "imminent"),
+        (
+            ended("Evicted", "The node had condition: [DiskPressure]"),
+            "DiskPressure",
+        ),
+        (ended("OutOfpods", "no room"), "no room"),
+        (json!({"phase": "Succeeded"}), "Succeeded"),
+        (waiting("init", "ImagePullBackOff", ""), "ImagePullBackOff"),
+        (waiting("mesh", "ImagePullBackOff", ""), "ImagePullBackOff"),
+        (
+            waiting("envoy", "CreateContainerError", "context deadline exceeded"),
+            "deadline",
+        ),
+        (container("envoy", killed, json!({}), 3), "code 137"),
+        (initializing("mesh"), "init container mesh"),
+        (creating(), "hasn't started"),
+        (
+            unschedulable("1 node(s) didn't satisfy existing pods anti-affinity rules"),
+            "existing pods",
+        ),
+    ] {
+        let failure = pod_failure(&pod("new", status), &[], NOW + 200).unwrap();
+        assert!(failure.cause.contains(quoted), "{failure:?}");
+        assert_ne!(failure.reason, FailureReason::NotReady, "its advice is about xDS");
+        assert_eq!(blamed(&failure), None, "{failure:?}");
+    }
+}
+
+#[test]
+fn container_or_volume_is_blamed_only_if_the_envoy_proxy_defines_it() {
+    let mount = |name: &str| {
+        [event(
+            "new",
+            "FailedMount",
+            &format!("failed for volume \"{name}\" : absent"),
+        )]
+    };
+    let field = |status, events: &[Event]| {
+        let failure = pod_failure(&pod("new", status), events, NOW + 200).unwrap();
+        let path = blamed(&failure)?;
+        Some(path.replace("spec.provider.kubernetes.envoyDeployment.", ""))
+    };
+    assert_eq!(field(initializing("own"), &[]).unwrap(), "initContainers");
+    assert_eq!(
+        field(waiting("own", "ErrImagePull", ""), &[]).unwrap(),
+        "patch.value.spec.template.spec.containers"
+    );
+    assert_eq!(field(creating(), &mount("own")).unwrap(), "pod.volumes");
+    assert_eq!(field(creating(), &mount("injected")), None);
+}
+
+#[test]
+fn pod_refused_by_a_webhook_or_for_an_injected_container_is_quoted_without_a_field() {
+    for why in [
+        "admission webhook \"images.example\" denied the request: container \"envoy\" has no signed image",
+        "failed calling webhook \"volumes.example\": connection refused",
+        "violates PodSecurity \"baseline:latest\": capabilities (container \"mesh\" must not include NET_ADMIN)",
+        "failed quota: q: must specify limits.cpu for: mesh",
+        "unable to create new content in namespace a because it is being terminated",
+    ] {
+        let conditions = json!([{"type": "ReplicaFailure", "status": "True", "message": why}]);
+        let workload = deployment([0, 0, 0], conditions).unwrap();
+        let failure = workload.failure(&observed(&[], &[])).unwrap();
+        assert!(failure.cause.ends_with(why) && failure.fields.is_empty(), "{failure:?}");
+    }
+}
+
+#[test]
+fn refused_replica_set_is_reported_although_the_status_is_that_of_the_earlier_template() {
+    let condition = json!({"type": "Progressing", "status": "False", "reason": "ReplicaSetCreateError",
+        "message": "exceeded quota: q, requested: count/replicasets.apps=1"});
+    let status = json!({"observedGeneration": 1, "replicas": 2, "updatedReplicas": 2, "availableReplicas": 2,
+        "conditions": [condition]});
+    let object = json!({"spec": {"replicas": 2, "selector": {"matchLabels": {"a": "b"}}}, "status": status});
+    let workload = UnfinishedWorkload::read(InfraKind::Deployment, "edge", 2, &object).unwrap();
+    let pods = [pod("old", ready()), pod("old", ready())];
+    let failure = workload.failure(&observed(&pods, &[])).unwrap();
+    assert!(
+        failure.cause.contains("can't create a ReplicaSet: exceeded quota"),
+        "{failure:?}"
+    );
+    assert_eq!(failure.reason, FailureReason::Quota);
+    assert_eq!(failure.stuck, Some(StuckRollout { current: 0, desired: 2 }));
+    assert!(failure.fields.is_empty());
 }
 
 #[test]
@@ -314,7 +438,7 @@ fn paused_timed_out_or_unreadable_rollout_is_stuck() {
     let paused = workload(InfraKind::Deployment, json!({"replicas": 2, "paused": true}), status).unwrap();
     let timed_out = deployment(
         [0, 2, 2],
-        json!([{"type": "Progressing", "status": "False", "message": "late"}]),
+        json!([{"type": "Progressing", "status": "False", "reason": "ProgressDeadlineExceeded", "message": "late"}]),
     );
     let unreadable = |seconds| Observation {
         pods: Err("forbidden"),
@@ -335,6 +459,23 @@ fn paused_timed_out_or_unreadable_rollout_is_stuck() {
         assert!(failure.cause.contains(cause), "{failure:?}");
         assert_eq!(failure.stuck, Some(StuckRollout { current: 0, desired: 2 }));
     }
+}
+
+#[test]
+fn unreadable_pods_are_reported_by_the_deployments_time_and_not_the_observers() {
+    let conditions = json!([{"type": "Progressing", "status": "True", "lastUpdateTime": CREATED}]);
+    let rolling = deployment([1, 3, 2], conditions).unwrap();
+    let is_reported = |seconds, now| {
+        let unreadable = Observation {
+            pods: Err("forbidden"),
+            events: &[],
+            seconds,
+            now,
+        };
+        rolling.failure(&unreadable).is_some()
+    };
+    assert!(is_reported(0, NOW + 100));
+    assert!(!is_reported(100, NOW));
 }
 
 #[test]

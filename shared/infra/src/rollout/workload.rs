@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use gateway_api::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
 use k8s_openapi::api::core::v1::{Event, Pod};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 use serde_json::Value;
 
 use super::fields;
@@ -37,8 +38,31 @@ pub struct UnfinishedWorkload {
     is_paused: bool,
     /// The message of the condition `ReplicaFailure`.
     replica_failure: Option<String>,
-    /// The message of the condition `Progressing`, if the deadline has passed.
-    deadline_exceeded: Option<String>,
+    /// Why the condition `Progressing` is false.
+    stall: Option<DeploymentStall>,
+    /// When its controller last updated a condition, in seconds since 1970. A DaemonSet has no conditions.
+    last_update: Option<i64>,
+}
+
+/// Why a Deployment makes no progress, with the message of its controller.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum DeploymentStall {
+    DeadlineExceeded(String),
+    /// The API server refuses the ReplicaSet of the current template.
+    NoReplicaSet(String),
+    Other(String),
+}
+
+impl DeploymentStall {
+    fn read(object: &Value) -> Option<Self> {
+        let condition = find_condition(object, "Progressing", "False")?;
+        let message = message_of(condition);
+        Some(match condition.get("reason").and_then(Value::as_str) {
+            Some("ProgressDeadlineExceeded") => Self::DeadlineExceeded(message),
+            Some("ReplicaSetCreateError") => Self::NoReplicaSet(message),
+            _ => Self::Other(message),
+        })
+    }
 }
 
 /// What was read about an [`UnfinishedWorkload`].
@@ -98,6 +122,11 @@ impl UnfinishedWorkload {
             available,
         } = counts;
 
+        // Without the new ReplicaSet, the controller updates only the condition. The rest is about the earlier template.
+        let stall = DeploymentStall::read(object);
+        let lacks_replica_set = matches!(stall, Some(DeploymentStall::NoReplicaSet(_)));
+        let updated = if lacks_replica_set { 0 } else { updated };
+
         // With `OnDelete`, the user replaces the pods.
         let is_manual = object.pointer("/spec/updateStrategy/type").and_then(Value::as_str) == Some("OnDelete");
         let has_old_pods = existing > updated && !is_manual;
@@ -107,7 +136,9 @@ impl UnfinishedWorkload {
         } else {
             available >= desired && !has_old_pods
         };
-        if is_complete || object.pointer("/status/observedGeneration")?.as_i64()? < generation {
+        let observed_generation = object.pointer("/status/observedGeneration").and_then(Value::as_i64);
+        let is_observed = lacks_replica_set || observed_generation.is_some_and(|observed| observed >= generation);
+        if is_complete || !is_observed {
             return None;
         }
 
@@ -121,8 +152,9 @@ impl UnfinishedWorkload {
             available,
             has_old_pods,
             is_paused: object.pointer("/spec/paused").and_then(Value::as_bool) == Some(true),
-            replica_failure: condition_message(object, "ReplicaFailure", "True"),
-            deadline_exceeded: condition_message(object, "Progressing", "False"),
+            replica_failure: find_condition(object, "ReplicaFailure", "True").map(message_of),
+            stall,
+            last_update: last_condition_update(object),
         })
     }
 
@@ -191,18 +223,25 @@ impl UnfinishedWorkload {
             return Some(failure);
         }
 
+        // Every agent replica reads the same time from the workload, however long it has run itself.
+        let seconds = self.last_update.map_or(seconds, |updated| now.saturating_sub(updated));
         let title = &self.title;
-        let cause = match (pods, &self.deadline_exceeded) {
+        let cause = match (pods, &self.stall) {
             (Err(why), _) if seconds > MAX_UNKNOWN_SECONDS => {
                 format!("{title} lacks ready pods, and the cause is unknown: {why}")
             }
-            (_, Some(message)) => format!("{title} exceeded its progress deadline: {message}"),
+            (_, Some(DeploymentStall::DeadlineExceeded(message))) => {
+                format!("{title} exceeded its progress deadline: {message}")
+            }
+            (_, Some(DeploymentStall::NoReplicaSet(message) | DeploymentStall::Other(message))) => {
+                format!("{title} makes no progress: {message}")
+            }
             (_, None) => return None,
         };
         Some(RolloutFailure::new(FailureReason::Other, cause))
     }
 
-    /// The workload creates no pods, because no node matches or because it is paused.
+    /// The workload creates no pods, because no node matches, it is paused, or it has no ReplicaSet.
     fn cause_in_settings(&self) -> Option<RolloutFailure> {
         let title = &self.title;
         if self.desired == 0 {
@@ -214,9 +253,18 @@ impl UnfinishedWorkload {
         }
         if self.is_paused && (self.has_old_pods || self.existing == 0) {
             return Some(RolloutFailure {
-                fields: fields::paths(self.kind, &[]),
+                fields: fields::paths(self.kind, &["patch.value.spec.paused"]),
                 ..RolloutFailure::new(FailureReason::Paused, format!("{title} is paused"))
             });
+        }
+        if let Some(DeploymentStall::NoReplicaSet(message)) = &self.stall {
+            let reason = if message.contains("exceeded quota") {
+                FailureReason::Quota
+            } else {
+                FailureReason::Refused
+            };
+            let cause = format!("{title} can't create a ReplicaSet: {message}");
+            return Some(RolloutFailure::new(reason, cause));
         }
         None
     }
@@ -318,13 +366,29 @@ fn label_selector(object: &Value) -> Option<String> {
     Some(requirements.join(","))
 }
 
-/// The message of the condition `name` of a workload, if it has this `status`.
-fn condition_message(object: &Value, name: &str, status: &str) -> Option<String> {
-    for condition in object.pointer("/status/conditions")?.as_array()? {
+/// The condition `name` of a workload, if it has this `status`.
+fn find_condition<'o>(object: &'o Value, name: &str, status: &str) -> Option<&'o Value> {
+    let conditions = object.pointer("/status/conditions")?.as_array()?;
+    conditions.iter().find(|condition| {
         let field = |field: &str| condition.get(field).and_then(Value::as_str);
-        if field("type") == Some(name) && field("status") == Some(status) {
-            return field("message").map(str::to_owned);
+        field("type") == Some(name) && field("status") == Some(status)
+    })
+}
+
+fn last_condition_update(object: &Value) -> Option<i64> {
+    let mut latest = None;
+    for condition in object.pointer("/status/conditions")?.as_array()? {
+        // Without a readable time, the caller's own measurement applies.
+        if let Some(time) = condition.get("lastUpdateTime")
+            && let Ok(time) = serde_json::from_value::<Time>(time.clone())
+        {
+            latest = latest.max(Some(time.0.as_second()));
         }
     }
-    None
+    latest
+}
+
+fn message_of(condition: &Value) -> String {
+    let message = condition.get("message").and_then(Value::as_str);
+    message.unwrap_or("no message").to_owned()
 }

@@ -4,13 +4,13 @@
 mod tests;
 
 use gateway_api::kubernetes::metadata::Object as _;
-use gateway_api::status::rollout::{FailingPod, FailureReason, RolloutFailure};
+use gateway_api::status::rollout::{FailingPod, FailureReason, RolloutFailure, path_if_set};
 use gateway_findings::catalogue;
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::shell::ShellCommand;
 
-use crate::facts::{ExplainContext, manifest_of, value_at};
+use crate::facts::{ExplainContext, manifest_of};
 
 /// The warning that the fleet's rollout is stuck. Routes are served as before, so they don't get it.
 pub(super) fn stuck(context: &ExplainContext<'_>, ir_key: &str, subject: &ReportedObject) -> Option<Finding> {
@@ -19,7 +19,11 @@ pub(super) fn stuck(context: &ExplainContext<'_>, ir_key: &str, subject: &Report
         return None;
     }
     let finding = catalogue::ROLLOUT_STUCK.found(subject.clone(), format!("proxies of {ir_key}: {failure}"));
-    let risk = "the earlier proxies keep serving, but a proxy that is deleted or evicted may not be replaced";
+    let risk = if failure.reason == FailureReason::NotApplied {
+        "the proxies keep serving, but their Kubernetes objects don't have all of the current settings"
+    } else {
+        "the earlier proxies keep serving, but a proxy that is deleted or evicted may not be replaced"
+    };
     Some(with_failure(context, ir_key, finding, failure).fact("risk", risk))
 }
 
@@ -74,14 +78,16 @@ fn advice_for_defaults(failure: &RolloutFailure) -> String {
         failure.reason,
         FailureReason::ImagePull | FailureReason::OutOfMemory | FailureReason::Quota
     );
+    // The fields of another container exist only if the EnvoyProxy defines it.
+    let is_about_envoy = container.is_none_or(|name| name == "envoy");
     match failure.fields.first() {
-        Some(path) if has_default => format!("{advice}: an EnvoyProxy can set `{path}`"),
+        Some(path) if has_default && is_about_envoy => format!("{advice}: an EnvoyProxy can set `{path}`"),
         _ => advice.to_owned(),
     }
 }
 
 /// The first of `fields` that an EnvoyProxy of the fleet sets. The Gateway's own one takes precedence over its class's.
-fn written_field<'f>(
+pub(super) fn written_field<'f>(
     context: &ExplainContext<'_>,
     ir_key: &str,
     fields: &'f [String],
@@ -103,10 +109,10 @@ fn written_field<'f>(
         manifests.push((proxy.key(), manifest_of(&**proxy)));
     }
 
-    for path in fields {
+    for field in fields {
         for (key, manifest) in &manifests {
-            if value_at(manifest, path).is_some() {
-                return Some((context.subject("EnvoyProxy", key), path.as_str()));
+            if let Some(path) = path_if_set(field, manifest) {
+                return Some((context.subject("EnvoyProxy", key), path));
             }
         }
     }
@@ -129,7 +135,7 @@ const fn advice(reason: FailureReason) -> &'static str {
         FailureReason::CrashLoop => "correct the error in the container's log",
         FailureReason::NotReady => "check that the pod can reach the agent's xDS port, and that no listener is warming",
         FailureReason::Paused => "resume the Deployment with `kubectl rollout resume`",
-        FailureReason::NotApplied => "correct what the API server's message names, usually in the EnvoyProxy",
+        FailureReason::NotApplied => "correct what the message names",
         _ => "read the Events of the proxies' pods and of their Deployment or DaemonSet",
     }
 }
