@@ -3,7 +3,23 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use serde_json::Value;
+
 use super::rollout::RolloutFailure;
+
+/// The condition that a Gateway has, as `False`, only while a change of its fleet's objects isn't applied.
+pub const INFRASTRUCTURE_APPLIED: &str = "InfrastructureApplied";
+
+/// Why a change of the fleet's objects isn't applied, according to the `status` of one of its Gateways.
+pub fn unapplied_change(status: &Value) -> Option<&str> {
+    for condition in status.get("conditions")?.as_array()? {
+        let field = |name: &str| condition.get(name).and_then(Value::as_str);
+        if field("type") == Some(INFRASTRUCTURE_APPLIED) && field("status") == Some("False") {
+            return field("message");
+        }
+    }
+    None
+}
 
 /// The live state of every running fleet, by IR key. A fleet that is missing here has no objects yet.
 pub type LiveFleets = BTreeMap<Arc<str>, LiveFleet>;

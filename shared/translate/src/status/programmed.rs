@@ -1,9 +1,9 @@
-//! A Gateway's `Programmed` condition and addresses, derived from its live fleet.
+//! A Gateway's addresses and its conditions `Programmed` and `InfrastructureApplied`, derived from its live fleet.
 
 use gateway_api::config::Config;
 use gateway_api::gateway_api::gateway::{AddressType, GatewaySpecAddress, GatewayStatus, GatewayStatusAddress};
 use gateway_api::kubernetes::condition::Condition;
-use gateway_api::status::live::{LiveAddress, LiveFleet, LiveService, LiveWorkload};
+use gateway_api::status::live::{INFRASTRUCTURE_APPLIED, LiveAddress, LiveFleet, LiveService, LiveWorkload};
 use gateway_api::status::rollout::RolloutFailure;
 use gateway_api::status::{false_condition, is_true, true_condition};
 
@@ -13,7 +13,7 @@ const PROGRAMMED: &str = "Programmed";
 /// The most addresses a status can have (the CRD's limit).
 const MAX_ADDRESSES: usize = 16;
 
-/// Adds the addresses and the `Programmed` condition to a Gateway's otherwise complete `status`. `held` is why its
+/// Adds the addresses and those conditions to a Gateway's otherwise complete `status`. `held` is why its
 /// fleet is still served an earlier translation, if it is.
 pub(crate) fn add(
     status: &mut GatewayStatus,
@@ -37,6 +37,12 @@ pub(crate) fn add(
     };
     status.addresses.truncate(MAX_ADDRESSES);
     status.conditions.push(condition);
+
+    if let Some(problem) = &fleet.problem {
+        let generation = context.gateway.metadata.generation;
+        let condition = false_condition(INFRASTRUCTURE_APPLIED, "NotApplied", problem, generation);
+        status.conditions.push(condition);
+    }
 }
 
 /// The addresses with a value in a Gateway's `spec.addresses`.
