@@ -88,7 +88,30 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
     ("EGX-5129", "only `trace --live` reports it"),
     ("EGX-6101", "proxies that don't start"),
     ("EGX-6108", "only in a cluster; the cluster test `rollout` covers it"),
-    ("EGX-6102", "a load balancer that doesn't come"),
+    (
+        "EGX-6102",
+        "only in a cluster; the cluster test `load_balancer` covers it",
+    ),
+    (
+        "EGX-6109",
+        "only in a cluster; the cluster test `refused_service` covers it",
+    ),
+    (
+        "EGX-6110",
+        "only in a cluster; the cluster test `unreachable` covers it",
+    ),
+    (
+        "EGX-6111",
+        "only in a cluster; the cluster test `load_balancer` covers it",
+    ),
+    (
+        "EGX-6112",
+        "only in a cluster; the cluster test `network_policy` covers it",
+    ),
+    (
+        "EGX-6113",
+        "only in a cluster; the cluster test `network_policy` covers it",
+    ),
 ];
 
 /// An error if a finding code has no case and no exemption, or both.

@@ -37,13 +37,14 @@ use self::counters::CounterNeed;
 use self::endpoints::EndpointHistory;
 use self::envoy::{AdminQuery, MAX_CONCURRENT_QUERIES};
 use self::peers::{FleetProxy, PeerResponses, Peers};
-use self::pods::{ProxyPods, ReadyPods};
+use self::pods::{ListedFleets, ProxyPods};
 use self::rate_limits::RateLimitStatus;
 use crate::infra::admin_client::AdminAddress;
 use crate::infra::host::guard_protocol::Phase;
 use crate::infra::host::{FleetStatus, HostStatus};
 use crate::infra::remote::status::{RemoteResults, RemoteStatus, UNCONFIRMED};
 use crate::program::clock::Clock;
+use crate::provider::kube::StatusCache;
 use crate::request_log::store::RequestLog;
 use crate::translation::journal::milliseconds;
 use crate::xds::cache::{Snapshot, SnapshotCache};
@@ -75,12 +76,14 @@ pub struct EvidenceSources {
     host: Option<watch::Receiver<HostStatus>>,
     /// The proxy pods; `None` outside a cluster.
     pods: Option<ProxyPods>,
+    /// The statuses in the cluster; `None` outside a cluster.
+    statuses: Option<StatusCache>,
     /// The results of the remote infrastructure provider, if one runs the proxies.
     remote: Option<RemoteStatus>,
     /// The other agents of our control plane, where there may be any.
     peers: Option<Peers>,
     /// The state of the rate limit service; `None` if there is none.
-    rate_limits: Option<RateLimitStatus>,
+    pub rate_limits: Option<RateLimitStatus>,
     /// The recent requests; `None` if proxies don't report them.
     pub request_log: Option<RequestLog>,
     /// The agent's pod name; empty outside a cluster.
@@ -131,7 +134,7 @@ impl DeliveryState {
 /// What is gathered once for all fleets of a query.
 struct FleetInputs {
     delivery: DeliveryState,
-    ready_pods: ReadyPods,
+    listed: ListedFleets,
     host: Option<HostStatus>,
 }
 
@@ -152,6 +155,7 @@ impl EvidenceSources {
             ledger,
             host,
             pods: None,
+            statuses: None,
             remote: None,
             peers: None,
             rate_limits: None,
@@ -185,6 +189,12 @@ impl EvidenceSources {
         }
     }
 
+    /// Adds the statuses in the cluster.
+    #[must_use]
+    pub fn with_statuses(self, statuses: Option<StatusCache>) -> Self {
+        Self { statuses, ..self }
+    }
+
     /// Adds the state of the rate limit service.
     #[must_use]
     pub fn with_rate_limits(self, rate_limits: Option<RateLimitStatus>) -> Self {
@@ -195,11 +205,6 @@ impl EvidenceSources {
     #[must_use]
     pub fn with_request_log(self, request_log: Option<RequestLog>) -> Self {
         Self { request_log, ..self }
-    }
-
-    /// How many rate limit services are connected to us.
-    pub fn rate_limit_services(&self) -> usize {
-        self.rate_limits.as_ref().map_or(0, |status| status.connections.count())
     }
 
     /// The proxies that are connected to us.
@@ -287,22 +292,15 @@ impl EvidenceSources {
     /// The evidence on each fleet in `concern`.
     async fn fleets(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> BTreeMap<Arc<str>, FleetEvidence> {
         let host = self.host.as_ref().map(|host| host.borrow().clone());
-        let list_ready_pods = async {
+        let list_fleets = async {
             match &self.pods {
-                Some(pods) => pods.ready(outcome, concern.keys()).await,
-                None => ReadyPods::new(),
+                Some(pods) => pods.list(outcome, concern.keys()).await,
+                None => ListedFleets::new(),
             }
         };
-        let (containers, delivery, ready_pods) = tokio::join!(
-            self.containers(outcome, concern),
-            self.settled_delivery(concern),
-            list_ready_pods
-        );
-        let inputs = FleetInputs {
-            delivery,
-            ready_pods,
-            host,
-        };
+        let (delivery, listed) = tokio::join!(self.settled_delivery(concern), list_fleets);
+        let containers = self.containers(&listed, concern);
+        let inputs = FleetInputs { delivery, listed, host };
 
         let mut queries = Vec::new();
         for (key, snapshot) in &outcome.snapshots {
@@ -340,13 +338,20 @@ impl EvidenceSources {
             counters: CounterNeed::of_fleet(outcome, key, cluster_count, self.request_log.is_some()),
         };
 
+        let statuses = self.statuses.as_ref();
+        let unapplied = statuses.and_then(|statuses| pods::why_unapplied(statuses, outcome, key));
         let FleetState {
             proxies,
             infra,
             incomplete,
         } = match (&self.remote, &self.pods) {
-            (Some(remote), _) => remote_fleet(remote, key, connected, &inputs.delivery.gaps),
-            (None, Some(pods)) => pod_fleet(pods, outcome, key, connected, &query, inputs).await,
+            // In a cluster, only the leader gets the provider's responses.
+            (Some(_), _) if statuses.is_some() => {
+                let results = RemoteResults::from([(Arc::clone(key), unapplied.map_or(Ok(()), Err))]);
+                remote_fleet(Some(&results), key, connected, &inputs.delivery.gaps)
+            }
+            (Some(remote), _) => remote_fleet(remote.borrow().as_deref(), key, connected, &inputs.delivery.gaps),
+            (None, Some(pods)) => pod_fleet(pods, outcome, key, connected, unapplied, &query, inputs).await,
             (None, None) => self.host_fleet(inputs.host.as_ref(), key, connected, &query).await,
         };
 
@@ -468,8 +473,13 @@ fn ignore_unread_metadata(proxy: &mut ProxyFacts, snapshot: &Snapshot) {
 }
 
 /// The state of a fleet that a remote provider runs, given its connected `proxies`.
-fn remote_fleet(remote: &RemoteStatus, key: &str, mut proxies: Vec<ProxyFacts>, gaps: &[String]) -> FleetState {
-    let infra = remote_infra(key, remote.borrow().as_deref(), &mut proxies);
+fn remote_fleet(
+    results: Option<&RemoteResults>,
+    key: &str,
+    mut proxies: Vec<ProxyFacts>,
+    gaps: &[String],
+) -> FleetState {
+    let infra = remote_infra(key, results, &mut proxies);
     // The number of remote proxies is unknown, so any agent that didn't respond may have more.
     let incomplete = gaps.first().cloned();
     FleetState {
@@ -485,6 +495,7 @@ async fn pod_fleet(
     outcome: &PipelineOutput,
     key: &str,
     mut proxies: Vec<ProxyFacts>,
+    unapplied: Option<String>,
     query: &AdminQuery,
     inputs: &FleetInputs,
 ) -> FleetState {
@@ -494,8 +505,9 @@ async fn pod_fleet(
     }
 
     let connected = proxies.len();
-    let ready: Option<&BTreeSet<String>> = inputs.ready_pods.get(key);
-    let infra = pods.infra_with_remedy(outcome, key);
+    let listed = inputs.listed.get(key);
+    let ready = listed.and_then(|listed| listed.ready_pods.as_ref());
+    let infra = pods.infra_with_service(outcome, key, unapplied, listed);
     proxies.extend(pods::not_connected(ready, &infra, &proxies));
 
     let incomplete = match &infra {
@@ -669,6 +681,8 @@ fn host_infra(key: &str, host: Option<&HostStatus>) -> MaybeKnown<InfraFacts> {
         ready: fleet.values().filter(|instance| instance.ready).count().min(1),
         behind_service: false,
         addresses: vec!["127.0.0.1".to_owned()],
+        service: None,
+        unapplied: None,
         trouble,
         remedy: None,
         rollout: None,
@@ -692,10 +706,7 @@ fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [Proxy
             Some(Ok(())) => "a remote infrastructure provider manages this proxy, so the agent can't query it",
             None => UNCONFIRMED,
         },
-        None => {
-            "this agent replica has no response from the remote infrastructure provider: see the Gateway's Programmed \
-             condition"
-        }
+        None => UNCONFIRMED,
     };
     for proxy in proxies {
         proxy.admin = Some(MaybeKnown::unknown(why));

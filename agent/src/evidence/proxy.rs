@@ -74,7 +74,7 @@ impl EvidenceSources {
         }
         proxies.sort_by(|(a, _), (b, _)| a.cmp(b));
 
-        let ready = match pods.infra(ir_key) {
+        let ready = match pods.infra(ir_key, None) {
             MaybeKnown::Is(infra) => Some(infra.ready),
             MaybeKnown::Unknown(_) => None,
         };

@@ -16,6 +16,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use kube::{Api, Client};
 
+use crate::program::errors::error_text;
 use crate::provider::LoadedObjects;
 use crate::provider::kube::{StatusCache, api_resource};
 use crate::translation::journal::{Journal, milliseconds};
@@ -110,7 +111,8 @@ impl WriteTimeSource {
         };
         // Without the time, a response starts at the moment when the agent saw the change.
         found.unwrap_or_else(|error| {
-            tracing::debug!(kind = kind.kind(), %key, "can't find out when the object was written: {error}");
+            let why = error_text(&*error);
+            tracing::debug!(kind = kind.kind(), %key, "can't find out when the object was written: {why}");
             None
         })
     }

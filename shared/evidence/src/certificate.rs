@@ -4,6 +4,12 @@ use gateway_api::kubernetes::metadata::Timestamp;
 use ring::digest::{SHA256, digest};
 use x509_parser::prelude::{FromDer as _, GeneralName, Pem, X509Certificate};
 
+/// The label of a finding's evidence that names the annotation that makes cert-manager issue a missing Secret.
+pub const ISSUER_ANNOTATION: &str = "annotation";
+
+/// The label of a finding's evidence that says when a certificate becomes valid.
+pub const VALID_FROM: &str = "valid from";
+
 /// A certificate, without its key.
 #[apply(output_struct!)]
 pub struct Certificate {

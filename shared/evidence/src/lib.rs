@@ -20,4 +20,5 @@ pub mod login_failure;
 pub mod processes;
 pub mod questions;
 pub mod requests;
+pub mod service;
 pub mod traffic_counts;

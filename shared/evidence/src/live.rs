@@ -16,6 +16,7 @@ use crate::counters::Counters;
 use crate::history::TrafficHistory;
 use crate::processes::ProxyProcess;
 use crate::requests::{EndpointProbe, ObjectChange, RecentRequests};
+use crate::service::ServiceState;
 
 /// The kind and key that identify an object.
 pub type KindAndKey = (String, ObjectKey);
@@ -314,6 +315,10 @@ pub struct InfraFacts {
     pub behind_service: bool,
     /// Where clients reach them.
     pub addresses: Vec<String>,
+    /// Their Service, as it is in the cluster; `None` if they aren't pods that we know.
+    pub service: Option<MaybeKnown<ServiceState>>,
+    /// Why a change of their Kubernetes objects isn't applied.
+    pub unapplied: Option<String>,
     /// The most recent error message.
     pub trouble: Option<String>,
     /// The command that fixes the error, if there is one.

@@ -36,7 +36,7 @@ pub mod reports {
 
     /// All inputs to an answer.
     pub mod facts {
-        pub use gateway_evidence::{counters, history, live as evidence, processes, requests};
+        pub use gateway_evidence::{counters, history, live as evidence, processes, requests, service};
         pub use gateway_reports::facts::{
             ExplainContext, NO_AGENT, evidence_scope as concern, localities, provenance, stale, visibility,
         };

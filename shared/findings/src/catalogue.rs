@@ -83,7 +83,7 @@ pub fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
 pub fn is_transient(code: &str) -> bool {
-    const TRANSIENT: [FindingType; 18] = [
+    const TRANSIENT: [FindingType; 21] = [
         NO_SUCH_CERTIFICATE,
         LISTENER_NOT_READY,
         NO_READY_ENDPOINTS,
@@ -100,6 +100,9 @@ pub fn is_transient(code: &str) -> bool {
         NOT_ENOUGH_PROXIES,
         ROLLOUT_STUCK,
         NO_ADDRESS,
+        NO_SERVICE,
+        LISTENER_UNREACHABLE,
+        LOAD_BALANCER_FAILS,
         NO_SUCH_OBJECT,
         NOT_IN_SNAPSHOT,
     ];
@@ -182,10 +185,12 @@ catalogue! {
     NO_SUCH_CERTIFICATE = 2101, Error, "The listener's certificate doesn't exist",
         "`tls.certificateRefs` refers to a Secret that doesn't exist, so the listener isn't programmed. Its Routes \
          stay accepted.",
-        "Create the Secret (type kubernetes.io/tls), or correct the reference.";
+        "Create the Secret (type kubernetes.io/tls), or correct the reference. If cert-manager issues it, correct \
+         what its Certificate reports.";
     CERTIFICATE_INVALID = 2102, Error, "The listener's certificate can't be used",
         "The Secret exists, but doesn't contain a valid certificate with a matching private key.",
-        "Replace the Secret's `tls.crt` and `tls.key` with a matching pair that hasn't expired.";
+        "Replace the Secret's `tls.crt` and `tls.key` with a matching pair that hasn't expired. If the \
+         certificate isn't valid yet, check the clocks of its issuer and of the agent.";
     CERTIFICATE_NOT_PERMITTED = 2103, Error, "The certificate reference isn't permitted",
         "`tls.certificateRefs` refers to a Secret in another namespace, and no ReferenceGrant there permits it.",
         "Create a ReferenceGrant in the Secret's namespace that allows Gateways from the Gateway's namespace to \
@@ -220,7 +225,7 @@ catalogue! {
     CLOSED_BY_POLICY = 2207, Error, "An object has a field that this version doesn't support",
         "A policy, Gateway or ListenerSet has a field from a newer API than the agent's. The field may restrict \
          access, so the object fails closed: the affected routes return 500, and their backends get no traffic.",
-        "Upgrade the agent with `kubectl gateway upgrade`. Or remove the field, if the routes may be served without it.";
+        "Upgrade the agent with the tool that installed it. Or remove the field, if the routes may be served without it.";
     NO_EFFECT_YET = 2208, Warning, "A setting has no effect yet",
         "An object has a setting that this version doesn't implement. Ignoring it does not \
          weaken security.",
@@ -524,7 +529,8 @@ catalogue! {
         "Check the proxies' logs and pods.";
     NO_ADDRESS = 6102, Warning, "The Gateway has no address",
         "No address is assigned to the Gateway, so clients can't find its proxies.",
-        "Wait for the load balancer, or set `spec.addresses`.";
+        "Wait for the load balancer. If the cluster has no controller for load balancers, install one, or set \
+         `envoyService.type` in the EnvoyProxy to `NodePort` or `ClusterIP`.";
     PROXIES_NOT_AS_ASKED = 6103, Warning, "The EnvoyProxy can't be applied to the proxies",
         "A bootstrap override, or a patch of a proxy's Kubernetes object, can't be applied. In a cluster, existing \
          proxies stay unchanged and a new Gateway gets none. In standalone mode, Envoy runs with the default \
@@ -552,6 +558,26 @@ catalogue! {
         "The pods of the current template don't start, or the API server refuses the change. The earlier proxies keep \
          serving and get configuration updates, but a proxy that is deleted or evicted may not be replaced.",
         "Correct the cause that the finding names, or revert the change of the EnvoyProxy.";
+    NO_SERVICE = 6109, Error, "The Gateway has no Service",
+        "The Service of the proxies doesn't exist, so no client can reach them. Usually the API server refused it: \
+         an admission policy, a quota, or a webhook that is down.",
+        "Correct the cause that the finding quotes. The agent then creates the Service.";
+    LISTENER_UNREACHABLE = 6110, Error, "The Service doesn't lead to the listener",
+        "The Service of the proxies lacks the listener's port or protocol, sends it to a port that Envoy doesn't \
+         listen on, or has no ready endpoint. Connections to the Gateway's address fail, although the proxies run.",
+        "Correct the `envoyService` settings of the EnvoyProxy, or what keeps the agent from updating the Service.";
+    LOAD_BALANCER_FAILS = 6111, Warning, "The Service of the proxies has a Warning Event",
+        "A controller, usually that of the load balancer, reports that it can't apply the Service. The load balancer \
+         may lack a port, or send traffic to the wrong nodes.",
+        "Correct the cause that the Event names. `kubectl describe service` shows all Events.";
+    NETWORK_POLICY_BLOCKS_CLIENTS = 6112, Warning, "A NetworkPolicy keeps clients from the proxies",
+        "NetworkPolicies select the proxy pods, and none admits connections to the listener's port. Only reported if \
+         you may read them. A cluster enforces them only if its network plugin supports them.",
+        "Add an ingress rule for the port of the proxy pods. For a listener port below 1024, that is the port plus 10000.";
+    NETWORK_POLICY_BLOCKS_BACKEND = 6113, Warning, "A NetworkPolicy keeps the proxies from a backend",
+        "NetworkPolicies deny the proxies' connections to the backend's pods, as egress or as ingress. Only reported \
+         if you may read them. A cluster enforces them only if its network plugin supports them.",
+        "Add a rule that admits the proxy pods to the Service's target port.";
     NO_SUCH_OBJECT = 9101, Error, "The object doesn't exist",
         "No object with this kind, namespace and name is in the files or known to the agent.",
         "Check the kind, namespace (-n) and name. `status -A` lists the existing objects.";

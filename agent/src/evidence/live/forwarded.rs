@@ -3,6 +3,7 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use gateway_probe::client::failure;
 use gateway_shared::inspect::admin::responses::stat_value;
 use gateway_shared::inspect::admin::stats::{self, StatType};
 use gateway_shared::trace::live::Reply;
@@ -10,7 +11,6 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};
 
-use super::client::failure;
 use crate::evidence::name_filter::any_of;
 use crate::evidence::proxy::ReachableProxy;
 use crate::program::sockets::ByteStream;

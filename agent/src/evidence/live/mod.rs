@@ -1,14 +1,14 @@
 //! Sends a real request through proxies, and collects each one's response and access log line.
 
-mod chain;
-mod client;
 mod forwarded;
-mod http;
 
 use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
+pub use gateway_probe::client::ProbeClient;
+use gateway_probe::client::alpn_protocols;
+use gateway_probe::http;
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::trace::live::access_log::{AccessLog, AccessLogEntry};
 use gateway_shared::trace::live::{LiveProbe, LiveTarget, ProbeResult, Reply};
@@ -16,7 +16,6 @@ use gateway_shared::trace::report::{Response, ServedChain};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use tokio::time::{Instant, timeout_at};
 
-pub use self::client::ProbeClient;
 use super::EvidenceSources;
 use super::proxy::{FleetProxies, ProxyConnection, ReachableProxy};
 
@@ -149,10 +148,13 @@ async fn probe(
         progress.marks.push(client.send_proxy_header(&mut stream).await?);
     }
     if client.request.secure {
-        let Ok(handshake) = timeout_at(deadline, client.handshake(stream, target)).await else {
+        let protocols = alpn_protocols(client.request, target);
+        let Ok(handshake) = timeout_at(deadline, client.handshake(stream, protocols)).await else {
             return Err(timed_out("the TLS handshake didn't complete"));
         };
-        (stream, progress.chain) = handshake?;
+        let session = handshake?;
+        stream = session.stream;
+        progress.chain = session.chain;
     }
 
     if let Some(connections) = connections {

@@ -1,6 +1,8 @@
 //! Queries proxies in a cluster. Their admin interface listens on the pod's loopback, so it is reached by port-forward.
 
 mod ready;
+mod service;
+mod unapplied;
 
 use std::collections::{BTreeMap, HashMap};
 use std::fmt;
@@ -15,6 +17,7 @@ use gateway_shared::reports::facts::concern::ClusterSelection;
 use gateway_shared::reports::facts::evidence::{AdminFacts, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
+use gateway_shared::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
 use gateway_shared::xds::table::ResourceType;
 use k8s_openapi::api::core::v1::Pod;
 use kube::api::LogParams;
@@ -22,12 +25,15 @@ use kube::{Api, Client};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::{Semaphore, watch};
 
-pub(super) use self::ready::{ReadyPods, fleet_key, is_ready, not_connected};
+pub(super) use self::ready::{is_ready, not_connected};
+pub(super) use self::service::{ListedFleet, ListedFleets};
+pub(super) use self::unapplied::why_unapplied;
 use super::endpoints::EndpointHistory;
 use super::envoy::{self, AdminQuery, MAX_CONCURRENT_QUERIES};
 use super::name_filter::MAX_NAMES_PER_QUERY;
 use crate::infra::admin_client::{AdminConnection, PortForward};
 use crate::program::clock::Clock;
+use crate::program::errors::error_text;
 
 /// The port of Envoy's admin interface in its pod, as the bootstrap says.
 pub(super) const ADMIN_PORT: u16 = 19000;
@@ -109,32 +115,33 @@ impl ProxyPods {
         }
     }
 
-    /// The client of the API server.
-    pub(super) const fn client(&self) -> &Client {
-        &self.client
-    }
-
-    /// The state of a fleet's workload and Service.
-    pub fn infra(&self, key: &str) -> MaybeKnown<InfraFacts> {
+    /// The state of a fleet's workload, and its addresses. `unapplied` is why a change of them isn't applied.
+    pub(super) fn infra(&self, key: &str, unapplied: Option<String>) -> MaybeKnown<InfraFacts> {
         let live = self.live.borrow();
         let Some(fleets) = &*live else {
             return MaybeKnown::unknown("the agent has not listed the proxies' Kubernetes objects yet");
         };
         match fleets.get(key) {
-            Some(fleet) => infra(fleet),
+            Some(fleet) => MaybeKnown::Is(infra(fleet, unapplied)),
             None => MaybeKnown::unknown("the proxies' Kubernetes objects have not been created yet"),
         }
     }
 
-    /// Like `infra`, and adds a remedy if the fleet is scaled to 0.
-    pub fn infra_with_remedy(&self, outcome: &PipelineOutput, key: &str) -> MaybeKnown<InfraFacts> {
-        let mut infra = self.infra(key);
-        if let MaybeKnown::Is(facts) = &mut infra
-            && facts.wanted == 0
-            && facts.trouble.is_none()
-        {
-            facts.trouble = Some("its Deployment is scaled to 0".to_owned());
-            facts.remedy = self.scale_up_command(outcome, key);
+    /// Like `infra`, and adds the `listed` Service, and a remedy if the fleet is scaled to 0.
+    pub(super) fn infra_with_service(
+        &self,
+        outcome: &PipelineOutput,
+        key: &str,
+        unapplied: Option<String>,
+        listed: Option<&ListedFleet>,
+    ) -> MaybeKnown<InfraFacts> {
+        let mut infra = self.infra(key, unapplied);
+        if let MaybeKnown::Is(facts) = &mut infra {
+            facts.service = listed.map(|listed| listed.service.clone());
+            if facts.wanted == 0 && facts.trouble.is_none() {
+                facts.trouble = Some("its Deployment is scaled to 0".to_owned());
+                facts.remedy = self.scale_up_command(outcome, key);
+            }
         }
         infra
     }
@@ -151,14 +158,19 @@ impl ProxyPods {
         Some(scale.namespace(namespace).words("--replicas=1").to_string())
     }
 
-    /// The ready pods of the fleets `keys`, which are those that their Services send clients to.
-    pub(super) async fn ready<'k>(
+    /// The Services and pods of the fleets `keys`.
+    pub(super) async fn list<'k>(
         &self,
         outcome: &PipelineOutput,
         keys: impl Iterator<Item = &'k Arc<str>>,
-    ) -> ReadyPods {
-        let namespaces = keys.filter_map(|key| self.namespace_of(outcome, key)).collect();
-        ready::list(&self.client, namespaces).await
+    ) -> ListedFleets {
+        let mut by_namespace: BTreeMap<String, Vec<&Arc<str>>> = BTreeMap::new();
+        for key in keys {
+            if let Some(namespace) = self.namespace_of(outcome, key) {
+                by_namespace.entry(namespace).or_default().push(key);
+            }
+        }
+        service::list(&self.client, &by_namespace).await
     }
 
     /// Queries the first of `proxies`, and any other that has a warming listener. Returns the results by node id.
@@ -309,7 +321,7 @@ impl ProxyPods {
         let mut forwarded = pods
             .portforward(name, &[port])
             .await
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| error_text(&error))?;
         let stream = forwarded
             .take_stream(port)
             .ok_or_else(|| "port forwarding failed".to_owned())?;
@@ -325,7 +337,7 @@ impl ProxyPods {
             tail_lines: Some(LAST_LINES),
             ..LogParams::default()
         };
-        pods.logs(name, &wanted).await.map_err(|error| error.to_string())
+        pods.logs(name, &wanted).await.map_err(|error| error_text(&error))
     }
 }
 
@@ -347,7 +359,7 @@ fn listeners_acknowledged(proxy: &ProxyFacts) -> u64 {
 }
 
 /// The state of a fleet, from its live Kubernetes objects.
-fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
+fn infra(fleet: &LiveFleet, unapplied: Option<String>) -> InfraFacts {
     let LiveFleet {
         service,
         workload,
@@ -370,10 +382,24 @@ fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
         existing: _,
         available,
     } = workload.unwrap_or_default();
-    let trouble = if problem.is_some() {
-        problem.clone()
+    // Only the leader's `rollout` can be a change that isn't applied.
+    let mut rollout = rollout.clone();
+    rollout.take_if(|failure| failure.reason == FailureReason::NotApplied);
+    if let Some(why) = &unapplied
+        && available > 0
+    {
+        rollout = Some(RolloutFailure {
+            stuck: Some(StuckRollout { current: 0, desired }),
+            ..RolloutFailure::new(FailureReason::NotApplied, why)
+        });
+    }
+
+    let trouble = if unapplied.is_some() {
+        unapplied.clone()
     } else if workload.is_none() {
-        Some("its Deployment or DaemonSet does not exist yet".to_owned())
+        // This replica's watch may be failing.
+        let absent = "its Deployment or DaemonSet does not exist yet";
+        Some(problem.as_deref().unwrap_or(absent).to_owned())
     } else if service.is_none() {
         Some("its Service does not exist yet".to_owned())
     } else {
@@ -381,34 +407,26 @@ fn infra(fleet: &LiveFleet) -> MaybeKnown<InfraFacts> {
     };
 
     // The API server stores no negative counts.
-    MaybeKnown::Is(InfraFacts {
+    InfraFacts {
         wanted: usize::try_from(desired).unwrap_or_default(),
         ready: usize::try_from(available).unwrap_or_default(),
         behind_service: true,
         addresses,
+        service: None,
+        unapplied,
         trouble,
         remedy: None,
-        rollout: rollout.clone(),
+        rollout,
         processes: Vec::new(),
         unread_processes: None,
-    })
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    #[test]
-    fn fleet_state_reports_missing_workload_or_reconcile_problem() {
-        let describe = |fleet: &LiveFleet| match infra(fleet) {
-            MaybeKnown::Is(facts) => {
-                format!(
-                    "{}/{} {:?} {:?}",
-                    facts.ready, facts.wanted, facts.addresses, facts.trouble
-                )
-            }
-            MaybeKnown::Unknown(why) => why,
-        };
+    fn running_fleet() -> LiveFleet {
         let service = LiveService {
             addresses: vec![LiveAddress::Ip("10.0.0.1".into())],
             fixed: Vec::new(),
@@ -418,20 +436,39 @@ mod tests {
             existing: 3,
             available: 2,
         };
-        let mut fleet = LiveFleet {
+        LiveFleet {
             service: Some(service),
             workload: Some(workload),
             problem: None,
             rollout: None,
-        };
-        assert_eq!(describe(&fleet), "2/3 [\"10.0.0.1\"] None");
+        }
+    }
+
+    #[test]
+    fn fleet_without_a_workload_has_that_as_its_trouble() {
+        let mut fleet = running_fleet();
+        let facts = infra(&fleet, None);
+        assert_eq!((facts.ready, facts.wanted, facts.trouble), (2, 3, None));
+        assert_eq!(facts.addresses, ["10.0.0.1"]);
+
         fleet.workload = None;
-        assert!(
-            describe(&fleet).contains("Deployment or DaemonSet does not exist"),
-            "{}",
-            describe(&fleet)
-        );
-        fleet.problem = Some("the Service is somebody else's".into());
-        assert!(describe(&fleet).contains("somebody else's"));
+        let trouble = infra(&fleet, None).trouble.unwrap();
+        assert!(trouble.contains("Deployment or DaemonSet does not exist"), "{trouble}");
+        assert_eq!(infra(&fleet, Some("refused".into())).trouble.unwrap(), "refused");
+    }
+
+    #[test]
+    fn leader_and_follower_have_the_same_facts_before_and_after_the_status_is_written() {
+        let follower = running_fleet();
+        let leader = LiveFleet {
+            problem: Some("refused".into()),
+            rollout: Some(RolloutFailure::new(FailureReason::NotApplied, "refused")),
+            ..running_fleet()
+        };
+        for status in [None, Some("refused".to_owned())] {
+            let facts = infra(&follower, status.clone());
+            assert_eq!(facts, infra(&leader, status.clone()));
+            assert_eq!(facts.rollout.map(|failure| failure.cause), status);
+        }
     }
 }

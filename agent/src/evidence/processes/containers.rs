@@ -2,27 +2,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
-use futures::future::join_all;
 use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::names::{FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
 use gateway_shared::reports::facts::processes::{
     HangEvidence, ProcessLocation, ProxyExit, ProxyProcess, RestartSeries,
 };
-use k8s_openapi::api::core::v1::Pod;
-use kube::api::{ApiResource, DynamicObject, ListParams};
-use kube::{Api, Client};
 use serde_json::Value;
 
-use crate::evidence::pods::{ENVOY, fleet_key};
+use crate::evidence::pods::ENVOY;
 
-/// The timeout for the API server. It is short because a user is waiting.
-const LIST_TIMEOUT: Duration = Duration::from_secs(2);
 /// A container that has run for fewer milliseconds may not have been ready yet.
 const START_TIME: u64 = 30_000;
-/// The longest value of a label.
-const MAX_LABEL_LENGTH: usize = 63;
 
 /// The containers of each fleet by IR key, or why they are unknown.
 pub(in crate::evidence) type FleetContainers = BTreeMap<Arc<str>, Result<Vec<EnvoyContainer>, String>>;
@@ -41,61 +31,11 @@ pub(in crate::evidence) struct EnvoyContainer {
     unready_run: Option<u64>,
 }
 
-/// Lists the containers of `fleets`, which are grouped by the namespace of their pods.
-pub(super) async fn list(client: &Client, fleets: &BTreeMap<String, Vec<&Arc<str>>>) -> FleetContainers {
-    let mut lists = Vec::new();
-    for (namespace, keys) in fleets {
-        lists.push(list_pods(client, namespace, selector(keys)));
-    }
-
-    let mut containers = FleetContainers::new();
-    for (keys, listed) in fleets.values().zip(join_all(lists).await) {
-        for key in keys {
-            let of_fleet = match &listed {
-                Ok(pods) => Ok(containers_of(key, pods)),
-                Err(why) => Err(format!("the agent can't list the proxies' pods: {why}")),
-            };
-            containers.insert(Arc::clone(key), of_fleet);
-        }
-    }
-    containers
-}
-
-/// The label selector for the pods of the fleets `keys`.
-fn selector(keys: &[&Arc<str>]) -> String {
-    let proxies = format!("{}={}", FLEET_COMPONENT.0, FLEET_COMPONENT.1);
-    let [key] = keys else { return proxies };
-    if key.len() > MAX_LABEL_LENGTH {
-        return proxies;
-    }
-    match key.split_once('/') {
-        Some((namespace, name)) => {
-            format!("{proxies},{OWNING_GATEWAY_NAMESPACE}={namespace},{OWNING_GATEWAY_NAME}={name}")
-        }
-        None => format!("{proxies},{OWNING_GATEWAY_CLASS}={key}"),
-    }
-}
-
-async fn list_pods(client: &Client, namespace: &str, selector: String) -> Result<Vec<DynamicObject>, String> {
-    let pods: Api<DynamicObject> = Api::namespaced_with(client.clone(), namespace, &ApiResource::erase::<Pod>(&()));
-    let params = ListParams::default().labels(&selector);
-    match tokio::time::timeout(LIST_TIMEOUT, pods.list(&params)).await {
-        Ok(Ok(list)) => Ok(list.items),
-        Ok(Err(kube::Error::Api(status))) => Err(status.message),
-        Ok(Err(error)) => Err(error.to_string()),
-        Err(_) => Err(format!(
-            "the API server did not respond within {} s",
-            LIST_TIMEOUT.as_secs()
-        )),
-    }
-}
-
-/// The containers of those `pods` that belong to the fleet `key`, and aren't being deleted.
-fn containers_of(key: &str, pods: &[DynamicObject]) -> Vec<EnvoyContainer> {
+/// The containers of those `pods` that aren't being deleted.
+pub(super) fn containers_of(pods: &[Value]) -> Vec<EnvoyContainer> {
     let mut containers = Vec::new();
     for pod in pods {
-        let fleet = pod.metadata.labels.as_ref().and_then(fleet_key);
-        if fleet.as_deref() == Some(key) && pod.metadata.deletion_timestamp.is_none() {
+        if pod.pointer("/metadata/deletionTimestamp").is_none() {
             containers.extend(EnvoyContainer::read(pod));
         }
     }
@@ -122,8 +62,8 @@ fn describe_exit(terminated: &Value) -> String {
 
 impl EnvoyContainer {
     /// The container of `pod`; `None` until the kubelet has reported on it.
-    fn read(pod: &DynamicObject) -> Option<Self> {
-        let statuses = pod.data.pointer("/status/containerStatuses")?.as_array()?;
+    fn read(pod: &Value) -> Option<Self> {
+        let statuses = pod.pointer("/status/containerStatuses")?.as_array()?;
         let status = statuses
             .iter()
             .find(|status| status.get("name").and_then(Value::as_str) == Some(ENVOY))?;
@@ -145,8 +85,8 @@ impl EnvoyContainer {
         let is_unready = flag("started") == Some(true) && flag("ready") == Some(false);
 
         Some(Self {
-            pod: pod.metadata.name.clone()?,
-            namespace: pod.metadata.namespace.clone()?,
+            pod: pod.pointer("/metadata/name")?.as_str()?.to_owned(),
+            namespace: pod.pointer("/metadata/namespace")?.as_str()?.to_owned(),
             is_ready: flag("ready") == Some(true),
             exits: restarts.saturating_add(usize::from(is_between_runs)),
             last_exit,
@@ -187,7 +127,7 @@ mod tests {
 
     use super::*;
 
-    /// The process of a pod of the fleet `infra/edge` at 12:10.
+    /// The process of a pod at 12:10.
     fn process(restarts: u64, is_ready: bool, is_silent: bool) -> Option<ProxyProcess> {
         let envoy = json!({
             "name": "envoy", "restartCount": restarts, "started": true, "ready": is_ready,
@@ -197,14 +137,13 @@ mod tests {
                 "startedAt": "2026-01-31T12:07:00Z", "finishedAt": "2026-01-31T12:08:50Z",
             }},
         });
-        let mut pod = DynamicObject::new("edge-1", &ApiResource::erase::<Pod>(&()))
-            .within("infra")
-            .data(json!({"status": {"containerStatuses": [{"name": "shutdown-manager", "restartCount": 9}, envoy]}}));
-        let labels = [(OWNING_GATEWAY_NAMESPACE, "infra"), (OWNING_GATEWAY_NAME, "edge")];
-        pod.metadata.labels = Some(labels.map(|(name, value)| (name.to_owned(), value.to_owned())).into());
+        let pod = json!({
+            "metadata": {"namespace": "infra", "name": "edge-1"},
+            "status": {"containerStatuses": [{"name": "shutdown-manager", "restartCount": 9}, envoy]},
+        });
 
         let now = time_at(&json!("2026-01-31T12:10:00Z"), "").unwrap();
-        containers_of("infra/edge", &[pod]).remove(0).process(is_silent, now)
+        containers_of(&[pod]).remove(0).process(is_silent, now)
     }
 
     #[test]

@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
 use gateway_shared::reports::facts::evidence::{FleetEvidence, MaybeKnown};
 use gateway_shared::reports::facts::processes::ProxyExit;
 
 use self::containers::FleetContainers;
 use super::EvidenceSources;
+use super::pods::ListedFleets;
 use crate::infra::host::FleetStatus;
 use crate::infra::host::proxy::node_id;
 use crate::translation::journal::milliseconds;
@@ -37,22 +37,16 @@ impl EvidenceSources {
         }
     }
 
-    /// The Envoy containers of the fleets whose proxies `concern` asks for; none outside a cluster. It records the
-    /// last exit of each in the history.
-    pub(super) async fn containers(&self, outcome: &PipelineOutput, concern: &EvidenceScope) -> FleetContainers {
-        let Some(pods) = &self.pods else {
-            return FleetContainers::new();
-        };
-
-        let mut fleets: BTreeMap<String, Vec<&Arc<str>>> = BTreeMap::new();
-        for (key, clusters) in concern {
-            if *clusters != ClusterSelection::Unasked
-                && let Some(namespace) = pods.namespace_of(outcome, key)
-            {
-                fleets.entry(namespace).or_default().push(key);
+    /// The Envoy containers of those `fleets` whose proxies `concern` asks for. It records the last exit of each in
+    /// the history.
+    pub(super) fn containers(&self, fleets: &ListedFleets, concern: &EvidenceScope) -> FleetContainers {
+        let mut listed = FleetContainers::new();
+        for (key, fleet) in fleets {
+            if concern.get(key) != Some(&ClusterSelection::Unasked) {
+                let pods = fleet.pods.as_deref().map_err(String::clone);
+                listed.insert(Arc::clone(key), pods.map(containers::containers_of));
             }
         }
-        let listed = containers::list(pods.client(), &fleets).await;
         for (key, containers) in &listed {
             for container in containers.iter().flatten() {
                 if let Some(exit) = &container.last_exit {

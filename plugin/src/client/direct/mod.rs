@@ -2,6 +2,7 @@
 
 pub(super) mod absence;
 mod proxies;
+mod service;
 #[cfg(test)]
 mod tests;
 mod translated_cluster;

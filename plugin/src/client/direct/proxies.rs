@@ -17,6 +17,7 @@ use gateway_shared::reports::direct::presence::with_our_resource_names;
 use gateway_shared::reports::direct::translation::key_of;
 use gateway_shared::reports::facts::evidence::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_shared::reports::facts::requests::RuleId;
+use gateway_shared::status::live::unapplied_change;
 use gateway_shared::translate::fleets::fleet::Fleet;
 use gateway_shared::xds::table::XdsResources;
 use http_body_util::{BodyExt as _, Empty, Limited};
@@ -29,6 +30,7 @@ use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use serde_json::Value;
 
+use super::service::read_service;
 use super::translated_cluster::TranslatedCluster;
 use crate::cluster::{Cluster, error_chain};
 use crate::installation::live::list_typed;
@@ -113,6 +115,10 @@ pub(super) async fn query_fleet(
 
     let addresses = stored_status_list(loaded, &gateway, "addresses");
     let infra = InfraFacts {
+        service: read_service(cluster, &pods, &pod_selectors(fleet, &gateway), now).await,
+        unapplied: stored_status(loaded, &gateway)
+            .and_then(unapplied_change)
+            .map(str::to_owned),
         wanted: pods.len(),
         ready,
         behind_service: true,
@@ -129,11 +135,16 @@ pub(super) async fn query_fleet(
     Ok((proxies, infra))
 }
 
+/// The status that the cluster stores for `gateway`.
+fn stored_status<'c>(loaded: &'c TranslatedCluster, gateway: &ObjectKey) -> Option<&'c Value> {
+    let mut objects = loaded.stored.objects.iter();
+    let (_, object) = objects.find(|(kind, object)| *kind == ObjectKind::Gateway && key_of(object) == *gateway)?;
+    object.get("status")
+}
+
 /// The entries of `list` in the status that the cluster stores for `gateway`.
 fn stored_status_list<'c>(loaded: &'c TranslatedCluster, gateway: &ObjectKey, list: &str) -> &'c [Value] {
-    let mut objects = loaded.stored.objects.iter();
-    let stored = objects.find(|(kind, object)| *kind == ObjectKind::Gateway && key_of(object) == *gateway);
-    let entries = stored.and_then(|(_, object)| object.get("status")?.get(list)?.as_array());
+    let entries = stored_status(loaded, gateway).and_then(|status| status.get(list)?.as_array());
     entries.map(Vec::as_slice).unwrap_or_default()
 }
 

@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use envoy_types::pb::envoy::config::core::v3::address::Address;
+use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Protocol};
 use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType as ListenerFilterConfig;
 use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, Listener};
@@ -28,6 +30,32 @@ pub(crate) struct XdsIndex {
     pub(super) proxied: BTreeMap<String, BTreeSet<String>>,
     /// By route: its route configuration and virtual host.
     pub(super) hosts: FxHashMap<String, (String, String)>,
+    /// By listener: its socket, unless it is an internal listener or has a Unix socket.
+    pub(crate) sockets: BTreeMap<String, ListenerSocket>,
+}
+
+/// The socket that an Envoy listener binds.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ListenerSocket {
+    pub(crate) port: i64,
+    pub(crate) is_udp: bool,
+    pub(crate) accepts_ipv6: bool,
+}
+
+impl ListenerSocket {
+    fn of(listener: &Listener) -> Option<Self> {
+        let Address::SocketAddress(socket) = listener.address.as_ref()?.address.as_ref()? else {
+            return None;
+        };
+        let PortSpecifier::PortValue(port) = socket.port_specifier.as_ref()? else {
+            return None;
+        };
+        Some(Self {
+            port: (*port).into(),
+            is_udp: socket.protocol() == Protocol::Udp,
+            accepts_ipv6: socket.address.contains(':') || !listener.additional_addresses.is_empty(),
+        })
+    }
 }
 
 impl XdsIndex {
@@ -55,8 +83,12 @@ impl XdsIndex {
         index
     }
 
-    /// Records the route configurations and the clusters that the listener `name` refers to.
+    /// Records the socket of the listener `name`, and the route configurations and the clusters that it refers to.
     fn add_listener(&mut self, name: &str, listener: &Listener) {
+        if let Some(socket) = ListenerSocket::of(listener) {
+            self.sockets.insert(name.to_owned(), socket);
+        }
+
         let mut clusters = Vec::new();
         for filter in &listener.listener_filters {
             if let Some(ListenerFilterConfig::TypedConfig(config)) = &filter.config_type {

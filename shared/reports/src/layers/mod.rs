@@ -14,5 +14,5 @@ pub(crate) mod remedy;
 mod rollout;
 pub(crate) mod shadow;
 pub(crate) mod snapshot;
-pub(crate) mod traffic;
+pub mod traffic;
 pub(crate) mod weights;

@@ -2,6 +2,7 @@
 
 mod rate_limits;
 mod requests;
+pub mod service;
 
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -55,7 +56,7 @@ struct ProxyObservations<'a> {
 struct FleetResources<'a> {
     context: &'a ExplainContext<'a>,
     subject: &'a ReportedObject,
-    ir_key: &'a str,
+    ir_key: &'a Arc<str>,
     generated: &'a GeneratedResources,
     index: Rc<XdsIndex>,
     has_request_log: bool,
@@ -140,11 +141,20 @@ impl<'a> ProxyObservations<'a> {
             context,
             subject,
             ir_key,
+            generated,
             ..
         } = *fleet;
         if let Some(infra) = context.infra(ir_key) {
-            self.findings.extend(rollout::stuck(context, ir_key, subject));
             self.findings.extend(infra_findings(context, ir_key, infra, subject));
+            match service::findings(context, ir_key, subject, &generated.listeners) {
+                Ok(findings) => self.findings.extend(findings),
+                Err(reason) => self.unknown_reasons.push(reason),
+            }
+            // These findings quote the change that isn't applied.
+            let about_service = [catalogue::NO_SERVICE, catalogue::LISTENER_UNREACHABLE];
+            if infra.unapplied.is_none() || !self.findings.iter().any(|found| has_code(found, &about_service)) {
+                self.findings.extend(rollout::stuck(context, ir_key, subject));
+            }
             self.addresses.extend(infra.addresses.iter().map(String::as_str));
             self.unread_processes = self.unread_processes.or(infra.unread_processes.as_deref());
         }
@@ -477,14 +487,6 @@ fn infra_findings(
         findings.push(not_enough_proxies(context, ir_key, infra, subject));
     }
     findings.extend(processes::restarts(infra, subject));
-    if infra.addresses.is_empty() {
-        let cause = format!("{ir_key} has no address");
-        findings.push(
-            catalogue::NO_ADDRESS
-                .found(subject.clone(), cause)
-                .fix(catalogue::NO_ADDRESS.fix),
-        );
-    }
     findings
 }
 
@@ -500,6 +502,8 @@ fn not_enough_proxies(
         ready,
         behind_service,
         addresses: _,
+        service: _,
+        unapplied: _,
         trouble,
         remedy: _,
         rollout,

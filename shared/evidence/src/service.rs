@@ -1,0 +1,412 @@
+//! The Service in front of a fleet, read from the cluster's objects: its ports, endpoints, load balancer and Events.
+
+use std::collections::BTreeSet;
+use std::fmt;
+
+use gateway_api::kubernetes::endpoint_slice::SERVICE_NAME_LABEL;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use serde_json::Value;
+
+/// The containers of a proxy pod that aren't the user's.
+const OWN_CONTAINERS: [&str; 2] = ["envoy", "shutdown-manager"];
+
+/// A controller repeats its Warning at each retry, and the usual backoff ends below this many seconds.
+const EVENT_LIFETIME: i64 = 20 * 60;
+
+/// The sources of Events about endpoints. They warn about conflicts that their next attempt resolves.
+const ENDPOINT_CONTROLLERS: [&str; 2] = ["endpoint-controller", "endpoint-slice-controller"];
+
+/// The Normal Event that Kubernetes' service controller emits before each attempt, so it shows no success.
+const ATTEMPT_REASON: &str = "EnsuringLoadBalancer";
+
+/// Whether a fleet has a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum ServiceState {
+    /// It has none.
+    Absent,
+    /// Its only Service is being deleted.
+    Deleting(ObjectKey),
+    /// It has this one.
+    Present(Box<ProxyService>),
+}
+
+/// The Service of a fleet, as it is in the cluster.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProxyService {
+    /// Its namespace and name.
+    pub key: ObjectKey,
+    /// Its ports.
+    pub ports: Vec<ProxyServicePort>,
+    /// Whether it lists a ready endpoint.
+    pub has_ready_endpoint: bool,
+    /// Whether it sends traffic only to the pods' IPv6 addresses.
+    pub is_ipv6_only: bool,
+    /// Whether it has the type LoadBalancer, and its status has no ingress.
+    pub awaits_load_balancer: bool,
+    /// Its latest Warning Event that no success has followed, or why the Events are unknown.
+    pub warning: Result<Option<ServiceWarning>, String>,
+}
+
+/// One port of a [`ProxyService`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ProxyServicePort {
+    /// The port that clients connect to.
+    pub port: i64,
+    /// Its protocol, as Kubernetes names it.
+    pub protocol: String,
+    /// Where it leads.
+    pub target: PortTarget,
+    /// The error that the load balancer reports for it.
+    pub error: Option<String>,
+}
+
+/// The port of the pods that a Service port leads to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum PortTarget {
+    /// This port.
+    Number(i64),
+    /// A port of a container that the user has added, which may forward to Envoy.
+    Sidecar(i64),
+    /// A name that no container of the pods declares.
+    Undeclared(String),
+    /// A name, while there is no pod to look it up in.
+    Unresolved(String),
+}
+
+/// A Warning Event of a Service.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServiceWarning {
+    /// Its reason.
+    pub reason: String,
+    /// Its message.
+    pub message: String,
+}
+
+impl fmt::Display for ServiceWarning {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.reason, self.message)
+    }
+}
+
+/// The objects that a [`ServiceState`] is read from.
+#[derive(Clone, Copy, Debug)]
+pub struct ServiceObjects<'o> {
+    /// The Services with the fleet's labels. There are two while one replaces the other.
+    pub services: &'o [Value],
+    /// The EndpointSlices with the fleet's labels.
+    pub slices: &'o [Value],
+    /// The pods with the fleet's labels.
+    pub pods: &'o [Value],
+    /// The Events of Services in the namespace, or why they are unknown.
+    pub events: Result<&'o [Value], &'o str>,
+    /// The current time, in seconds since 1970.
+    pub now: i64,
+}
+
+impl ServiceState {
+    /// The state of the newest Service that isn't being deleted.
+    pub fn read(objects: &ServiceObjects<'_>) -> Self {
+        let is_deleting = |service: &Value| service.pointer("/metadata/deletionTimestamp").is_some();
+        let rank = |service: &&Value| (!is_deleting(service), time_at(service, "/metadata/creationTimestamp"));
+        match objects.services.iter().max_by_key(rank) {
+            None => Self::Absent,
+            Some(service) if is_deleting(service) => Self::Deleting(key_of(service)),
+            Some(service) => Self::Present(Box::new(ProxyService::read(service, objects))),
+        }
+    }
+}
+
+impl ProxyService {
+    fn read(service: &Value, objects: &ServiceObjects<'_>) -> Self {
+        let ServiceObjects {
+            services: _,
+            slices,
+            pods,
+            events,
+            now,
+        } = *objects;
+        let key = key_of(service);
+        let ingress = items_at(service, "/status/loadBalancer/ingress");
+
+        let mut ports = Vec::new();
+        for port in items_at(service, "/spec/ports") {
+            if let Some(number) = port.get("port").and_then(Value::as_i64) {
+                let protocol = protocol_of(port);
+                ports.push(ProxyServicePort {
+                    port: number,
+                    protocol: protocol.to_owned(),
+                    target: target_of(port, number, pods),
+                    error: load_balancer_error(ingress, number, protocol),
+                });
+            }
+        }
+
+        Self {
+            ports,
+            has_ready_endpoint: has_ready_endpoint(&key.name, slices),
+            is_ipv6_only: matches!(items_at(service, "/spec/ipFamilies"), [family] if family == "IPv6"),
+            awaits_load_balancer: text_at(service, "/spec/type") == "LoadBalancer" && ingress.is_empty(),
+            warning: match events {
+                Ok(events) => Ok(current_warning(text_at(service, "/metadata/uid"), events, now)),
+                Err(why) => Err(why.to_owned()),
+            },
+            key,
+        }
+    }
+}
+
+/// Where the Service's `port`, which has this `number`, leads in `pods`.
+fn target_of(port: &Value, number: i64, pods: &[Value]) -> PortTarget {
+    let target = port.get("targetPort");
+    let name = target.and_then(Value::as_str);
+    let target_number = target.and_then(Value::as_i64).unwrap_or(number);
+
+    for pod in pods {
+        let containers = items_at(pod, "/spec/containers");
+        for container in containers.iter().chain(items_at(pod, "/spec/initContainers")) {
+            for declared in items_at(container, "/ports") {
+                let Some(declared_number) = declared.get("containerPort").and_then(Value::as_i64) else {
+                    continue;
+                };
+                let is_target = match name {
+                    Some(name) => text_at(declared, "/name") == name,
+                    None => declared_number == target_number,
+                };
+                if !is_target || protocol_of(declared) != protocol_of(port) {
+                    continue;
+                }
+                if OWN_CONTAINERS.contains(&text_at(container, "/name")) {
+                    return PortTarget::Number(declared_number);
+                }
+                return PortTarget::Sidecar(declared_number);
+            }
+        }
+    }
+    match name {
+        Some(name) if pods.is_empty() => PortTarget::Unresolved(name.to_owned()),
+        Some(name) => PortTarget::Undeclared(name.to_owned()),
+        None => PortTarget::Number(target_number),
+    }
+}
+
+/// The error that one of the load balancer's `ingress` points reports for a port.
+fn load_balancer_error(ingress: &[Value], number: i64, protocol: &str) -> Option<String> {
+    for status in ingress.iter().flat_map(|point| items_at(point, "/ports")) {
+        let is_that_port =
+            status.get("port").and_then(Value::as_i64) == Some(number) && protocol_of(status) == protocol;
+        let error = text_at(status, "/error");
+        if is_that_port && !error.is_empty() {
+            return Some(error.to_owned());
+        }
+    }
+    None
+}
+
+fn has_ready_endpoint(service: &str, slices: &[Value]) -> bool {
+    for slice in slices {
+        let owner = slice
+            .pointer("/metadata/labels")
+            .and_then(|labels| labels.get(SERVICE_NAME_LABEL));
+        if owner.is_some_and(|owner| owner == service) && items_at(slice, "/endpoints").iter().any(is_ready) {
+            return true;
+        }
+    }
+    false
+}
+
+/// The names of the pods that get traffic through `slices`.
+pub fn ready_pods(slices: &[Value]) -> BTreeSet<String> {
+    let mut pods = BTreeSet::new();
+    for endpoint in slices.iter().flat_map(|slice| items_at(slice, "/endpoints")) {
+        let pod = text_at(endpoint, "/targetRef/name");
+        if is_ready(endpoint) && !pod.is_empty() {
+            pods.insert(pod.to_owned());
+        }
+    }
+    pods
+}
+
+/// Whether an endpoint gets traffic. One without the condition does.
+fn is_ready(endpoint: &Value) -> bool {
+    endpoint.pointer("/conditions/ready").and_then(Value::as_bool) != Some(false)
+}
+
+/// The latest recent Warning about the Service `uid`, after which its source has reported no success.
+fn current_warning(uid: &str, events: &[Value], now: i64) -> Option<ServiceWarning> {
+    let mut own = Vec::new();
+    for event in events {
+        if text_at(event, "/involvedObject/uid") == uid && !ENDPOINT_CONTROLLERS.contains(&source_of(event)) {
+            own.push(event);
+        }
+    }
+    // Times have whole seconds. Of two Events in one second, the later one has the greater resourceVersion.
+    let version = |event: &Value| text_at(event, "/metadata/resourceVersion").parse::<u64>().ok();
+    own.sort_by_key(|event| std::cmp::Reverse((last_seen(event), version(event))));
+
+    let mut succeeded = BTreeSet::new();
+    for event in own {
+        if now.saturating_sub(last_seen(event)) > EVENT_LIFETIME {
+            break;
+        }
+        let reason = text_at(event, "/reason");
+        if text_at(event, "/type") != "Warning" {
+            if reason != ATTEMPT_REASON {
+                succeeded.insert(source_of(event));
+            }
+        } else if !succeeded.contains(source_of(event)) {
+            return Some(ServiceWarning {
+                reason: reason.to_owned(),
+                message: text_at(event, "/message").to_owned(),
+            });
+        }
+    }
+    None
+}
+
+/// The controller that emitted `event`. The two Event APIs have different fields for it.
+fn source_of(event: &Value) -> &str {
+    match text_at(event, "/source/component") {
+        "" => text_at(event, "/reportingComponent"),
+        component => component,
+    }
+}
+
+/// When `event` last occurred, in seconds since 1970. Each of the Event APIs sets only some of these fields.
+fn last_seen(event: &Value) -> i64 {
+    let fields = [
+        "/series/lastObservedTime",
+        "/lastTimestamp",
+        "/eventTime",
+        "/metadata/creationTimestamp",
+    ];
+    // The API server sets the last one.
+    fields
+        .iter()
+        .find_map(|field| time_at(event, field))
+        .unwrap_or_default()
+}
+
+fn time_at(object: &Value, pointer: &str) -> Option<i64> {
+    let time: Timestamp = text_at(object, pointer).parse().ok()?;
+    Some(time.unix_seconds())
+}
+
+fn protocol_of(port: &Value) -> &str {
+    port.get("protocol").and_then(Value::as_str).unwrap_or("TCP")
+}
+
+fn key_of(object: &Value) -> ObjectKey {
+    ObjectKey::new(
+        text_at(object, "/metadata/namespace"),
+        text_at(object, "/metadata/name"),
+    )
+}
+
+/// The string at `pointer`; empty if there is none.
+fn text_at<'v>(object: &'v Value, pointer: &str) -> &'v str {
+    object.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
+
+/// The items of the list at `pointer`; none if there is no list.
+fn items_at<'v>(object: &'v Value, pointer: &str) -> &'v [Value] {
+    match object.pointer(pointer) {
+        Some(Value::Array(items)) => items,
+        _ => &[],
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    fn read(services: &[Value], slices: &[Value], pods: &[Value]) -> ServiceState {
+        ServiceState::read(&ServiceObjects {
+            services,
+            slices,
+            pods,
+            events: Ok(&[]),
+            now: 0,
+        })
+    }
+
+    fn service(name: &str, created: &str) -> Value {
+        json!({"metadata": {"namespace": "n", "name": name, "creationTimestamp": created}, "spec": {}})
+    }
+
+    #[test]
+    fn replaced_service_and_its_endpoints_are_ignored() {
+        let old = service("old", "2026-01-01T00:00:00Z");
+        let new = service("new", "2026-01-02T00:00:00Z");
+        let slice = json!({"metadata": {"labels": {SERVICE_NAME_LABEL: "old"}}, "endpoints": [{}]});
+        let ServiceState::Present(found) = read(&[new, old.clone()], std::slice::from_ref(&slice), &[]) else {
+            panic!("no Service");
+        };
+        assert_eq!((&*found.key.name, found.has_ready_endpoint), ("new", false));
+        assert!(matches!(read(&[old], &[slice], &[]), ServiceState::Present(found) if found.has_ready_endpoint));
+    }
+
+    #[test]
+    fn service_that_waits_for_a_finalizer_is_being_deleted() {
+        let mut deleted = service("edge", "2026-01-01T00:00:00Z");
+        deleted["metadata"]["deletionTimestamp"] = json!("2026-01-02T00:00:00Z");
+        let expected = ServiceState::Deleting(ObjectKey::new("n", "edge"));
+        assert_eq!(read(&[deleted], &[], &[]), expected);
+        assert_eq!(read(&[], &[], &[]), ServiceState::Absent);
+    }
+
+    #[test]
+    fn target_port_is_resolved_by_name_and_protocol_in_the_pods() {
+        let pods = [json!({"spec": {"containers": [
+            {"name": "envoy", "ports": [{"name": "metrics", "containerPort": 19001}]},
+            {"name": "firewall", "ports": [{"name": "filtered", "containerPort": 8080}]},
+        ]}})];
+        for (port, expected) in [
+            (json!({}), PortTarget::Number(80)),
+            (json!({"targetPort": 10080}), PortTarget::Number(10080)),
+            (json!({"targetPort": "metrics"}), PortTarget::Number(19001)),
+            (json!({"targetPort": "filtered"}), PortTarget::Sidecar(8080)),
+            (json!({"targetPort": 8080}), PortTarget::Sidecar(8080)),
+            (json!({"targetPort": 8080, "protocol": "UDP"}), PortTarget::Number(8080)),
+            (json!({"targetPort": "http"}), PortTarget::Undeclared("http".into())),
+        ] {
+            assert_eq!(target_of(&port, 80, &pods), expected, "{port}");
+        }
+        let named = json!({"targetPort": "http"});
+        assert_eq!(target_of(&named, 80, &[]), PortTarget::Unresolved("http".into()));
+    }
+
+    #[test]
+    fn warning_event_is_current_until_its_source_succeeds_or_it_is_old() {
+        let event = |source: &str, kind: &str, reason: &str, seconds: i64| {
+            let time = Timestamp::from_unix_seconds(seconds).unwrap().to_string();
+            json!({"involvedObject": {"uid": "u"}, "source": {"component": source}, "type": kind, "reason": reason,
+                   "lastTimestamp": time})
+        };
+        let failed = event("cloud", "Warning", "SyncLoadBalancerFailed", 100);
+        for (other, now, is_current) in [
+            (event("cloud", "Normal", "EnsuredLoadBalancer", 90), 200, true),
+            (event("cloud", "Normal", "EnsuringLoadBalancer", 110), 200, true),
+            (event("dns", "Normal", "Updated", 110), 200, true),
+            (event("cloud", "Normal", "EnsuredLoadBalancer", 110), 200, false),
+            (event("cloud", "Normal", "EnsuringLoadBalancer", 110), 2000, false),
+        ] {
+            let warning = current_warning("u", &[failed.clone(), other.clone()], now);
+            assert_eq!(warning.is_some(), is_current, "{other} at {now}");
+        }
+        assert_eq!(current_warning("another", &[failed], 200), None);
+        let conflict = event("endpoint-controller", "Warning", "FailedToUpdateEndpoint", 100);
+        assert_eq!(current_warning("u", &[conflict], 200), None);
+    }
+
+    #[test]
+    fn endpoint_without_ready_condition_is_a_ready_pod() {
+        let slice = json!({"endpoints": [
+            {"targetRef": {"name": "a"}},
+            {"targetRef": {"name": "b"}, "conditions": {"ready": false}},
+            {"targetRef": {"name": "c"}, "conditions": {"ready": true}},
+        ]});
+        assert_eq!(Vec::from_iter(ready_pods(&[slice])), ["a", "c"]);
+    }
+}

@@ -1,0 +1,370 @@
+//! The way from the Gateway's address to its proxies: compares the listeners with the Service that is in the cluster.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_evidence::live::{InfraFacts, MaybeKnown};
+use gateway_evidence::service::{PortTarget, ProxyService, ProxyServicePort, ServiceState};
+use gateway_findings::catalogue::{LISTENER_UNREACHABLE, LOAD_BALANCER_FAILS, NO_ADDRESS, NO_SERVICE};
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::shell::ShellCommand;
+use gateway_ir::infra::{ListenerPort, ProtocolType};
+
+use crate::facts::ExplainContext;
+use crate::facts::index::ListenerSocket;
+use crate::layers::rollout::written_field;
+
+/// The only field that can change the ports, the selector or the IP families of the Service.
+const SERVICE_PATCH: &str = "spec.provider.kubernetes.envoyService.patch";
+
+/// A port that the Service has to have for a listener.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct NeededPort {
+    /// The listener's port; `None` if a patch has moved Envoy's socket, so that no listener's port belongs to it.
+    port: Option<i64>,
+    protocol: &'static str,
+    /// The port that Envoy listens on.
+    target: i64,
+    /// Whether it is for HTTP/3, without which clients fall back to TCP.
+    is_http3: bool,
+    accepts_ipv6: bool,
+}
+
+/// Why the Service doesn't lead to a listener.
+struct ServiceMismatch {
+    severity: Severity,
+    cause: String,
+}
+
+/// The findings on the way to the Envoy listeners with the names `listeners`, in the fleet `ir_key`.
+///
+/// # Errors
+/// With the reason, if the fleet's Service couldn't be read.
+pub fn findings(
+    context: &ExplainContext<'_>,
+    ir_key: &Arc<str>,
+    subject: &ReportedObject,
+    listeners: &BTreeSet<String>,
+) -> Result<Vec<Finding>, String> {
+    let Some(infra) = context.infra(ir_key) else {
+        return Ok(Vec::new());
+    };
+    let service = match &infra.service {
+        None => return Ok(Vec::from_iter(no_address(ir_key, subject, infra, None))),
+        Some(MaybeKnown::Unknown(why)) => return Err(format!("the Service of the proxies is unknown: {why}")),
+        Some(MaybeKnown::Is(ServiceState::Present(service))) => service,
+        Some(MaybeKnown::Is(ServiceState::Absent)) => return Ok(vec![absent_service(ir_key, subject, infra)]),
+        Some(MaybeKnown::Is(ServiceState::Deleting(key))) => {
+            let cause = format!("Service {key} is being deleted, so clients can't rely on reaching {ir_key}");
+            let fix = "find out which finalizer holds the Service: the agent creates a new one when it is gone";
+            return Ok(vec![NO_SERVICE.found(subject.clone(), cause).fix(fix)]);
+        }
+    };
+
+    let has_unresolved_port = service
+        .ports
+        .iter()
+        .any(|port| matches!(port.target, PortTarget::Unresolved(_)));
+    if has_unresolved_port && infra.ready > 0 {
+        let key = &service.key;
+        return Err(format!(
+            "Service {key} has a named targetPort, and the ports of the pods are unknown"
+        ));
+    }
+
+    let mut findings = Vec::new();
+    for mismatch in mismatches(service, infra, &needed_ports(context, ir_key, subject, listeners)) {
+        findings.push(unreachable(context, ir_key, subject, infra, service, mismatch));
+    }
+    match no_address(ir_key, subject, infra, Some(service)) {
+        Some(finding) => findings.push(finding),
+        None => findings.extend(warning_event(subject, service)),
+    }
+    Ok(findings)
+}
+
+fn absent_service(ir_key: &str, subject: &ReportedObject, infra: &InfraFacts) -> Finding {
+    let mut cause = format!("{ir_key} has no Service, so no client can connect");
+    let mut fix = "wait for the agent to create it; `kubectl gateway check` shows whether an agent is the leader";
+    if let Some(why) = &infra.unapplied {
+        cause = format!("{cause}: {why}");
+        fix = NO_SERVICE.fix;
+    }
+    NO_SERVICE.found(subject.clone(), cause).fix(fix)
+}
+
+/// The ports that the Envoy `listeners` need. A Gateway needs only its own, even if it shares the fleet.
+fn needed_ports(
+    context: &ExplainContext<'_>,
+    ir_key: &Arc<str>,
+    subject: &ReportedObject,
+    listeners: &BTreeSet<String>,
+) -> BTreeSet<NeededPort> {
+    let translation = &context.outcome.translation;
+    let mut needed = BTreeSet::new();
+    let Some(proxy) = translation
+        .fleets
+        .get(ir_key)
+        .and_then(|fleet| fleet.infra.proxy.as_ref())
+    else {
+        return needed;
+    };
+
+    let index = context.index(ir_key);
+    for socket in listeners.iter().filter_map(|name| index.sockets.get(name)) {
+        let mut of_socket = Vec::new();
+        for listener in &proxy.listeners {
+            for port in &listener.ports {
+                of_socket.extend(ports_for(socket, port, listener.http3.is_some()));
+            }
+        }
+        // Without a Route, it may be a listener that a patch adds for another purpose.
+        if of_socket.is_empty() && subject.kind.ends_with("Route") {
+            of_socket.push(NeededPort {
+                port: None,
+                protocol: if socket.is_udp { "UDP" } else { "TCP" },
+                target: socket.port,
+                is_http3: false,
+                accepts_ipv6: socket.accepts_ipv6,
+            });
+        }
+        needed.extend(of_socket);
+    }
+
+    if subject.kind == "Gateway"
+        && let Some(gateway) = translation.gateway(&subject.object_key())
+    {
+        needed.retain(|needed| {
+            let mut own = gateway.listeners.iter();
+            own.any(|own| needed.port == Some(own.listener.port.into()))
+        });
+    }
+    needed
+}
+
+/// The Service ports for the listener's `port`, if Envoy serves it at `socket`.
+fn ports_for(socket: &ListenerSocket, port: &ListenerPort, has_http3: bool) -> Vec<NeededPort> {
+    let ListenerPort {
+        name: _,
+        protocol,
+        service_port,
+        container_port,
+    } = port;
+    let is_udp = *protocol == ProtocolType::Udp;
+    let has_http3 = has_http3 && *protocol == ProtocolType::Https;
+    if i64::from(*container_port) != socket.port || (is_udp != socket.is_udp && !has_http3) {
+        return Vec::new();
+    }
+
+    let needed = NeededPort {
+        port: Some((*service_port).into()),
+        protocol: if is_udp { "UDP" } else { "TCP" },
+        target: socket.port,
+        is_http3: false,
+        accepts_ipv6: socket.accepts_ipv6,
+    };
+    let mut ports = vec![needed];
+    if has_http3 {
+        ports.push(NeededPort {
+            protocol: "UDP",
+            is_http3: true,
+            ..needed
+        });
+    }
+    ports
+}
+
+/// What keeps `service` from leading to the `needed` ports.
+fn mismatches(service: &ProxyService, infra: &InfraFacts, needed: &BTreeSet<NeededPort>) -> Vec<ServiceMismatch> {
+    let key = &service.key;
+    let error = |cause| ServiceMismatch {
+        severity: Severity::Error,
+        cause,
+    };
+    // Proxies that aren't ready have their own finding.
+    if infra.ready > 0 && !service.has_ready_endpoint {
+        return vec![error(format!(
+            "Service {key} has no ready endpoint, although a proxy is ready, so no client can connect"
+        ))];
+    }
+    if service.is_ipv6_only && needed.iter().any(|port| !port.accepts_ipv6) {
+        return vec![error(format!(
+            "Service {key} has only IPv6, but Envoy listens only on IPv4, so no client can connect"
+        ))];
+    }
+
+    let mut mismatches = Vec::new();
+    for port in needed {
+        if let Some(mut mismatch) = port_mismatch(service, port) {
+            if port.is_http3 {
+                mismatch.severity = Severity::Warning;
+                mismatch.cause = format!("HTTP/3: {}", mismatch.cause);
+            }
+            mismatches.push(mismatch);
+        }
+    }
+    mismatches
+}
+
+/// Why connections to the `needed` port of `service` don't reach Envoy.
+fn port_mismatch(service: &ProxyService, needed: &NeededPort) -> Option<ServiceMismatch> {
+    let NeededPort {
+        port,
+        protocol,
+        target,
+        is_http3: _,
+        accepts_ipv6: _,
+    } = *needed;
+    let key = &service.key;
+    let of_protocol = || service.ports.iter().filter(|found| found.protocol == protocol);
+    let leading_to_envoy = of_protocol().find(|found| found.target == PortTarget::Number(target));
+
+    let mut severity = Severity::Error;
+    let cause = match (
+        port,
+        of_protocol().find(|found| Some(found.port) == port),
+        leading_to_envoy,
+    ) {
+        (_, Some(found), _) => format!("Service {key} {}", wrong_target(found, target)?),
+        (None, None, Some(_)) => return None,
+        (None, None, None) => {
+            format!("no port of Service {key} leads to {target}/{protocol}, to which a patch has moved the listener")
+        }
+        (Some(port), None, Some(other)) => {
+            severity = Severity::Warning;
+            format!(
+                "Service {key} has no port {port}/{protocol}; clients reach that listener only at port {}",
+                other.port
+            )
+        }
+        (Some(port), None, None) => {
+            format!("Service {key} has no port {port}/{protocol}, so clients can't connect to that listener")
+        }
+    };
+    Some(ServiceMismatch { severity, cause })
+}
+
+/// What is wrong with the Service's `found` port, which has to lead to Envoy's port `needed`.
+fn wrong_target(found: &ProxyServicePort, needed: i64) -> Option<String> {
+    let ProxyServicePort {
+        port,
+        protocol,
+        target,
+        error,
+    } = found;
+    match (target, error) {
+        (PortTarget::Number(number), _) if *number != needed => Some(format!(
+            "sends port {port}/{protocol} to targetPort {number}, but Envoy has that listener on port {needed}"
+        )),
+        (PortTarget::Undeclared(name), _) => Some(format!(
+            "sends port {port}/{protocol} to targetPort {name}, but the proxy pods have no port of that name"
+        )),
+        (_, Some(error)) => Some(format!(
+            "has a load balancer that doesn't forward port {port}/{protocol}: {error}"
+        )),
+        (PortTarget::Number(_) | PortTarget::Sidecar(_) | PortTarget::Unresolved(_), None) => None,
+    }
+}
+
+/// The finding for `mismatch`. Its cause is a change that wasn't applied, or else the EnvoyProxy's patch.
+fn unreachable(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    subject: &ReportedObject,
+    infra: &InfraFacts,
+    service: &ProxyService,
+    mismatch: ServiceMismatch,
+) -> Finding {
+    let ServiceMismatch { severity, cause } = mismatch;
+    let mut finding = LISTENER_UNREACHABLE.found(subject.clone(), cause);
+    finding.severity = severity;
+
+    if let Some(why) = &infra.unapplied {
+        finding.cause = format!("{}: {why}", finding.cause);
+        finding = finding.fix("correct what keeps the change from being applied: the agent retries it");
+    } else if let Some(proxy) = patching_envoy_proxy(context, ir_key) {
+        if context.may_name_object(&proxy) {
+            finding = finding
+                .at(SERVICE_PATCH)
+                .fix(format!("correct `{SERVICE_PATCH}` of {proxy}"));
+            finding.object = proxy;
+        } else {
+            finding = finding.fix(format!(
+                "ask the Gateway's owner to correct `{SERVICE_PATCH}` of its EnvoyProxy"
+            ));
+        }
+    } else {
+        let fix = "if this lasts, find what changes the Service or the listener: an admission webhook, another \
+                   controller, or a patch";
+        finding = finding.fix(fix);
+    }
+    finding.fixes(describe(context, service))
+}
+
+/// The EnvoyProxy that patches the fleet's Service. The Gateway's own one takes precedence over its class's.
+fn patching_envoy_proxy(context: &ExplainContext<'_>, ir_key: &str) -> Option<ReportedObject> {
+    let fields = [SERVICE_PATCH.to_owned()];
+    let (proxy, _) = written_field(context, ir_key, &fields)?;
+    Some(proxy)
+}
+
+/// The command that shows the Service, for a caller who may see it.
+fn describe(context: &ExplainContext<'_>, service: &ProxyService) -> Option<Fix> {
+    let command = ShellCommand::new("kubectl describe service")
+        .argument(&service.key.name)
+        .namespace(&service.key.namespace);
+    let may_read = context.may_name_object(&context.subject("Service", &service.key));
+    may_read.then(|| Fix::command(command.to_string()))
+}
+
+/// The finding for a fleet without an address. An address that the Gateway requests doesn't replace a load balancer.
+fn no_address(
+    ir_key: &str,
+    subject: &ReportedObject,
+    infra: &InfraFacts,
+    service: Option<&ProxyService>,
+) -> Option<Finding> {
+    let pending = service.filter(|service| service.awaits_load_balancer);
+    if !infra.addresses.is_empty() && pending.is_none() {
+        return None;
+    }
+    let cause = if infra.addresses.is_empty() {
+        format!("{ir_key} has no address")
+    } else {
+        format!("the load balancer of {ir_key} has no address")
+    };
+    let mut finding = NO_ADDRESS.found(subject.clone(), cause);
+    let Some(service) = service else {
+        return Some(finding.fix(NO_ADDRESS.fix));
+    };
+
+    finding = finding.fact("Service", service.key.to_string());
+    Some(match &service.warning {
+        Ok(Some(warning)) => {
+            finding.cause = format!("{}: {warning}", finding.cause);
+            finding.fix("correct what the Service's Event names: the load balancer's controller retries")
+        }
+        Ok(None) if pending.is_none() => {
+            finding.fix("give the Service an address: see `envoyService` of the Gateway's EnvoyProxy")
+        }
+        Ok(None) => finding.fix(NO_ADDRESS.fix),
+        Err(why) => finding.fact("Events", format!("not read: {why}")).fix(NO_ADDRESS.fix),
+    })
+}
+
+/// The finding for a Warning Event of a Service that has an address.
+fn warning_event(subject: &ReportedObject, service: &ProxyService) -> Option<Finding> {
+    let Ok(Some(warning)) = &service.warning else {
+        return None;
+    };
+    let cause = format!("Service {} has a Warning Event: {warning}", service.key);
+    Some(
+        LOAD_BALANCER_FAILS
+            .found(subject.clone(), cause)
+            .fix("correct what the Event names: the controller retries"),
+    )
+}
