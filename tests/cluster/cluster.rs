@@ -217,6 +217,24 @@ impl Cluster {
         self.kubectl.run(&words).await.map(drop)
     }
 
+    /// Scales the agent, and waits until exactly that many replicas run.
+    pub(crate) async fn scale_agents(&self, replicas: usize) -> anyhow::Result<()> {
+        let flag = format!("--replicas={replicas}");
+        self.kubectl
+            .run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag])
+            .await?;
+        self.agents_ready().await?;
+        wait::within(WAIT_TIMEOUT, "the number of agents", async || {
+            let pods = self
+                .kubectl
+                .list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"])
+                .await?;
+            ensure!(pods.len() == replicas, "there are {}", pods.len());
+            Ok(())
+        })
+        .await
+    }
+
     /// The pods of agents that run.
     pub(crate) async fn agents(&self) -> anyhow::Result<Vec<String>> {
         let words = ["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"];

@@ -8,12 +8,14 @@
 mod access;
 mod admission;
 mod backend_pods;
+mod cert_manager;
 mod certificates;
 mod cluster;
 mod commands;
 mod conformance;
 mod convert;
 mod crds;
+mod developer;
 mod drift;
 mod environments;
 mod extension_server;
@@ -26,6 +28,7 @@ mod malformed;
 mod mistakes;
 mod monitoring;
 mod namespace_mode;
+mod network_policy;
 mod outage;
 mod rate_limit;
 mod replicas;
@@ -34,6 +37,7 @@ mod security;
 mod suite;
 mod take_over;
 mod transcript;
+mod transitions;
 mod upgrade;
 mod without_agent;
 mod xds_equality;
@@ -110,7 +114,8 @@ fn tests() -> Vec<Test> {
         cluster_test!(
             "limits",
             rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed
-        ),
+        )
+        .with_two_replicas(),
         cluster_test!("security", security::authentication_and_tenant_isolation_are_enforced),
         cluster_test!(
             "convert",
@@ -129,6 +134,56 @@ fn tests() -> Vec<Test> {
             certificates::certificate_rotation_under_load_fails_no_request
         )
         .long(),
+        cluster_test!(
+            "refused_service",
+            replicas::service::every_replica_reports_a_refused_service_as_broken
+        )
+        .with_two_replicas(),
+        cluster_test!(
+            "refused_deployment",
+            replicas::service::every_replica_names_the_refusal_of_a_deployment
+        )
+        .with_two_replicas(),
+        cluster_test!(
+            "unreachable",
+            replicas::service::listener_that_the_service_does_not_reach_is_broken
+        )
+        .with_two_replicas(),
+        cluster_test!(
+            "load_balancer",
+            replicas::service::pending_load_balancer_is_a_warning_with_its_event
+        )
+        .with_two_replicas(),
+        cluster_test!("network_policy", network_policy::blocking_network_policy_is_named).with_two_replicas(),
+        cluster_test!(
+            "live_address",
+            network_policy::live_trace_to_the_address_passes_the_service
+        )
+        .with_two_replicas(),
+        cluster_test!(
+            "unissued",
+            cert_manager::secret_that_is_not_issued_shows_the_certificates_condition
+        )
+        .with_two_replicas(),
+        cluster_test!(
+            "new_ca",
+            cert_manager::published_ca_and_webhook_follow_the_agents_secret
+        )
+        .long()
+        .with_two_replicas(),
+        cluster_test!(
+            "transitions",
+            transitions::every_envoy_proxy_transition_converges_or_names_its_field
+        )
+        .with_two_replicas(),
+        cluster_test!("developer", developer::forbidden_is_never_reported_as_absent).with_two_replicas(),
+        cluster_test!(
+            "managed_release",
+            developer::check_gives_advice_that_fits_the_installation
+        )
+        .long()
+        .with_two_replicas(),
+        // The next quick test and the next long one scale the agent down again.
         cluster_test!(
             "every_proxy",
             replicas::delivery::wait_returns_only_when_every_proxy_has_the_change

@@ -29,6 +29,7 @@ pub(crate) struct Test {
     name: &'static str,
     body: Body,
     is_long: bool,
+    has_two_replicas: bool,
     runs_in: Clusters,
 }
 
@@ -66,6 +67,7 @@ impl Test {
             name,
             body: Body::Function { path, start },
             is_long: false,
+            has_two_replicas: false,
             runs_in: Clusters::All,
         }
     }
@@ -80,6 +82,7 @@ impl Test {
             name,
             body: Body::Cases { names, start },
             is_long: false,
+            has_two_replicas: false,
             runs_in: Clusters::All,
         }
     }
@@ -88,6 +91,14 @@ impl Test {
     /// with the same short name may depend on it.
     pub(crate) fn long(self) -> Self {
         Self { is_long: true, ..self }
+    }
+
+    /// The agent is scaled to two replicas first, and stays so.
+    pub(crate) fn with_two_replicas(self) -> Self {
+        Self {
+            has_two_replicas: true,
+            ..self
+        }
     }
 
     /// It signals processes of the local cluster.
@@ -118,10 +129,11 @@ pub(crate) fn trials(tests: Vec<Test>) -> anyhow::Result<Vec<Trial>> {
             Clusters::External => cluster.processes.is_none(),
         });
         let prefix = format!("{number:02}_{}{}", test.name, if test.is_long { "::long" } else { "" });
+        let has_two_replicas = test.has_two_replicas;
         match test.body {
             Body::Function { path, start } => {
                 let description = path.rsplit("::").next().unwrap_or(path).trim();
-                let trial = Trial::test(format!("{prefix}::{description}"), move || run(start));
+                let trial = Trial::test(format!("{prefix}::{description}"), move || run(has_two_replicas, start));
                 trials.push(trial.with_ignored_flag(!can_run));
             }
             Body::Cases { names, start } => {
@@ -131,7 +143,9 @@ pub(crate) fn trials(tests: Vec<Test>) -> anyhow::Result<Vec<Trial>> {
                         name: name.clone(),
                         is_last: names.last() == Some(name),
                     };
-                    let trial = Trial::test(format!("{prefix}::{name}"), move || run(|cluster| start(cluster, case)));
+                    let trial = Trial::test(format!("{prefix}::{name}"), move || {
+                        run(has_two_replicas, |cluster| start(cluster, case))
+                    });
                     trials.push(trial.with_ignored_flag(!can_run));
                 }
             }
@@ -141,9 +155,12 @@ pub(crate) fn trials(tests: Vec<Test>) -> anyhow::Result<Vec<Trial>> {
 }
 
 /// Runs one test. If it fails or panics, prints the state of the cluster.
-fn run(start: impl FnOnce(Arc<Cluster>) -> TestFuture) -> Result<(), Failed> {
+fn run(has_two_replicas: bool, start: impl FnOnce(Arc<Cluster>) -> TestFuture) -> Result<(), Failed> {
     let cluster = Arc::new(Cluster::of_environment()?);
     let runtime = tokio::runtime::Runtime::new()?;
+    if has_two_replicas {
+        runtime.block_on(cluster.scale_agents(2))?;
+    }
     let tasks = LocalSet::new();
     let task = tasks.spawn_local(start(Arc::clone(&cluster)));
     let failure = match tasks.block_on(&runtime, task) {

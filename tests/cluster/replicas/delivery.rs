@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use gateway_tests::wait;
 use serde_json::{Value, json};
 
-use super::{TwoReplicas, check, gateway, scale_agents};
+use super::{TwoReplicas, check, gateway};
 use crate::cluster::{CONTROL_PLANE, Cluster, WAIT_TIMEOUT, echo, home_request, route, wait_for_200};
 
 const NAMESPACE: &str = "every-proxy";
@@ -256,7 +256,7 @@ async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> 
         Ok(())
     })
     .await?;
-    scale_agents(scene.cluster, 0).await?;
+    scene.cluster.scale_agents(0).await?;
     kubectl.apply(&[&keys("three")]).await?;
     for object in ["securitypolicy/key", "secret/keys", "httproute/home"] {
         scene
@@ -278,7 +278,7 @@ async fn changes_without_an_agent_are_not_confirmed(scene: &TwoReplicas<'_>) -> 
     wait::within(WAIT_TIMEOUT, "a new endpoint", outdated).await?;
 
     // The proxies reconnect at different times.
-    scale_agents(scene.cluster, 2).await?;
+    scene.cluster.scale_agents(2).await?;
     wait::within(WAIT_TIMEOUT, "an agent", async || {
         scene.expect(0, "wait securitypolicy/key --for=accepted", "").await
     })

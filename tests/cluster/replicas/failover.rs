@@ -5,7 +5,6 @@ use std::sync::Arc;
 use anyhow::{Context as _, ensure};
 use rustix::process::{Pid, Signal, kill_process};
 
-use super::scale_agents;
 use crate::access::namespace_user;
 use crate::cluster::{Cluster, route};
 use crate::kubectl::Kubectl;
@@ -22,7 +21,7 @@ pub(crate) async fn plugin_queries_the_other_replica_when_one_hangs_or_dies(
         // This user may not port-forward, and so can't choose a replica.
         let (user, _kubeconfig) = namespace_user(&cluster, NAMESPACE).await?;
         let before = cluster.agents().await?;
-        scale_agents(&cluster, 2).await?;
+        cluster.scale_agents(2).await?;
         let added = cluster.agents().await?.into_iter().find(|pod| !before.contains(pod));
         let process = process_of(&added.context("no replica was added")?)?;
         // Each query makes two connections, and each connection reaches either replica.
@@ -36,7 +35,7 @@ pub(crate) async fn plugin_queries_the_other_replica_when_one_hangs_or_dies(
     };
     let tested = tested.await;
     cluster.delete_namespace(NAMESPACE).await?;
-    scale_agents(&cluster, 1).await?;
+    cluster.scale_agents(1).await?;
     tested
 }
 

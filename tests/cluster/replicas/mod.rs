@@ -1,15 +1,16 @@
 //! Two agent replicas and two proxies. A query reaches either replica, and must get the answer for both proxies.
 
 pub(crate) mod delivery;
+pub(crate) mod each;
 pub(crate) mod failover;
 pub(crate) mod requests;
+pub(crate) mod service;
 
 use std::net::SocketAddr;
 
 use anyhow::ensure;
-use gateway_tests::wait;
 
-use crate::cluster::{CLASS, CONTROL_PLANE, Cluster, WAIT_TIMEOUT, class};
+use crate::cluster::{CLASS, Cluster, class};
 use crate::kubectl::KubectlOutput;
 
 /// A namespace with the Gateway `edge`.
@@ -29,7 +30,7 @@ impl TwoReplicas<'_> {
         test: impl AsyncFnOnce(&TwoReplicas<'_>) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let tested = async {
-            scale_agents(cluster, 2).await?;
+            cluster.scale_agents(2).await?;
             cluster.create_namespace(namespace).await?;
             let gateway = gateway(namespace, "edge", listeners, "envoyDeployment: {replicas: 2}");
             cluster.kubectl.apply(&[&class(CLASS), &gateway, objects]).await?;
@@ -43,7 +44,7 @@ impl TwoReplicas<'_> {
         };
         let tested = tested.await;
         cluster.delete_namespace(namespace).await?;
-        scale_agents(cluster, 1).await?;
+        cluster.scale_agents(1).await?;
         tested
     }
 
@@ -84,25 +85,6 @@ fn check(printed: &KubectlOutput, code: i32, command: &str, text: &str) -> anyho
         "`{command}` exited with {found}; expected {code} and `{text}`:\n{out}{err}"
     );
     Ok(())
-}
-
-/// Scales the agent, and waits until exactly that many replicas run.
-async fn scale_agents(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> {
-    let flag = format!("--replicas={replicas}");
-    cluster
-        .kubectl
-        .run(&["scale", "deployment/envoy-gateway", "-n", CONTROL_PLANE, &flag])
-        .await?;
-    cluster.agents_ready().await?;
-    wait::within(WAIT_TIMEOUT, "the number of agents", async || {
-        let pods = cluster
-            .kubectl
-            .list(&["pods", "-n", CONTROL_PLANE, "-l", "control-plane=envoy-gateway"])
-            .await?;
-        ensure!(pods.len() == replicas, "there are {}", pods.len());
-        Ok(())
-    })
-    .await
 }
 
 /// A Gateway, and its EnvoyProxy with these settings for Kubernetes.
