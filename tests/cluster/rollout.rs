@@ -206,7 +206,8 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
     kubectl
         .apply(&[&serving(json!({"container": {"resources": resources}}))])
         .await?;
-    prints(&cluster, &conditions("edge"), &["the rollout is stuck", "cpu limit"]).await?;
+    let refused = ["can't be applied", "cpu limit", "envoyDeployment.container.resources"];
+    prints(&cluster, &conditions("edge"), &refused).await?;
 
     kubectl.apply(&[&serving(json!({}))]).await?;
     wait::within(WAIT_TIMEOUT, "the rollout to be reported as finished", async || {
@@ -216,7 +217,7 @@ pub(crate) async fn proxies_that_do_not_start_are_reported_with_their_cause(
         ]
         .concat();
         ensure!(
-            !reported.contains("is stuck") && !reported.contains("gateway_proxy_rollout_stuck{"),
+            !reported.contains("can't be applied") && !reported.contains("gateway_proxy_rollout_stuck{"),
             "it is still reported"
         );
         Ok(())

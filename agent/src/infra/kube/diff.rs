@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::desired::{DesiredState, RenderedObject};
 use super::drift::{self, Mismatches};
-use super::kinds::InfraObjectId;
+use super::kinds::{InfraObjectId, settings_path};
 use super::live_objects::{LiveObject, LiveObjects, StatusFields};
 use super::replicas;
 
@@ -179,7 +179,8 @@ fn decide_object(input: &DiffInput<'_>, object: &RenderedObject, decision: &mut 
         && other != input.fleet
     {
         decision.set_problem(format!(
-            "{id} already belongs to the proxies of {other}: rename one of the two"
+            "{id} already belongs to the proxies of {other}: rename one of the two{}",
+            where_to_rename(id.kind)
         ));
         return;
     }
@@ -338,8 +339,8 @@ fn handle_selector_change(apply: &mut Apply, existing: &LiveObject, live: &Value
     }
 }
 
-/// Deletes objects that are no longer rendered. A replaced workload stays until its replacement is available, as do the
-/// ServiceAccounts, ConfigMaps and Services its pods need.
+/// Deletes objects that are no longer rendered. A replaced workload that serves stays until its replacement is
+/// available, as do the ServiceAccounts, ConfigMaps and Services its pods need.
 fn delete_obsolete(input: &DiffInput<'_>, rendered: &[RenderedObject], decision: &mut FleetActions) {
     let is_rendered = |id: &InfraObjectId| rendered.iter().any(|object| object.id == *id);
     let obsolete: Vec<(&InfraObjectId, &LiveObject)> = input
@@ -348,7 +349,7 @@ fn delete_obsolete(input: &DiffInput<'_>, rendered: &[RenderedObject], decision:
         .filter(|(id, existing)| !existing.deleting && !is_rendered(id))
         .collect();
 
-    let replaces_workload = obsolete.iter().any(|(id, _)| is_workload(id.kind));
+    let replaces_workload = obsolete.iter().any(|(_, existing)| has_available_pod(existing));
     let stays_until = if replaces_workload {
         replaced_until(input, rendered)
     } else {
@@ -367,6 +368,10 @@ fn delete_obsolete(input: &DiffInput<'_>, rendered: &[RenderedObject], decision:
             uid: existing.uid.clone(),
         });
     }
+}
+
+const fn has_available_pod(object: &LiveObject) -> bool {
+    matches!(&object.facts, StatusFields::Workload(workload) if workload.available > 0)
 }
 
 /// The deadline for keeping a replaced workload while its replacement is not yet available.
@@ -407,7 +412,15 @@ pub(super) fn name_conflict_message(id: &InfraObjectId, fleet: Option<&str>) -> 
         None => "was not created by this controller".to_owned(),
     };
     format!(
-        "{id} exists and {whose}, so the agent does not modify it: rename or delete it, or set another name in an \
-         EnvoyProxy (spec.provider.kubernetes)"
+        "{id} exists and {whose}, so the agent does not modify it: rename or delete it, or set another name{}",
+        where_to_rename(id.kind)
     )
+}
+
+/// The end of a sentence that advises to rename an object of this kind.
+fn where_to_rename(kind: InfraKind) -> String {
+    match settings_path(kind) {
+        Some(settings) => format!(" in an EnvoyProxy ({settings}.name)"),
+        None => " for the Gateway".to_owned(),
+    }
 }

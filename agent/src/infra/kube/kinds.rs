@@ -64,6 +64,19 @@ pub(super) const fn kind_name(kind: InfraKind) -> &'static str {
     }
 }
 
+/// The path of the settings for a kind in an EnvoyProxy.
+pub(super) const fn settings_path(kind: InfraKind) -> Option<&'static str> {
+    match kind {
+        InfraKind::ServiceAccount => Some("spec.provider.kubernetes.envoyServiceAccount"),
+        InfraKind::ConfigMap => None,
+        InfraKind::Deployment => Some("spec.provider.kubernetes.envoyDeployment"),
+        InfraKind::DaemonSet => Some("spec.provider.kubernetes.envoyDaemonSet"),
+        InfraKind::Service => Some("spec.provider.kubernetes.envoyService"),
+        InfraKind::HorizontalPodAutoscaler => Some("spec.provider.kubernetes.envoyHpa"),
+        InfraKind::PodDisruptionBudget => Some("spec.provider.kubernetes.envoyPDB"),
+    }
+}
+
 /// The API resource of a kind.
 pub(super) fn resource(kind: InfraKind) -> ApiResource {
     let (group, version) = match kind {

@@ -163,8 +163,17 @@ pub(super) fn is_owned_by_fleet(object: &DynamicObject, fleet: &str) -> bool {
     *owner == *fleet && (is_managed_by_us || applied_by_us)
 }
 
+/// Whether our last apply of `object` set the field at `pointer`, a path in `managedFields` such as `/f:spec/f:type`.
+pub(super) fn owns_field(object: &DynamicObject, pointer: &str) -> bool {
+    let mut entries = object.metadata.managed_fields.iter().flatten();
+    entries.any(|entry| {
+        let fields = entry.fields_v1.as_ref();
+        is_our_apply(entry) && fields.is_some_and(|fields| fields.0.pointer(pointer).is_some())
+    })
+}
+
 /// Whether an entry of `managedFields` records a server-side apply by our field manager.
-pub(super) fn is_our_apply(entry: &ManagedFieldsEntry) -> bool {
+fn is_our_apply(entry: &ManagedFieldsEntry) -> bool {
     entry.manager.as_deref() == Some(FIELD_MANAGER) && entry.operation.as_deref() == Some("Apply")
 }
 

@@ -13,10 +13,10 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-use super::execute::{api, delete, look_up, server_side_apply};
+use super::execute::{api, delete, look_up, write};
 use super::kinds::{InfraObjectId, KINDS, resource};
-use super::live_objects::FIELD_MANAGER;
 use super::replicas;
+use crate::program::errors::error_text;
 use crate::program::waiting::Backoff;
 
 /// How often the objects are reapplied, whether or not they changed.
@@ -93,7 +93,7 @@ async fn delete_obsolete(
     let api = Api::<DynamicObject>::namespaced_with(client.clone(), namespace, &resource(kind));
     let labels = LABELS.map(|(name, value)| format!("{name}={value}")).join(",");
     let live = api.list(&ListParams::default().labels(&labels)).await;
-    let live = live.map_err(|error| format!("can't list them: {error}"))?;
+    let live = live.map_err(|error| format!("can't list them: {}", error_text(&error)))?;
 
     for DynamicObject { metadata, .. } in live {
         let (Some(name), Some(uid)) = (metadata.name, metadata.uid) else {
@@ -125,12 +125,16 @@ async fn apply(client: &Client, object: &InfraObject, owner: Option<&Value>) -> 
         replicas::annotate(&mut content);
     }
     let mut content = Arc::new(content);
-    if id.kind == InfraKind::Deployment
-        && let Some(live) = look_up(&api, &id).await?
-    {
-        content = replicas::preserve_external_scale(&content, &live);
+    let live = if id.kind == InfraKind::Deployment {
+        look_up(&api, &id).await?
+    } else {
+        None
+    };
+    if let Some(live) = &live {
+        content = replicas::preserve_external_scale(&content, live);
     }
-    server_side_apply(&api, &id, FIELD_MANAGER, &content).await?;
+    let written = write(&api, &id, content, live.as_ref()).await;
+    written.map_err(|failure| failure.describe(None))?;
     Ok(())
 }
 
@@ -141,7 +145,7 @@ async fn owner(client: &Client, namespace: &str) -> Result<Option<Value>, String
     let found = deployments
         .get_opt(OWNER)
         .await
-        .map_err(|error| format!("can't get the agent's Deployment: {error}"))?;
+        .map_err(|error| format!("can't get the agent's Deployment: {}", error_text(&error)))?;
     let uid = found.and_then(|found| found.metadata.uid);
     Ok(uid.map(|uid| json!({"apiVersion": "apps/v1", "kind": "Deployment", "name": OWNER, "uid": uid})))
 }

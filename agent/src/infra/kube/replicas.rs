@@ -3,11 +3,10 @@
 
 use std::sync::Arc;
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use serde_json::{Map, Value};
 
-use super::live_objects::is_our_apply;
+use super::live_objects::owns_field;
 
 /// The annotation that records the replica count we last rendered for a Deployment.
 pub(super) const REPLICAS_ANNOTATION: &str = "gateway.envoyproxy.io/asked-replicas";
@@ -82,13 +81,7 @@ pub(super) fn to_hand_over(live: &DynamicObject) -> Option<i64> {
 
 /// Whether our field manager owns `spec.replicas`.
 fn owns_replicas(live: &DynamicObject) -> bool {
-    let mut entries = live.metadata.managed_fields.iter().flatten();
-    entries.any(|entry| is_our_apply(entry) && has_replicas(entry))
-}
-
-fn has_replicas(entry: &ManagedFieldsEntry) -> bool {
-    let fields = entry.fields_v1.as_ref();
-    fields.is_some_and(|fields| fields.0.pointer("/f:spec/f:replicas").is_some())
+    owns_field(live, "/f:spec/f:replicas")
 }
 
 #[cfg(test)]

@@ -317,6 +317,12 @@ fn replaced_deployment_stays_until_daemon_set_is_available_or_timeout() {
     world.execute();
     world.wanted = DesiredState::Objects([object(InfraKind::DaemonSet, "a", json!({}))].into());
     world.claims.clear();
+    assert!(
+        world.steps().contains(&"delete Deployment n/old".to_owned()),
+        "without an available pod, it isn't kept"
+    );
+    let serving = json!({"status": {"availableReplicas": 1}});
+    world.put_live(&id(InfraKind::Deployment, "old"), FLEET, serving);
     let FleetActions {
         actions, requeue_at, ..
     } = world.decide();

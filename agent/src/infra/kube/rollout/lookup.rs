@@ -13,6 +13,7 @@ use serde_json::Value;
 use tracing::debug;
 
 use crate::infra::kube::fleet_status::Unfinished;
+use crate::program::errors::error_text;
 
 /// The timeout for one list.
 const LIST_TIMEOUT: Duration = Duration::from_secs(10);
@@ -100,8 +101,7 @@ async fn list<K: Resource<DynamicType = ()>>(
 async fn list_untyped(api: &Api<DynamicObject>, wanted: &ListParams) -> Result<Vec<DynamicObject>, String> {
     match tokio::time::timeout(LIST_TIMEOUT, api.list(wanted)).await {
         Ok(Ok(list)) => Ok(list.items),
-        Ok(Err(kube::Error::Api(status))) => Err(status.message),
-        Ok(Err(error)) => Err(error.to_string()),
+        Ok(Err(error)) => Err(error_text(&error)),
         Err(_) => Err(format!(
             "the API server did not respond within {} s",
             LIST_TIMEOUT.as_secs()

@@ -554,7 +554,7 @@ impl ReconcilerState {
             ReconcileResult {
                 fleet,
                 done: Vec::new(),
-                failure: Some(failure),
+                failure: Some(failure.into()),
             },
             now,
         );
@@ -569,6 +569,11 @@ impl ReconcilerState {
 
         let state = self.fleets.entry(Arc::clone(&fleet)).or_default();
         state.busy = false;
+        let rendered = state
+            .made_from
+            .as_ref()
+            .and_then(|inputs| inputs.fleet.infra.proxy.as_ref());
+        let failure = failure.map(|failure| failure.describe(rendered));
         match &failure {
             None => state.reset_backoff(),
             Some(message) => {

@@ -302,7 +302,7 @@ fn failed_reconcile_is_reported_and_retried_after_backoff() {
         ReconcileResult {
             fleet,
             done: Vec::new(),
-            failure: Some("refused".to_owned()),
+            failure: Some("refused".to_owned().into()),
         },
         world.now,
     );

@@ -1,5 +1,8 @@
 //! Executes the actions decided for one fleet, in order, while this replica is the leader.
 
+mod failure;
+mod transition;
+
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -11,6 +14,8 @@ use serde_json::{Value, json};
 use tokio::sync::watch;
 use tracing::info;
 
+pub(super) use self::failure::ActionFailure;
+use self::transition::Transition;
 use super::diff::{self, Action, Apply, ApplyReason};
 use super::kinds::{InfraObjectId, resource};
 use super::live_objects::{FIELD_MANAGER, LiveObject, is_adoptable, is_owned_by_fleet};
@@ -32,7 +37,7 @@ pub(super) struct ReconcileResult {
     /// The steps that succeeded.
     pub(super) done: Vec<CompletedStep>,
     /// The error that stopped the remaining steps.
-    pub(super) failure: Option<String>,
+    pub(super) failure: Option<ActionFailure>,
 }
 
 /// One successful step.
@@ -106,7 +111,7 @@ pub(super) async fn execute_actions(
         .filter(|step| matches!(step, CompletedStep::Applied { .. } | CompletedStep::Deleted { .. }));
     span.set_count("gateway.objects", written.count());
     if let Some(failure) = &failure {
-        span.fail(failure);
+        span.fail(&failure.describe(None));
     }
     ReconcileResult { fleet, done, failure }
 }
@@ -116,16 +121,16 @@ async fn execute_while_leader(
     context: &ReconcileContext,
     fleet: &str,
     action: Action,
-) -> Result<Option<CompletedStep>, String> {
+) -> Result<Option<CompletedStep>, ActionFailure> {
     let mut is_leader = context.is_leader.clone();
     let execution = tokio::time::timeout(ACTION_TIMEOUT, execute_action(context, fleet, action));
     tokio::select! {
         biased;
         // Cancel the request in flight: another leader may already be at work.
-        () = leadership_lost(&mut is_leader) => Err("this replica lost leadership".to_owned()),
+        () = leadership_lost(&mut is_leader) => Err("this replica lost leadership".to_owned().into()),
         finished = execution => match finished {
             Ok(result) => result,
-            Err(_) => Err("no response from the API server within 30 s; retrying".to_owned()),
+            Err(_) => Err("no response from the API server within 30 s; retrying".to_owned().into()),
         },
     }
 }
@@ -142,7 +147,7 @@ async fn execute_action(
     context: &ReconcileContext,
     fleet: &str,
     action: Action,
-) -> Result<Option<CompletedStep>, String> {
+) -> Result<Option<CompletedStep>, ActionFailure> {
     let ReconcileContext {
         client,
         scope,
@@ -179,7 +184,7 @@ async fn execute_action(
 }
 
 /// Applies an object, unless its name is taken by an object that isn't the fleet's.
-async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<CompletedStep, String> {
+async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<CompletedStep, ActionFailure> {
     let Apply {
         id,
         mut content,
@@ -190,10 +195,10 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
     } = apply;
     let api = api(client, &id);
 
-    // The watch shows neither objects without our labels nor the field managers of a Deployment.
+    // The watch shows neither objects without our labels nor field managers.
     let is_missing = matches!(why, ApplyReason::Missing | ApplyReason::MissingOrForeign);
     let is_deployment = id.kind == InfraKind::Deployment;
-    let live = if is_missing || is_deployment {
+    let live = if is_missing || is_deployment || id.kind == InfraKind::Service {
         look_up(&api, &id).await?
     } else {
         None
@@ -201,34 +206,37 @@ async fn apply_object(client: &Client, fleet: &str, apply: Apply) -> Result<Comp
     let was_found = live.is_some();
 
     let mut replicas_to_hand_over = None;
-    if let Some(live) = live {
-        if !is_owned_by_fleet(&live, fleet) {
+    if let Some(live) = &live {
+        if !is_owned_by_fleet(live, fleet) {
             if why != ApplyReason::MissingOrForeign {
-                return Err(name_conflict(&id, live, fleet));
+                return Err(name_conflict(&id, live.clone(), fleet).into());
             }
-            if !is_adoptable(&live) {
+            if !is_adoptable(live) {
                 return Ok(CompletedStep::Borrowed(id));
             }
         }
         if is_deployment {
-            content = replicas::preserve_external_scale(&content, &live);
+            content = replicas::preserve_external_scale(&content, live);
         }
         if leaves_replicas_open {
-            replicas_to_hand_over = replicas::to_hand_over(&live);
+            replicas_to_hand_over = replicas::to_hand_over(live);
         }
     }
 
-    if let Some(uid) = &delete_first {
+    let applied = if let Some(uid) = &delete_first {
         info!(ir_key = fleet, object = %id, "recreating the object because its selector is immutable");
         delete(&api, &id, uid).await?;
-    } else if let Some(replicas) = replicas_to_hand_over {
-        server_side_apply(&api, &id, HAND_OVER_MANAGER, &replicas_patch(&id, replicas)).await?;
-    }
-    let applied = server_side_apply(&api, &id, FIELD_MANAGER, &content).await?;
+        write(&api, &id, content, None).await?
+    } else {
+        if let Some(replicas) = replicas_to_hand_over {
+            server_side_apply(&api, &id, HAND_OVER_MANAGER, &replicas_patch(&id, replicas)).await?;
+        }
+        write(&api, &id, content, live.as_ref()).await?
+    };
     log_apply(fleet, &id, &why, was_found);
 
     let Some((_, existing)) = LiveObject::read(id.kind, applied) else {
-        return Err(format!("the API server returned {id} without a name"));
+        return Err(format!("the API server returned {id} without a name").into());
     };
     Ok(CompletedStep::Applied {
         id,
@@ -276,15 +284,38 @@ fn replicas_patch(id: &InfraObjectId, replicas: i64) -> Value {
     })
 }
 
-pub(super) async fn server_side_apply(
+/// Gives the object `id` this `content`. `live` is the object as it is, if it was looked up and exists.
+pub(super) async fn write(
+    api: &Api<DynamicObject>,
+    id: &InfraObjectId,
+    content: Arc<Value>,
+    live: Option<&DynamicObject>,
+) -> Result<DynamicObject, ActionFailure> {
+    let Some(live) = live else {
+        return server_side_apply(api, id, FIELD_MANAGER, &content).await;
+    };
+    let planned = transition::plan(id.kind, content, live);
+    let Transition { merge_patch, content } = planned.map_err(|change| ActionFailure::of_immutable(id, &change))?;
+    if let Some(patch) = merge_patch {
+        let parameters = PatchParams {
+            field_manager: Some(FIELD_MANAGER.to_owned()),
+            ..PatchParams::default()
+        };
+        let patched = api.patch(&id.name, &parameters, &Patch::Merge(&patch)).await;
+        patched.map_err(|error| ActionFailure::of_write(id, &error))?;
+    }
+    server_side_apply(api, id, FIELD_MANAGER, &content).await
+}
+
+async fn server_side_apply(
     api: &Api<DynamicObject>,
     id: &InfraObjectId,
     manager: &str,
     content: &Value,
-) -> Result<DynamicObject, String> {
+) -> Result<DynamicObject, ActionFailure> {
     let parameters = PatchParams::apply(manager).force();
     let applied = api.patch(&id.name, &parameters, &Patch::Apply(content)).await;
-    applied.map_err(|error| api_errors::request_failed(id, "applied", &error))
+    applied.map_err(|error| ActionFailure::of_write(id, &error))
 }
 
 pub(super) async fn delete(api: &Api<DynamicObject>, id: &InfraObjectId, uid: &str) -> Result<(), String> {
