@@ -10,6 +10,7 @@ mod explain_errors;
 mod features;
 mod findings_page;
 mod fixtures;
+mod health_rules;
 mod manifest_forms;
 mod plugin;
 mod trees;

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::config::Config;
+use gateway_api::gateway_api::route_status::RouteStatus;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::policy::status::PolicyStatus;
 use gateway_api::raw_object::{RawId, split_extension_key};
@@ -18,11 +19,11 @@ use serde_json::{Map, Value};
 use super::backend::backend_status;
 use super::gateways::{envoy_proxy_status, gateway_class_status, gateway_status, named_envoy_proxies};
 use super::listener_sets::listener_set_status;
-use super::routes::route_status;
+use super::routes::{add_closed_rules, route_status};
 use super::subjects::{StatusSubject, StatusSubjectKind};
 use super::supported_features::supported_features;
 use super::{programmed, refused_rules};
-use crate::decision::{ParentOutcome, RouteKind};
+use crate::decision::{ParentOutcome, RouteFragment, RouteKind};
 use crate::engine::assembly::RouteId;
 use crate::fleets::fleet::GatewayContext;
 use crate::translate::Translation;
@@ -170,7 +171,7 @@ impl Statuses<'_> {
             StatusSubjectKind::EnvoyProxy => self.envoy_proxy(key),
             StatusSubjectKind::Gateway => self.gateway(key),
             StatusSubjectKind::ListenerSet => self.listener_set(key),
-            StatusSubjectKind::Route(kind) => self.route(*kind, key),
+            StatusSubjectKind::Route(kind) => Some(value(&self.route(self.fragment(*kind, key)?)?)),
             StatusSubjectKind::Backend => {
                 let backend = self.resources.backends().get(key)?;
                 Some(value(&backend_status(self.resources, self.config, backend)))
@@ -182,26 +183,32 @@ impl Statuses<'_> {
         }
     }
 
-    /// Like `of`, plus the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so
-    /// routes keep their previous status under them.
+    /// The status that the agent writes. It differs from `of` only for routes:
+    ///
+    /// - It reports the rules that fail closed, for deployment tools that read nothing but the route. `of` stays
+    ///   comparable with Envoy Gateway's status, which lacks that condition.
+    /// - It lists the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so routes
+    ///   keep their previous status under them.
     pub fn desired_status(&self, subject: &StatusSubject) -> DesiredStatus {
-        let mut left_alone = Vec::new();
-        if let StatusSubjectKind::Route(kind) = subject.kind
-            && let Some(fragment) = self.translation.routes.get(&RouteId {
-                kind,
-                key: subject.key.clone(),
-            })
-        {
-            for parent in &fragment.parents {
-                if matches!(parent.outcome, ParentOutcome::FailedGateway { .. }) {
-                    left_alone.push(value(&parent.parent));
-                }
+        let mut desired = DesiredStatus::default();
+        let StatusSubjectKind::Route(kind) = subject.kind else {
+            desired.status = self.of(subject);
+            return desired;
+        };
+        let Some(fragment) = self.fragment(kind, &subject.key) else {
+            return desired;
+        };
+
+        if let Some(mut status) = self.route(fragment) {
+            add_closed_rules(&mut status, fragment);
+            desired.status = Some(value(&status));
+        }
+        for parent in &fragment.parents {
+            if matches!(parent.outcome, ParentOutcome::FailedGateway { .. }) {
+                desired.left_alone.push(value(&parent.parent));
             }
         }
-        DesiredStatus {
-            status: self.of(subject),
-            left_alone,
-        }
+        desired
     }
 
     /// Whether any Gateway uses the class, in which case it must not be deleted before them.
@@ -243,15 +250,18 @@ impl Statuses<'_> {
         Some(value(&listener_set_status(set, context, &self.translation.listeners)))
     }
 
-    fn route(&self, kind: RouteKind, key: &ObjectKey) -> Option<Value> {
-        let Translation { routes, listeners, .. } = self.translation;
-        let fragment = routes.get(&RouteId { kind, key: key.clone() })?;
-        let mut status = route_status(fragment, listeners, &self.config.controller_name);
+    fn fragment(&self, kind: RouteKind, key: &ObjectKey) -> Option<&RouteFragment> {
+        let fragment = self.translation.routes.get(&RouteId { kind, key: key.clone() })?;
+        Some(fragment.as_ref())
+    }
+
+    fn route(&self, fragment: &RouteFragment) -> Option<RouteStatus> {
+        let mut status = route_status(fragment, &self.translation.listeners, &self.config.controller_name);
         refused_rules::add(&mut status, fragment, &self.served.refused);
         if status.parents.is_empty() {
             return None;
         }
-        Some(value(&status))
+        Some(status)
     }
 }
 

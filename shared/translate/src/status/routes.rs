@@ -6,10 +6,11 @@ use std::sync::Arc;
 use gateway_api::gateway_api::references::ParentReference;
 use gateway_api::gateway_api::route_status::{RouteParentStatus, RouteStatus};
 use gateway_api::kubernetes::condition::{Condition, ConditionStatus};
-use gateway_api::status::{false_condition, set, true_condition};
+use gateway_api::status::{false_condition, find, set, true_condition};
 
 use crate::decision::{
-    FaultCondition, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault, RouteFragment,
+    ClosedRule, FaultCondition, ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFault,
+    RouteFragment,
 };
 use crate::engine::assembly::{ListenerSummary, RouteId};
 use crate::policies::attachment::decision::reason::NOT_INHERITED;
@@ -17,6 +18,7 @@ use crate::policies::enforcement::FailClosedCause;
 
 /// The most parents a status can have (the CRDs' limit).
 const MAX_PARENTS: usize = 32;
+const POLICIES_ENFORCED: &str = "PoliciesEnforced";
 
 /// The status of a route under our Gateways; other controllers' parents are left out. `listeners` has the listener
 /// summaries from assembly, by IR name.
@@ -81,7 +83,7 @@ fn conditions(
     }
     if let Some(cause) = uninheritable_policy(parent) {
         let message = format!("The route forwards nothing. {cause}");
-        conditions.push(false_condition("PoliciesEnforced", NOT_INHERITED, message, generation));
+        conditions.push(false_condition(POLICIES_ENFORCED, NOT_INHERITED, message, generation));
     }
     if let Some(message) = ineffective_priorities(parent) {
         let kind = "BackendPriorityIneffective";
@@ -123,6 +125,53 @@ fn uninheritable_policy(parent: &ParentDecision) -> Option<&FailClosedCause> {
     let closed_rules = parent.listeners().iter().flat_map(|decision| &decision.closed);
     let mut causes = closed_rules.map(|rule| &rule.because);
     causes.find(|cause| cause.fault.as_ref().is_some_and(|fault| fault.reason == NOT_INHERITED))
+}
+
+/// Adds the condition `PoliciesEnforced` under each parent where rules of the route fail closed.
+pub(super) fn add_closed_rules(status: &mut RouteStatus, fragment: &RouteFragment) {
+    for entry in &mut status.parents {
+        if find(&entry.conditions, POLICIES_ENFORCED).is_none()
+            && let Some(parent) = fragment.parents.iter().find(|parent| parent.parent == entry.parent_ref)
+            && let Some(condition) = closed_rules_condition(parent, fragment)
+        {
+            entry.conditions.push(condition);
+        }
+    }
+}
+
+/// The condition that names the objects that close rules under `parent`; `None` if no rule is closed. It omits their
+/// faults, because the route's owner may not be allowed to read those objects.
+fn closed_rules_condition(parent: &ParentDecision, fragment: &RouteFragment) -> Option<Condition> {
+    let mut rules = BTreeSet::new();
+    let mut owners = BTreeSet::new();
+    let mut only_awaits_fetch = true;
+    for (listener, _, _) in parent.attachments() {
+        for ClosedRule { rule, because } in &listener.closed {
+            rules.insert(*rule);
+            owners.insert(because.by.to_string());
+            only_awaits_fetch &= because.fault.as_ref().is_some_and(|fault| fault.is_awaiting_fetch());
+        }
+    }
+    if rules.is_empty() {
+        return None;
+    }
+
+    let effect = if fragment.kind.is_http() {
+        format!("Rules {:?} return 500", Vec::from_iter(rules))
+    } else {
+        "The route forwards nothing".to_owned()
+    };
+    let owners = Vec::from_iter(owners).join(", ");
+    let generation = fragment.generation;
+    if only_awaits_fetch {
+        let message = format!("{effect} until the agent has fetched the external data of {owners}");
+        return Some(Condition {
+            status: ConditionStatus::Unknown,
+            ..false_condition(POLICIES_ENFORCED, "Pending", message, generation)
+        });
+    }
+    let message = format!("{effect}, because a setting can't be enforced. See the status of {owners}");
+    Some(false_condition(POLICIES_ENFORCED, "FailedClosed", message, generation))
 }
 
 /// A message with one sentence for each rule whose backend priorities have no effect.
