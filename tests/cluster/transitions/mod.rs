@@ -32,10 +32,10 @@ pub(crate) async fn every_envoy_proxy_transition_converges_or_names_its_field(
 
 async fn run_rounds(cluster: &Cluster) -> anyhow::Result<()> {
     let mut subjects = Subject::all()?;
-    let mut documents = vec![class(CLASS)];
-    documents.extend(subjects.iter().map(Subject::envoy_proxy));
+    cluster.kubectl.apply(&[&class(CLASS)]).await?;
+    let mut documents: Vec<String> = subjects.iter().map(Subject::envoy_proxy).collect();
     documents.extend(subjects.iter().map(Subject::gateway));
-    apply(cluster, &documents).await?;
+    send(cluster, "create", &documents).await?;
     let (mut before, _) = settle(cluster, &subjects).await?;
 
     let mut transitions = 0;
@@ -49,7 +49,7 @@ async fn run_rounds(cluster: &Cluster) -> anyhow::Result<()> {
             subject.advance(round);
         }
         let proxies: Vec<String> = subjects.iter().map(Subject::envoy_proxy).collect();
-        apply(cluster, &proxies).await?;
+        send(cluster, "replace", &proxies).await?;
 
         let (after, refused) = settle(cluster, &subjects).await?;
         ensure_no_service_was_replaced(&before, &after)?;
@@ -61,9 +61,12 @@ async fn run_rounds(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn apply(cluster: &Cluster, documents: &[String]) -> anyhow::Result<()> {
-    let documents: Vec<&str> = documents.iter().map(String::as_str).collect();
-    cluster.kubectl.apply(&documents).await
+/// Creates or replaces `documents`. `kubectl apply` would drop each `null` from an EnvoyProxy's patch.
+async fn send(cluster: &Cluster, verb: &str, documents: &[String]) -> anyhow::Result<()> {
+    let input = format!("---\n{}", documents.join("\n---\n"));
+    let printed = cluster.kubectl.output_with_stdin(&[verb, "-f", "-"], &input).await?;
+    ensure!(printed.code == 0, "kubectl {verb}: {}", printed.err);
+    Ok(())
 }
 
 /// Waits until each of `subjects` has converged or is refused. Returns the objects of all fleets, and the refused ones.
