@@ -116,6 +116,7 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
         xds_metrics: metrics.with_registry(XdsMetrics::new),
         metrics: metrics.clone(),
         ports: None,
+        rate_limits: None,
         tracer: Default::default(),
     };
     fn fixed<T: Default>() -> watch::Receiver<T> {

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
+use std::time::{Duration, Instant};
 
 use gateway_shared::reports::report::Severity;
 use gateway_tests::backend::EchoBackend;
@@ -12,6 +13,7 @@ use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::wait;
+use rustix::process::{Pid, Signal, kill_process};
 use tokio::process::{Child, Command};
 
 use crate::outages::ensure_finding_on_route_and_policy;
@@ -389,4 +391,151 @@ async fn explain_reports_a_redis_outage_on_the_route_and_the_policy() {
         )
         .await;
     }
+}
+
+/// A limit of three requests.
+const THREE: &str = "[{limit: {requests: 3, unit: Year}}]";
+
+/// An agent whose rate limit service has refused a request for `page.example.com`.
+struct LimitingAgent {
+    host: StandaloneAgent,
+    /// The Service and the limited Route.
+    objects: String,
+    _cart: EchoBackend,
+    _redis: Child,
+    _folder: tempfile::TempDir,
+}
+
+impl LimitingAgent {
+    fn gateway() -> String {
+        GATEWAY.replace("port: 8080", &format!("port: {}", ports::HTTP))
+    }
+
+    async fn start() -> Self {
+        require_service();
+        let cart = EchoBackend::start("cart").await;
+        let folder = tempfile::tempdir().expect("a temporary directory");
+        let redis_port = ports::server(0).to_string();
+        let redis = redis(folder.path(), &["--port", &redis_port]);
+        let objects = format!(
+            "{}\n---{}",
+            service("shop", "cart", &[("127.0.0.1", cart.port)]),
+            route_with_global_limit("page", THREE)
+        );
+        let config = format!(
+            "rateLimit: {{backend: {{type: Redis, redis: {{url: '127.0.0.1:{redis_port}'}}}}, timeout: 10s}}\n"
+        );
+        let host = StandaloneAgent::start_with_config(AGENT, &envoy::binary(), &config, &[&Self::gateway(), &objects]);
+        get("page.example.com/")
+            .send_until(ports::HTTP, |response| response.status == 429, || host.log())
+            .await;
+        Self {
+            host,
+            objects,
+            _cart: cart,
+            _redis: redis,
+            _folder: folder,
+        }
+    }
+
+    /// Sends `signal` to the rate limit service that the agent started last.
+    fn signal_service(&self, signal: Signal) {
+        let log = self.host.log();
+        let line = log.lines().rfind(|line| line.contains("rate limit service started"));
+        let (_, rest) = line
+            .and_then(|line| line.rsplit_once("pid"))
+            .expect("the log has its pid");
+        let digits: String = rest.chars().filter(char::is_ascii_digit).collect();
+        let pid = digits
+            .parse()
+            .ok()
+            .and_then(Pid::from_raw)
+            .expect("the pid is a number");
+        kill_process(pid, signal).expect("the service runs");
+    }
+
+    /// Replaces the file `name`, and waits until the agent has logged `text` once more.
+    async fn write_until_logged(&self, name: &str, documents: &[&str], text: &str) {
+        let before = self.host.log().matches(text).count();
+        self.host.write(name, documents);
+        wait::until(text, async || {
+            let log = self.host.log();
+            if log.matches(text).count() > before {
+                Ok(())
+            } else {
+                Err(log)
+            }
+        })
+        .await;
+    }
+
+    /// Fails unless all responses to `request` have `status` for one second.
+    async fn assert_status_stays(&self, request: &TestRequest, status: u16) {
+        let started = Instant::now();
+        while started.elapsed() < Duration::from_secs(1) {
+            let statuses = response_statuses(ports::HTTP, request, 1).await;
+            assert_eq!(statuses, [status], "{}", self.host.log());
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn route_with_a_new_rule_waits_for_a_slow_service_and_its_fourth_request_gets_429() {
+    let agent = LimitingAgent::start().await;
+    let request = get("new.example.com/");
+    agent.signal_service(Signal::STOP);
+    let route = route_with_global_limit("new", THREE);
+    agent
+        .write_until_logged("new.yaml", &[&route], "published a snapshot")
+        .await;
+    agent.assert_status_stays(&request, 404).await;
+
+    agent.signal_service(Signal::CONT);
+    let first = request
+        .send_until(ports::HTTP, |response| response.status != 404, || agent.host.log())
+        .await;
+    let mut statuses = vec![first.status];
+    statuses.extend(response_statuses(ports::HTTP, &request, 3).await);
+    assert_eq!(statuses, [200, 200, 200, 429], "{}", agent.host.log());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn stopped_service_delays_only_a_change_with_a_new_rule_and_not_for_ever() {
+    const TIMEOUT: &str = "did not acknowledge new rules";
+    let agent = LimitingAgent::start().await;
+    let unlimited = |name: &str| {
+        let spec = format!("  hostnames: [{name}.example.com]\n  rules: [{{backendRefs: [{{name: cart, port: 80}}]}}]");
+        http_route(name, &spec)
+    };
+    let is_served = async |host: &str| {
+        get(host)
+            .send_until(ports::HTTP, |response| response.status == 200, || agent.host.log())
+            .await;
+    };
+    agent.signal_service(Signal::STOP);
+
+    let timeouts = agent.host.log().matches(TIMEOUT).count();
+    agent.host.write("alone.yaml", &[&unlimited("alone")]);
+    is_served("alone.example.com/").await;
+    assert_eq!(agent.host.log().matches(TIMEOUT).count(), timeouts);
+
+    let limited = route_with_global_limit("new", THREE);
+    agent
+        .write_until_logged("new.yaml", &[&limited, &unlimited("beside")], TIMEOUT)
+        .await;
+    is_served("beside.example.com/").await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn rule_stays_in_the_service_while_proxies_keep_their_previous_snapshot() {
+    let agent = LimitingAgent::start().await;
+    let gateway = LimitingAgent::gateway();
+    let mut documents: Vec<&str> = gateway.split("\n---").collect();
+    documents.retain(|document| !document.contains("kind: GatewayClass"));
+    documents.push(&agent.objects);
+    agent
+        .write_until_logged("objects.yaml", &documents, "still serving the previous snapshot")
+        .await;
+    agent.assert_status_stays(&get("page.example.com/"), 429).await;
 }

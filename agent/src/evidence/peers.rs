@@ -27,6 +27,9 @@ use tonic::transport::{Channel, Endpoint};
 use super::pods::is_ready;
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::generate::SERVICE;
+use crate::program::errors::error_text;
+use crate::rate_limit::configuration::RateLimitRuleId;
+use crate::rate_limit::connections::RateLimitServices;
 use crate::request_log::replica_history::ReplicaHistory;
 use crate::request_log::roster::{Departures, ReplicaRoster};
 use crate::tls::client::{Trust, authorities, client};
@@ -100,8 +103,8 @@ impl TrafficQuery {
 pub struct PeerResponses {
     /// The proxies that are connected to them.
     pub proxies: Vec<FleetProxy>,
-    /// How many rate limit services are connected to them.
-    pub rate_limit_services: usize,
+    /// The rate limit services that are connected to them.
+    pub rate_limit_services: RateLimitServices,
     /// Their recent requests, if those were asked for.
     pub(super) requests: Vec<(RuleId, RuleRequests)>,
     /// Their parts of the history, if that was asked for.
@@ -129,6 +132,9 @@ impl PeerResponses {
             rate_limit_services,
             requests,
             history,
+            lacks_rate_limit_rules,
+            rate_limit_nack,
+            rate_limit_reconnect_millis,
         } = response;
         let history = ReplicaHistory::decode(&history);
         let mut history_gaps = Vec::new();
@@ -143,7 +149,12 @@ impl PeerResponses {
         }
         Ok(Self {
             proxies,
-            rate_limit_services: usize::try_from(rate_limit_services)?,
+            rate_limit_services: RateLimitServices {
+                connected: usize::try_from(rate_limit_services)?,
+                nack: rate_limit_nack,
+                reconnect_grace: Duration::from_millis(rate_limit_reconnect_millis),
+                may_lack_rules: lacks_rate_limit_rules,
+            },
             // An agent sends none if it has no request log, or isn't asked for them.
             requests: if requests.is_empty() {
                 Vec::new()
@@ -168,7 +179,7 @@ impl PeerResponses {
             gaps,
         } = other;
         self.proxies.extend(proxies);
-        self.rate_limit_services += rate_limit_services;
+        self.rate_limit_services.merge(rate_limit_services);
         self.requests.extend(requests);
         self.histories.extend(histories);
         self.history_gaps.extend(history_gaps);
@@ -257,10 +268,22 @@ impl Peers {
     /// Tells the other agents which sampling rates this one needs. One that doesn't respond is logged.
     pub async fn send_wanted_sampling(&self, json: Vec<u8>) {
         let request = ConnectedRequest {
-            requests_of: Vec::new(),
             wanted_sampling: json,
+            ..ConnectedRequest::default()
         };
         self.call_all(&request).await;
+    }
+
+    /// The rate limit services at the other agents, each of which waits briefly for their replies to `rules`.
+    pub async fn await_rate_limit_rules(&self, rules: Vec<RateLimitRuleId>) -> RateLimitServices {
+        let request = ConnectedRequest {
+            awaited_rate_limit_rules: rules,
+            ..ConnectedRequest::default()
+        };
+        let responses = self.call_all(&request).await;
+        let mut services = responses.rate_limit_services;
+        services.may_lack_rules |= !responses.is_complete;
+        services
     }
 
     /// Like `responses`, and with the traffic that `query` asks for. It isn't cached: a verdict has to see the last ACK
@@ -272,7 +295,7 @@ impl Peers {
         };
         let request = ConnectedRequest {
             requests_of,
-            wanted_sampling: Vec::new(),
+            ..ConnectedRequest::default()
         };
         self.call_all(&request).await
     }
@@ -303,7 +326,7 @@ impl Peers {
         let params = ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"));
         match tokio::time::timeout(QUERY_TIMEOUT, slices.list(&params)).await {
             Ok(Ok(list)) => Ok(other_replicas(&list.items, &self.pod)),
-            Ok(Err(error)) => Err(error.to_string()),
+            Ok(Err(error)) => Err(error_text(&error)),
             Err(_) => Err(format!(
                 "the API server did not respond within {} s",
                 QUERY_TIMEOUT.as_secs()
@@ -315,7 +338,7 @@ impl Peers {
         let Replica { name, address } = replica;
         let why = match tokio::time::timeout(QUERY_TIMEOUT, self.connected(replica, request)).await {
             Ok(Ok(responses)) => return responses,
-            Ok(Err(error)) => format!("can't be queried: {error:#}"),
+            Ok(Err(error)) => format!("can't be queried: {}", error_text(&*error)),
             Err(_) => format!("did not respond within {} s", QUERY_TIMEOUT.as_secs()),
         };
         tracing::warn!(
@@ -417,6 +440,19 @@ mod tests {
         let responses = PeerResponses::decode("old", ConnectedResponse::default()).unwrap();
         assert!(responses.is_complete && responses.gaps.is_empty());
         assert!(responses.history_gaps[0].contains("replica old sent no history"));
+    }
+
+    #[test]
+    fn nack_of_a_rate_limit_service_at_one_replica_is_in_the_merged_responses() {
+        let rejecting = ConnectedResponse {
+            rate_limit_services: 1,
+            rate_limit_nack: Some("a domain comes twice".to_owned()),
+            ..ConnectedResponse::default()
+        };
+        let mut merged = PeerResponses::decode("a", rejecting).unwrap();
+        merged.merge(PeerResponses::decode("b", ConnectedResponse::default()).unwrap());
+        assert_eq!(merged.rate_limit_services.connected, 1);
+        assert_eq!(merged.rate_limit_services.nack.as_deref(), Some("a domain comes twice"));
     }
 
     #[test]

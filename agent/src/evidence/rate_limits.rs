@@ -1,9 +1,16 @@
 //! The state of the rate limit service, which may be connected to any one of the agents.
 
+use std::time::Duration;
+
+use gateway_shared::proto::v1::ConnectedResponse;
 use gateway_shared::reports::facts::evidence::{MaybeKnown, RateLimitFacts};
 
 use super::peers::Peers;
+use crate::rate_limit::configuration::RateLimitRuleId;
 use crate::rate_limit::connections::RateLimitConnections;
+
+/// How long the query of another replica waits for the services here. It is shorter than that query's timeout.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reports whether a rate limit service is connected to enforce global rate limits.
 #[derive(Clone, Debug)]
@@ -17,37 +24,47 @@ pub struct RateLimitStatus {
 }
 
 impl RateLimitStatus {
-    /// The current state.
+    /// The current state, at all replicas.
     pub async fn facts(&self) -> RateLimitFacts {
-        let Self {
-            connections,
-            fail_closed,
-            peers,
-        } = self;
-        let mut connected = connections.count();
+        let mut services = self.connections.services(&[]);
         let mut is_complete = true;
-        if connected == 0
-            && let Some(peers) = peers
-        {
+        if let Some(peers) = &self.peers {
             let responses = peers.responses().await;
-            connected = responses.rate_limit_services;
+            services.merge(responses.rate_limit_services);
             is_complete = responses.is_complete;
         }
-        let connected = match connections.reconnect_grace() {
-            Some(remaining) if connected == 0 => MaybeKnown::unknown(format!(
+        let connected = if services.connected > 0 {
+            MaybeKnown::Is(services.connected)
+        } else if !services.reconnect_grace.is_zero() {
+            MaybeKnown::unknown(format!(
                 "the rate limit service may be reconnecting to the agent: try again in {} s",
-                remaining.as_secs().max(1)
-            )),
-            None if connected == 0 && !is_complete => MaybeKnown::unknown(
-                "the rate limit service may be connected to another agent replica, which is not responding: try \
-                     again",
-            ),
-            _ => MaybeKnown::Is(connected),
+                services.reconnect_grace.as_secs().max(1)
+            ))
+        } else if is_complete {
+            MaybeKnown::Is(0)
+        } else {
+            MaybeKnown::unknown(
+                "the rate limit service may be connected to another agent replica, which is not responding: try again",
+            )
         };
         RateLimitFacts {
             connected,
-            refused: connections.last_nack(),
-            fail_closed: *fail_closed,
+            refused: services.nack,
+            fail_closed: self.fail_closed,
+        }
+    }
+
+    /// The response to another replica about the services at this one, after a short wait for their replies to `rules`.
+    pub async fn response_for_peer(&self, rules: &[RateLimitRuleId]) -> ConnectedResponse {
+        // After a timeout, the response says that a reply is missing.
+        drop(tokio::time::timeout(REPLY_TIMEOUT, self.connections.replied_to(rules)).await);
+        let services = self.connections.services(rules);
+        ConnectedResponse {
+            rate_limit_services: u32::try_from(services.connected).unwrap_or(u32::MAX),
+            lacks_rate_limit_rules: services.may_lack_rules,
+            rate_limit_nack: services.nack,
+            rate_limit_reconnect_millis: u64::try_from(services.reconnect_grace.as_millis()).unwrap_or(u64::MAX),
+            ..ConnectedResponse::default()
         }
     }
 }

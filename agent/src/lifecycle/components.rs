@@ -18,6 +18,8 @@ use super::listeners::{Listeners, local_address_of};
 use super::older_proxies;
 use crate::access::Access;
 use crate::admin::{self, AdminState};
+use crate::certificates::publisher::CaPublisher;
+use crate::certificates::secrets::CertificateSecrets;
 use crate::cluster::{ClusterHandles, ClusterInputs, ClusterSettings};
 use crate::events::Publisher;
 use crate::evidence::EvidenceSources;
@@ -100,7 +102,7 @@ impl<'s> Components<'s> {
             health,
         } = listeners;
         let config = translation_config(settings, host, addresses.xds, modules.local_addr()?);
-        let (this, outputs) = Self::new(settings, config).await?;
+        let (this, mut outputs) = Self::new(settings, config).await?;
         // If the start fails, the tasks that already run must end: after a reload, the process continues.
         let stop_on_failure = this.stop.clone().drop_guard();
 
@@ -110,7 +112,7 @@ impl<'s> Components<'s> {
             let sampling = rates::task::run(log.rates.clone(), peers.clone());
             this.tasks.spawn_endless("request log sampling", sampling);
         }
-        let rate_limits = this.serve_rate_limits(rate_limit, guard_program, peers.clone())?;
+        let rate_limits = this.serve_rate_limits(rate_limit, guard_program, peers.clone(), &mut outputs)?;
         this.serve_admin(admin, metrics, health, log_level);
         if let Some(host) = host {
             let counting = count_envoys(host.status(), this.metrics.clone(), this.stop.clone());
@@ -129,6 +131,7 @@ impl<'s> Components<'s> {
         this.start_paging(&evidence, cluster.as_ref());
         this.serve_api(api, evidence, cluster.as_ref(), &outputs)?;
         this.serve_topology_webhook();
+        this.start_ca_publisher(cluster.as_ref());
         this.start_translation(modules, cluster.as_ref(), peers, outputs)?;
 
         info!(
@@ -171,6 +174,7 @@ impl<'s> Components<'s> {
             metrics: metrics.clone(),
             xds_metrics: metrics.with_registry(XdsMetrics::new),
             ports: port_owners.map(|owners| Arc::new(Mutex::new(owners))),
+            rate_limits: None,
             // A failed start ends the exporters that already run.
             tracer: telemetry::start(&settings.telemetry, &metrics, &tasks, &stop).inspect_err(|_| stop.cancel())?,
         };
@@ -286,6 +290,7 @@ impl<'s> Components<'s> {
         listener: Option<TcpListener>,
         guard_program: &Path,
         peers: Option<Peers>,
+        outputs: &mut TranslationOutputs,
     ) -> anyhow::Result<Option<RateLimitStatus>> {
         let Self {
             settings,
@@ -297,7 +302,9 @@ impl<'s> Components<'s> {
         let (Some(listener), Some(rate_limit)) = (listener, &settings.rate_limit) else {
             return Ok(None);
         };
-        let connections = start_rate_limit(settings, listener, latest, guard_program, tasks, stop)?;
+        let (connections, publisher) =
+            start_rate_limit(settings, listener, latest, guard_program, peers.clone(), tasks, stop)?;
+        outputs.rate_limits = Some(Arc::new(Mutex::new(publisher)));
         Ok(Some(RateLimitStatus {
             connections,
             fail_closed: rate_limit.service.fail_closed,
@@ -382,6 +389,7 @@ impl<'s> Components<'s> {
         peers: Option<Peers>,
     ) -> EvidenceSources {
         let evidence = EvidenceSources::new(self.snapshots.clone(), self.ledger.clone(), host.map(Host::status));
+        let evidence = evidence.with_statuses(cluster.map(|cluster| cluster.status_cache.clone()));
         if let Some(remote) = remote {
             let pod = self.settings.cluster.as_ref().map(|settings| settings.pod.clone());
             return evidence.with_remote_provider(pod.unwrap_or_default(), remote, peers);
@@ -487,6 +495,25 @@ impl<'s> Components<'s> {
                 &self.tasks,
                 &self.stop,
             );
+        }
+    }
+
+    /// Keeps the published CA equal to that of our Secret.
+    fn start_ca_publisher(&self, handles: Option<&ClusterHandles>) {
+        if let Some(handles) = handles
+            && let Some(cluster) = &self.settings.cluster
+            && let Some(directory) = &self.settings.certificates
+        {
+            let publisher = CaPublisher {
+                secrets: CertificateSecrets {
+                    client: handles.client.clone(),
+                    namespace: cluster.controller_namespace.clone(),
+                },
+                directory: directory.clone(),
+                has_webhook: !cluster.infra().topology_injector_disabled(),
+            };
+            let publishing = publisher.run(handles.is_leader.clone());
+            self.tasks.spawn_endless("CA publisher", publishing);
         }
     }
 

@@ -522,6 +522,7 @@ impl Agent for ExplainService {
             ConnectedRequest {
                 requests_of,
                 wanted_sampling,
+                awaited_rate_limit_rules,
             },
         ) = self.receive(request).await?;
         if !self.access.is_agent(&requester).await? {
@@ -534,6 +535,14 @@ impl Agent for ExplainService {
                 .receive_wishes(&wanted_sampling, std::time::Instant::now())
                 .map_err(|error| Status::invalid_argument(format!("wanted_sampling is invalid: {error}")))?;
         }
+        let rate_limits = match &self.evidence.rate_limits {
+            Some(status) => status.response_for_peer(&awaited_rate_limit_rules).await,
+            None => ConnectedResponse::default(),
+        };
+        if !awaited_rate_limit_rules.is_empty() {
+            return Ok(Response::new(rate_limits));
+        }
+
         let mut proxies = Vec::new();
         for (ir_key, proxy) in self.evidence.connected() {
             proxies.push(ConnectedProxy {
@@ -541,7 +550,6 @@ impl Agent for ExplainService {
                 facts: json(&proxy)?,
             });
         }
-        let rate_limit_services = u32::try_from(self.evidence.rate_limit_services()).unwrap_or(u32::MAX);
         let (requests, history) = self
             .evidence
             .traffic_for_peer(&requests_of)
@@ -549,9 +557,9 @@ impl Agent for ExplainService {
             .map_err(|error| Status::invalid_argument(format!("can't parse the scope of the requests: {error}")))?;
         Ok(Response::new(ConnectedResponse {
             proxies,
-            rate_limit_services,
             requests,
             history,
+            ..rate_limits
         }))
     }
 

@@ -1,20 +1,23 @@
-//! The configuration of the rate limit service, derived from each translation.
+//! The configuration of the rate limit service, and which translations change it.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use envoy_types::pb::google::protobuf::Any;
 use gateway_shared::ir::route::http::HttpRoute;
 use gateway_shared::ir::traffic::rate_limit::GlobalRateLimit;
-use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::translate::decision::{ListenerDecision, ParentDecision, RouteFragment};
 use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds::rate_limit_service;
+use gateway_shared::xds::rate_limit_service::{DescriptorLimits, DescriptorPath, encode_domains};
 use imbl::ordmap::DiffItem;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
 
-use crate::program::waiting::changed;
-use crate::translation::LatestTranslation;
+/// Identifies a rule, whatever its limit. It is the same on all agents.
+pub type RateLimitRuleId = u64;
+
+/// The rules of one configuration.
+pub type RateLimitRuleIds = BTreeSet<RateLimitRuleId>;
 
 /// The limits to enforce. Equal configurations have equal versions on all agents.
 #[derive(Clone, Debug, PartialEq)]
@@ -23,12 +26,14 @@ pub struct RateLimitConfiguration {
     pub version: String,
     /// A resource for each domain.
     pub domains: Vec<Any>,
+    /// The rules in those.
+    pub rules: Arc<RateLimitRuleIds>,
 }
 
 impl RateLimitConfiguration {
-    /// The combined configuration of all fleets.
-    pub fn from_translation(translation: &Translation) -> Self {
-        let domains = rate_limit_service::configurations(translation.xds.values().flat_map(|fleet| &fleet.http));
+    /// The configuration with `limits`.
+    pub fn new(limits: &DescriptorLimits) -> Self {
+        let domains = encode_domains(limits);
         let mut hash = Xxh3::new();
         for domain in &domains {
             hash.update(&domain.value);
@@ -36,12 +41,26 @@ impl RateLimitConfiguration {
         Self {
             version: format!("{:016x}", hash.digest()),
             domains,
+            rules: Arc::new(limits.keys().map(rule_id).collect()),
         }
     }
 }
 
+/// The ID of the rule at `path`.
+pub(super) fn rule_id(path: &DescriptorPath) -> RateLimitRuleId {
+    let mut hash = Xxh3::new();
+    hash.update(path.domain.as_bytes());
+    for (key, value) in &path.entries {
+        for text in [key.as_str(), value.as_deref().unwrap_or_default()] {
+            hash.update(b"\0");
+            hash.update(text.as_bytes());
+        }
+    }
+    hash.digest()
+}
+
 /// Whether the two translations may have different configurations. It takes time in proportion to their difference.
-fn limits_may_differ(before: &Translation, after: &Translation) -> bool {
+pub(super) fn limits_may_differ(before: &Translation, after: &Translation) -> bool {
     if !has_same_listeners(before, after) {
         return true;
     }
@@ -86,43 +105,15 @@ fn global_limits(route: &RouteFragment) -> impl Iterator<Item = RouteLimit<'_>> 
         .flat_map(|(listener, _, routes)| routes.iter().filter_map(move |route| RouteLimit::find(listener, route)))
 }
 
-/// The current configuration, for the server; `None` until all objects have been loaded once.
+/// The current configuration, for the server; `None` before the first.
 pub type ConfigurationWatch = watch::Receiver<Option<Arc<RateLimitConfiguration>>>;
-
-/// Publishes the configuration whenever a translation changes it.
-pub async fn follow(mut latest: LatestTranslation, sender: watch::Sender<Option<Arc<RateLimitConfiguration>>>) {
-    latest.mark_changed();
-    let mut previous: Option<Arc<PipelineOutput>> = None;
-    loop {
-        changed(&mut latest).await;
-        let translated = latest.borrow_and_update().clone();
-        // An incomplete load would remove the limits of objects that haven't been read yet.
-        let Some(translated) = translated.filter(|translated| translated.loaded.complete) else {
-            continue;
-        };
-
-        let translation = &translated.outcome.translation;
-        let previous = previous.replace(Arc::clone(&translated.outcome));
-        if previous.is_some_and(|previous| !limits_may_differ(&previous.translation, translation)) {
-            continue;
-        }
-
-        let configuration = RateLimitConfiguration::from_translation(translation);
-        sender.send_if_modified(|before| {
-            let differs = before.as_deref() != Some(&configuration);
-            if differs {
-                *before = Some(Arc::new(configuration));
-            }
-            differs
-        });
-    }
-}
 
 #[cfg(test)]
 mod tests {
     use gateway_shared::config::Config;
     use gateway_shared::pipeline;
     use gateway_shared::resources::decode;
+    use gateway_shared::xds::rate_limit_service::descriptor_limits;
     use proptest::prelude::*;
 
     use super::*;
@@ -197,10 +188,8 @@ spec: {clusterIP: 10.0.0.1, ports: [{port: 80}]}";
             )
             .translation
         });
-        (
-            limits_may_differ(&before, &after),
-            RateLimitConfiguration::from_translation(&before) != RateLimitConfiguration::from_translation(&after),
-        )
+        let limits = |translation: &Translation| descriptor_limits(translation.xds.values().flat_map(|ir| &ir.http));
+        (limits_may_differ(&before, &after), limits(&before) != limits(&after))
     }
 
     #[test]

@@ -2,8 +2,11 @@
 //! process. Its Kubernetes objects are made in [`crate::infra::kube`].
 
 pub mod configuration;
+mod confirmation;
 pub mod connections;
+mod history;
 pub mod process;
+pub mod publisher;
 mod secrets;
 pub mod server;
 pub mod start;

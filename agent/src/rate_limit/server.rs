@@ -3,6 +3,8 @@
 
 use std::path::PathBuf;
 use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
 
 use envoy_types::pb::envoy::service::discovery::v3::aggregated_discovery_service_server::{
     AggregatedDiscoveryService, AggregatedDiscoveryServiceServer,
@@ -32,6 +34,10 @@ use crate::tls::server_config::{ClientCertPolicy, TlsFilesError, load_and_watch}
 /// The server's name in error messages.
 const SERVER: &str = "the rate limit configuration server";
 
+/// How often a connection is probed, and how long the probe may take. New rules wait for every connected service, so
+/// one whose node has failed must not stay connected.
+const KEEPALIVE: Duration = Duration::from_secs(15);
+
 /// Serves until `stop`. With `certificates`, it uses TLS and requires a client certificate from our CA.
 ///
 /// # Errors
@@ -49,7 +55,10 @@ pub fn serve(
         connections,
         stop: stop.clone(),
     });
-    let server = Server::builder().add_service(service);
+    let server = Server::builder()
+        .http2_keepalive_interval(Some(KEEPALIVE))
+        .http2_keepalive_timeout(Some(KEEPALIVE))
+        .add_service(service);
     let ended = stop.clone().cancelled_owned();
 
     let serving = match certificates {
@@ -109,7 +118,8 @@ impl AggregatedDiscoveryService for Service {
     }
 }
 
-/// Handles one stream: sends each new configuration once the client has subscribed, and records its ACKs and NACKs.
+/// Handles one stream: sends the latest configuration once the client has subscribed and has replied to the last one,
+/// and records its ACKs and NACKs.
 async fn serve_stream(
     mut requests: Streaming<DiscoveryRequest>,
     service: Service,
@@ -123,13 +133,17 @@ async fn serve_stream(
     // It is set once the client has subscribed.
     let mut connection: Option<RateLimitConnection> = None;
     let mut sent_version = String::new();
+    let mut awaits_reply = false;
     loop {
         let configuration = current.borrow_and_update().clone();
         if let Some(configuration) = configuration
-            && connection.is_some()
+            && let Some(connection) = &connection
+            && !awaits_reply
             && configuration.version != sent_version
         {
             sent_version.clone_from(&configuration.version);
+            awaits_reply = true;
+            connection.record_sent(Arc::clone(&configuration.rules));
             if responses.send(Ok(response(&configuration))).await.is_err() {
                 return;
             }
@@ -146,7 +160,11 @@ async fn serve_stream(
         };
         if request.type_url == TYPE_URL {
             let connection = connection.get_or_insert_with(|| connections.opened());
-            record_reply(connection, &request);
+            // The first request after a reconnect has the nonce of the previous stream.
+            if awaits_reply && request.response_nonce == sent_version {
+                awaits_reply = false;
+                record_reply(connection, &request);
+            }
         }
     }
 }
@@ -162,7 +180,7 @@ fn response(configuration: &RateLimitConfiguration) -> DiscoveryResponse {
     }
 }
 
-/// Logs and records the ACK or NACK in `request`, if it has one.
+/// Logs and records the ACK or NACK in `request`.
 fn record_reply(connection: &RateLimitConnection, request: &DiscoveryRequest) {
     let version = request.response_nonce.as_str();
     if let Some(error) = &request.error_detail {
@@ -171,7 +189,7 @@ fn record_reply(connection: &RateLimitConnection, request: &DiscoveryRequest) {
             "the rate limit service rejected its configuration: {}", error.message
         );
         connection.record_reply(Some(&error.message));
-    } else if !version.is_empty() {
+    } else {
         info!(version, "the rate limit service accepted its configuration");
         connection.record_reply(None);
     }

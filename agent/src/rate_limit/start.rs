@@ -3,18 +3,22 @@
 use std::path::Path;
 
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
-use super::connections::RateLimitConnections;
+use super::configuration::RateLimitRuleId;
+use super::connections::{RateLimitConnections, RateLimitServices};
 use super::process::{self, RateLimitProcess};
-use super::{RateLimitSettings, configuration, server};
+use super::publisher::RateLimitPublisher;
+use super::{RateLimitSettings, confirmation, server};
+use crate::evidence::peers::Peers;
+use crate::program::clock::Clock;
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
 use crate::translation::LatestTranslation;
 
 /// Serves the service's configuration, and runs the service if Envoys run on this host. `agent_binary` is the agent's
-/// own binary. Returns the tracker of connected services.
+/// own binary. Returns the tracker of connected services, and the publisher that the translation has to call.
 ///
 /// # Errors
 /// When the certificates can't be used, or there is no program to run.
@@ -23,24 +27,28 @@ pub fn start(
     listener: TcpListener,
     latest: &LatestTranslation,
     agent_binary: &Path,
+    peers: Option<Peers>,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> anyhow::Result<RateLimitConnections> {
-    let connections = RateLimitConnections::default();
+) -> anyhow::Result<(RateLimitConnections, RateLimitPublisher)> {
+    let connections = RateLimitConnections::new(Clock::System);
+    let (sender, current) = watch::channel(None);
+    let (awaited, arriving) = mpsc::unbounded_channel();
+    let publisher = RateLimitPublisher::new(sender, awaited);
     let Some(RateLimitSettings {
         service,
         address: _,
         program,
     }) = &settings.rate_limit
     else {
-        return Ok(connections);
+        return Ok((connections, publisher));
     };
     let control_plane = listener.local_addr()?;
 
-    let (sender, current) = watch::channel(None);
+    let ask_peers = move |rules: Vec<RateLimitRuleId>| services_of_peers(peers.clone(), rules);
     tasks.spawn_endless(
-        "rate limit configuration builder",
-        configuration::follow(latest.clone(), sender),
+        "rate limit rule confirmation",
+        confirmation::run(arriving, connections.clone(), ask_peers, Clock::System),
     );
     server::serve(
         current,
@@ -63,5 +71,13 @@ pub fn start(
         };
         tasks.spawn_endless("rate limit service supervisor", process.supervise(latest.clone()));
     }
-    Ok(connections)
+    Ok((connections, publisher))
+}
+
+/// The services at the other replicas, and whether they have replied to `rules`.
+async fn services_of_peers(peers: Option<Peers>, rules: Vec<RateLimitRuleId>) -> RateLimitServices {
+    match peers {
+        Some(peers) => peers.await_rate_limit_rules(rules).await,
+        None => RateLimitServices::default(),
+    }
 }

@@ -22,6 +22,7 @@ use crate::metrics::Metrics;
 use crate::program::clock::Clock;
 use crate::program::waiting::{changed, send_if_changed};
 use crate::provider::LoadedObjects;
+use crate::rate_limit::publisher::RateLimitPublisher;
 use crate::telemetry::trace::{Span, Trace};
 use crate::translation::changes::Transition;
 use crate::translation::journal::Journal;
@@ -109,6 +110,8 @@ pub struct TranslationOutputs {
     pub xds_metrics: XdsMetrics,
     /// Which fleet owns which port, when all proxies are on one host.
     pub ports: Option<Arc<Mutex<PortOwners>>>,
+    /// Gives the rate limit service its rules, if there is such a service.
+    pub rate_limits: Option<Arc<Mutex<RateLimitPublisher>>>,
     /// Starts the trace of each change.
     pub tracer: Trace,
 }
@@ -412,6 +415,15 @@ fn publish(
         });
     }
 
+    if let Some(rate_limits) = &outputs.rate_limits {
+        rate_limits.lock().unwrap_or_else(PoisonError::into_inner).publish(
+            before.as_ref().map(|before| &before.outcome.translation),
+            &outcome.translation,
+            |key| keeps_snapshot(&outcome, key),
+            loaded.complete,
+            Instant::now(),
+        );
+    }
     let replaced = publish_snapshots(&outcome, now, &trace, outputs);
     remove_unused_snapshots(&outcome, before.as_deref(), now, outputs);
     if let Some(before) = &before {
@@ -453,6 +465,12 @@ fn record_changes(
     changes.record(&before.loaded.resources, loaded, transition, Instant::now());
 }
 
+/// Whether the fleet `key` keeps its current snapshot: the new one is invalid, or waits for extension servers.
+fn keeps_snapshot(outcome: &PipelineOutput, key: &str) -> bool {
+    let is_unusable = |snapshot: &pipeline::Snapshot| snapshot.held_back.is_some() || !snapshot.open.is_empty();
+    outcome.translation.keeps_current_config(key) || outcome.snapshots.get(key).is_some_and(is_unusable)
+}
+
 /// Puts each usable snapshot of `outcome` into the cache. Returns the IR keys that got a new snapshot.
 fn publish_snapshots(
     outcome: &PipelineOutput,
@@ -465,10 +483,8 @@ fn publish_snapshots(
         if let Some(reason) = &snapshot.held_back {
             // If this agent has no earlier snapshot, proxies keep what another agent gave them.
             report_held_back(key, reason, trace, &outputs.xds_metrics);
-            continue;
         }
-        let awaits_extension_servers = !snapshot.open.is_empty();
-        if outcome.translation.keeps_current_config(key) || awaits_extension_servers {
+        if keeps_snapshot(outcome, key) {
             continue;
         }
 
@@ -481,6 +497,9 @@ fn publish_snapshots(
             has_readers: !snapshot.metadata_readers.is_empty(),
             drain_time: drain_time(&outcome.translation, key),
         };
+        if let Some(rate_limits) = &outputs.rate_limits {
+            served.rate_limit_wait = rate_limits.lock().unwrap_or_else(PoisonError::into_inner).wait_of(key);
+        }
         if outputs.snapshots.publish_snapshot(served) == PublishResult::Unchanged {
             continue;
         }
@@ -613,6 +632,7 @@ mod tests {
             metrics,
             xds_metrics,
             ports: None,
+            rate_limits: None,
             tracer: Trace::default(),
         }
     }

@@ -26,6 +26,8 @@ pub struct Snapshot {
     pub metadata: FleetMetadata,
     /// The oldest Envoy that may be sent them; `None` for any.
     pub envoy: Option<EnvoyVersion>,
+    /// Set if it uses rules that the rate limit service may lack. Proxies get it once this is cancelled.
+    pub rate_limit_wait: Option<CancellationToken>,
     /// The clusters each listener or route configuration mentions; computed lazily, when a stream has to wait for a
     /// cluster.
     references: Mutex<HashMap<(ResourceType, Arc<str>), Names>>,
@@ -82,6 +84,7 @@ impl Snapshot {
             metadata: FleetMetadata::within(&table),
             table,
             envoy: None,
+            rate_limit_wait: None,
             references: Mutex::default(),
             applied: CancellationToken::new(),
             annotated: OnceLock::new(),

@@ -5,6 +5,7 @@
 //! adapt it to the two protocol variants, and [`protocol::push`] decides what can be sent now and what has to wait.
 //! [`session`] drives one state machine from one gRPC stream, [`service`] is the gRPC server, and [`ledger`] records
 //! what every proxy acknowledged or rejected. In a burst, `pace` decides when a stream gets the next snapshot.
+//! Before that, `rate_limit_wait` keeps a snapshot back until the rate limit service has its rules.
 
 pub mod authentication;
 pub mod cache;
@@ -15,6 +16,7 @@ pub mod metrics;
 pub mod node;
 mod pace;
 pub mod protocol;
+mod rate_limit_wait;
 pub mod service;
 pub mod session;
 pub mod tls;

@@ -145,7 +145,7 @@ fn differs_in_paced_types(old: &Snapshot, new: &Snapshot) -> bool {
 }
 
 /// `released` with the new secrets and endpoints of `latest`; `None` if there are none that can go ahead.
-fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Option<Snapshot> {
+pub(super) fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Option<Snapshot> {
     let mut table = XdsResources::clone(&released.table);
     let mut translated = XdsResources::clone(&released.metadata.translated);
     for kind in [ResourceType::Endpoints, ResourceType::Secret] {

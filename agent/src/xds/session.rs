@@ -15,12 +15,13 @@ use tonic::Status;
 use tonic::metadata::MetadataMap;
 
 use super::authentication::ProxyAuthenticator;
-use super::cache::{SnapshotCache, SnapshotWatch};
+use super::cache::{Snapshot, SnapshotCache, SnapshotWatch};
 use super::ledger::{HeldChange, Ledger, NackedResponse, RejectedResource, SentResponse, StreamEntry};
 use super::log_layer::{self, LogLayer, SplitRequest};
 use super::metrics::XdsMetrics;
 use super::node::NodeIdentity;
 use super::pace::Pacer;
+use super::rate_limit_wait::RateLimitWait;
 use crate::program::waiting::{sleep_until, with_jitter};
 use crate::request_log::rates::LogRates;
 use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
@@ -172,6 +173,11 @@ async fn run<R: Request>(
                 Ok(()) => session.on_snapshot(&mut follower),
                 Err(_) => return Ok(()),
             },
+            () = session.rate_limit_wait.ended() => {
+                if let Some(snapshot) = session.rate_limit_wait.advance() {
+                    session.deliver(snapshot);
+                }
+            }
             () = session.log_layer.changed() => {}
             permit = responses.reserve(), if !idle => {
                 // An error means that the proxy is gone.
@@ -218,6 +224,7 @@ fn log_invalid_request(status: &Status) {
 /// A stream whose proxy has identified itself.
 struct Session<R> {
     stream: XdsStream,
+    rate_limit_wait: RateLimitWait,
     pacer: Pacer,
     /// Whether snapshots go through the `pacer`.
     paces_bursts: bool,
@@ -250,6 +257,7 @@ impl<R: Request> Session<R> {
         stream.default_drain_time = shared.drain_time;
         Self {
             stream,
+            rate_limit_wait: RateLimitWait::default(),
             pacer: Pacer::default(),
             paces_bursts: shared.paces_bursts,
             node,
@@ -303,7 +311,7 @@ impl<R: Request> Session<R> {
                 tracing::warn!(
                     node,
                     kind = kind.label(),
-                    ?guilty,
+                    guilty = guilty.join(", "),
                     text,
                     "Envoy rejected an xDS update (NACK) and keeps its previous configuration"
                 );
@@ -381,6 +389,13 @@ impl<R: Request> Session<R> {
 
         self.ledger_entry.snapshot(&snapshot.version);
         self.metrics.snapshot_delivered(&self.node.id);
+        if let Some(snapshot) = self.rate_limit_wait.on_snapshot(snapshot) {
+            self.deliver(snapshot);
+        }
+    }
+
+    /// Passes a snapshot on to the state machine.
+    fn deliver(&mut self, snapshot: Arc<Snapshot>) {
         if self.paces_bursts {
             self.pacer.on_snapshot(&mut self.stream, snapshot, Instant::now());
         } else {

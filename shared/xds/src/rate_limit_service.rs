@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use envoy_types::pb::google::protobuf::Any;
 use gateway_api::backend_traffic_policy::rate_limit::RateLimitUnit;
 use gateway_ir::listener::http::HttpListener;
-use gateway_ir::traffic::rate_limit::{RateLimitRule, RateLimitValue};
+use gateway_ir::traffic::rate_limit::RateLimitValue;
 use prost::{Enumeration, Message, Name as MessageName};
 
 pub use crate::http_filters::rate_limit::global::CLUSTER;
@@ -16,19 +16,60 @@ use crate::message::encode::pack;
 /// The xDS type URL of the service's configuration.
 pub const TYPE_URL: &str = "type.googleapis.com/ratelimit.config.ratelimit.v3.RateLimitConfig";
 
-/// The configurations of all domains that the routes of `listeners` use. A domain shared by several fleets appears
-/// once: the service rejects everything if a domain is duplicated.
+/// What the service finds a rule by.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct DescriptorPath {
+    /// The domain that proxies send.
+    pub domain: String,
+    /// The key and value of each descriptor entry, outermost first. Without a value, each one is counted separately.
+    pub entries: Vec<(String, Option<String>)>,
+}
+
+/// What the service enforces for a rule.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DescriptorLimit {
+    /// The limit.
+    pub policy: RateLimitPolicy,
+    /// Whether requests are only counted.
+    pub shadow_mode: bool,
+}
+
+/// The rules of the service.
+pub type DescriptorLimits = BTreeMap<DescriptorPath, DescriptorLimit>;
+
+/// The configurations of all domains that the routes of `listeners` use.
 pub fn configurations<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>) -> Vec<Any> {
-    let mut domains: BTreeMap<String, DescriptorNode> = BTreeMap::new();
+    encode_domains(&descriptor_limits(listeners))
+}
+
+/// The rules that the routes of `listeners` use. If several have one path, the first one applies.
+pub fn descriptor_limits<'i>(listeners: impl IntoIterator<Item = &'i HttpListener>) -> DescriptorLimits {
+    let mut limits = DescriptorLimits::new();
     for listener in listeners {
         for route in listener.routes.iter() {
             let Some(limit) = global::limit(route) else { continue };
             for rule_descriptor in global::rule_descriptors(limit, &listener.core.name, &route.name) {
-                let entries = rule_descriptor.entries();
-                let root = domains.entry(rule_descriptor.domain).or_default();
-                root.add(entries, rule_descriptor.rule);
+                let rule = rule_descriptor.rule;
+                let path = DescriptorPath {
+                    entries: rule_descriptor.entries(),
+                    domain: rule_descriptor.domain,
+                };
+                limits.entry(path).or_insert_with(|| DescriptorLimit {
+                    policy: policy(&rule.limit),
+                    shadow_mode: rule.shadow_mode.unwrap_or_default(),
+                });
             }
         }
+    }
+    limits
+}
+
+/// One configuration for each domain of `limits`: the service rejects everything if a domain is duplicated.
+pub fn encode_domains(limits: &DescriptorLimits) -> Vec<Any> {
+    let mut domains: BTreeMap<String, DescriptorNode> = BTreeMap::new();
+    for (path, limit) in limits {
+        let root = domains.entry(path.domain.clone()).or_default();
+        root.add(&path.entries, limit);
     }
 
     let mut configurations = Vec::with_capacity(domains.len());
@@ -51,16 +92,14 @@ struct DescriptorNode {
 }
 
 impl DescriptorNode {
-    /// Sets the limit of `rule` on the node at the path `entries`, unless an earlier rule has set one.
-    fn add(&mut self, entries: Vec<DescriptorEntry>, rule: &RateLimitRule) {
+    /// Sets `limit` on the node at the path `entries`.
+    fn add(&mut self, entries: &[DescriptorEntry], limit: &DescriptorLimit) {
         let mut node = self;
         for entry in entries {
-            node = node.children.entry(entry).or_default();
+            node = node.children.entry(entry.clone()).or_default();
         }
-        if node.limit.is_none() {
-            node.limit = Some(policy(&rule.limit));
-            node.shadow_mode = rule.shadow_mode.unwrap_or_default();
-        }
+        node.limit = Some(limit.policy.clone());
+        node.shadow_mode = limit.shadow_mode;
     }
 
     /// The descriptors of its children.

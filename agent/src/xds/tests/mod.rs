@@ -6,5 +6,6 @@ mod metadata;
 mod model;
 mod ordering;
 mod pace;
+mod rate_limit_wait;
 mod sotw;
 mod startup;

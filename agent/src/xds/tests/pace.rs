@@ -19,7 +19,7 @@ const TICK: Duration = Duration::from_millis(10);
 const BASE: [&str; 4] = ["cluster c 1", "endpoints c 1", "secret s 1", "route r 0 c"];
 
 /// Like [`table`], with real bodies for endpoints and secrets, which the pacer decodes.
-fn real_table(lines: &[&str]) -> XdsResources {
+pub(super) fn real_table(lines: &[&str]) -> XdsResources {
     let mut resources = table(lines);
     for line in lines {
         let words: Vec<&str> = line.split(' ').collect();

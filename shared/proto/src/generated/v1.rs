@@ -168,6 +168,9 @@ pub struct ConnectedRequest {
     /// The sampling rates that the calling replica needs for the request logs that it receives, as JSON. Empty for none.
     #[prost(bytes = "vec", tag = "2")]
     pub wanted_sampling: ::prost::alloc::vec::Vec<u8>,
+    /// The IDs of new rate limit rules. The response waits briefly for the services to reply to them, and has no proxies.
+    #[prost(fixed64, repeated, tag = "3")]
+    pub awaited_rate_limit_rules: ::prost::alloc::vec::Vec<u64>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ConnectedResponse {
@@ -182,6 +185,15 @@ pub struct ConnectedResponse {
     /// The history of the same rules, as JSON. Agents of earlier releases send none.
     #[prost(bytes = "vec", tag = "4")]
     pub history: ::prost::alloc::vec::Vec<u8>,
+    /// Whether one of the rate limit services has yet to reply to the awaited rules.
+    #[prost(bool, tag = "5")]
+    pub lacks_rate_limit_rules: bool,
+    /// The error message of a rate limit service that rejected its latest configuration.
+    #[prost(string, optional, tag = "6")]
+    pub rate_limit_nack: ::core::option::Option<::prost::alloc::string::String>,
+    /// For how many more milliseconds a rate limit service may be reconnecting.
+    #[prost(uint64, tag = "7")]
+    pub rate_limit_reconnect_millis: u64,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ConnectedProxy {
