@@ -81,8 +81,9 @@ pub struct Convert {
     #[arg(long, value_name = "NAMESPACE/NAME", value_parser = parse_key)]
     pub allow_unprotected: Vec<ObjectKey>,
 
-    /// Write the manifests to this directory instead of stdout: NAMESPACE/NAME.yaml for each Ingress, shared.yaml,
-    /// kustomization.yaml, and secrets.yaml for password hashes. Only unedited files of an earlier run are replaced
+    /// Write the manifests to this directory instead of stdout: NAMESPACE/NAME.yaml for each application,
+    /// shared.yaml, kustomization.yaml, and secrets.yaml for password hashes. Only unedited files of an earlier run are
+    /// replaced
     #[arg(long, value_name = "DIR", conflicts_with = "compare")]
     pub output_dir: Option<PathBuf>,
 

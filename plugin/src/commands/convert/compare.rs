@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
+use std::{fmt, io};
 
 use futures::StreamExt as _;
 use gateway_shared::convert::conversion::Conversion;
@@ -19,7 +20,7 @@ use kube::client::ConfigExt as _;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types;
+use tokio_rustls::rustls::{self, pki_types};
 
 use crate::args::convert::{Convert, GatewayAddress};
 use crate::args::output::DocumentFormat;
@@ -59,8 +60,55 @@ struct Response {
     certificate: Option<Vec<u8>>,
 }
 
+/// Why there is no response.
+enum NoResponse {
+    /// The gateway accepted the connection, and then ended it.
+    Closed(String),
+    /// Anything else, such as a timeout or a closed port. It doesn't show what the gateway does with the request.
+    Failed(String),
+}
+
+impl fmt::Display for NoResponse {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let (Self::Closed(why) | Self::Failed(why)) = self;
+        f.write_str(why)
+    }
+}
+
+impl NoResponse {
+    fn failed(error: &dyn std::error::Error) -> Self {
+        Self::Failed(error.to_string())
+    }
+
+    fn of_handshake(error: &io::Error) -> Self {
+        let cause = error.get_ref().and_then(|cause| cause.downcast_ref::<rustls::Error>());
+        let is_alert = matches!(cause, Some(rustls::Error::AlertReceived(_)));
+        let is_closed = matches!(
+            error.kind(),
+            io::ErrorKind::UnexpectedEof
+                | io::ErrorKind::ConnectionReset
+                | io::ErrorKind::ConnectionAborted
+                | io::ErrorKind::BrokenPipe
+        );
+        if is_alert || is_closed {
+            Self::Closed(error.to_string())
+        } else {
+            Self::failed(error)
+        }
+    }
+
+    /// With TLS 1.3, a client learns only here that the gateway wants a certificate.
+    fn of_exchange(error: &hyper::Error) -> Self {
+        if error.is_parse() {
+            Self::Failed(error_chain(error))
+        } else {
+            Self::Closed(error_chain(error))
+        }
+    }
+}
+
 /// A response, or why there is none.
-type Reply = Result<Response, String>;
+type Reply = Result<Response, NoResponse>;
 
 /// What the two gateways replied to one request.
 struct Replies<'r> {
@@ -233,7 +281,7 @@ impl Replies<'_> {
     fn new_refuses_server_name(&self) -> bool {
         let is_refused = match &self.new {
             Ok(response) => response.status >= 400,
-            Err(_) => true,
+            Err(why) => matches!(why, NoResponse::Closed(_)),
         };
         self.known == Some(KnownDifference::OtherServerName) && is_refused
     }
@@ -242,9 +290,9 @@ impl Replies<'_> {
     fn both_refuse_the_client(&self) -> bool {
         let old_refuses = match &self.old {
             Ok(response) => response.status == 400 || response.status == 302,
-            Err(_) => true,
+            Err(why) => matches!(why, NoResponse::Closed(_)),
         };
-        old_refuses && self.new.is_err()
+        old_refuses && matches!(self.new, Err(NoResponse::Closed(_)))
     }
 
     fn into_difference(self) -> Difference {
@@ -321,19 +369,19 @@ fn connector() -> Result<TlsConnector, Failure> {
     Ok(Arc::new(config).into())
 }
 
-async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, String>>) -> Result<T, String> {
+async fn within<T>(limit: Duration, work: impl Future<Output = Result<T, NoResponse>>) -> Result<T, NoResponse> {
     if limit.is_zero() {
         return work.await;
     }
     tokio::time::timeout(limit, work)
         .await
-        .unwrap_or_else(|_| Err(format!("timed out after {limit:?}")))
+        .unwrap_or_else(|_| Err(NoResponse::Failed(format!("timed out after {limit:?}"))))
 }
 
-async fn connect(host: &str, port: u16) -> Result<TcpStream, String> {
+async fn connect(host: &str, port: u16) -> Result<TcpStream, NoResponse> {
     TcpStream::connect((host, port))
         .await
-        .map_err(|error| error.to_string())
+        .map_err(|error| NoResponse::failed(&error))
 }
 
 /// Sends `request` to the gateway at `address`, on a new connection.
@@ -350,8 +398,11 @@ async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnecto
         // The client sends no server name for an IP address.
         ServerName::Absent => Ok(pki_types::ServerName::IpAddress(Ipv4Addr::UNSPECIFIED.into())),
     };
-    let name = name.map_err(|error| error.to_string())?;
-    let stream = tls.connect(name, stream).await.map_err(|error| error.to_string())?;
+    let name = name.map_err(|error| NoResponse::failed(&error))?;
+    let stream = tls
+        .connect(name, stream)
+        .await
+        .map_err(|error| NoResponse::of_handshake(&error))?;
     // For a name that it doesn't know, ingress-nginx presents a certificate that it has generated.
     if request.server_name != ServerName::Host {
         return exchange(Box::new(stream), request, None).await;
@@ -367,7 +418,7 @@ async fn send(address: &GatewayAddress, request: &TestRequest, tls: &TlsConnecto
 async fn exchange(stream: Box<dyn Bidirectional>, request: &TestRequest, certificate: Option<Vec<u8>>) -> Reply {
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
         .await
-        .map_err(|error| error_chain(&error))?;
+        .map_err(|error| NoResponse::of_exchange(&error))?;
     tokio::spawn(connection);
 
     let mut message = hyper::Request::get(&request.target)
@@ -376,11 +427,13 @@ async fn exchange(stream: Box<dyn Bidirectional>, request: &TestRequest, certifi
     for (name, value) in &request.headers {
         message = message.header(name, value);
     }
-    let message = message.body(Empty::<Bytes>::new()).map_err(|error| error.to_string())?;
+    let message = message
+        .body(Empty::<Bytes>::new())
+        .map_err(|error| NoResponse::failed(&error))?;
     let response = sender
         .send_request(message)
         .await
-        .map_err(|error| error_chain(&error))?;
+        .map_err(|error| NoResponse::of_exchange(&error))?;
 
     let location = response.headers().get(LOCATION);
     Ok(Response {

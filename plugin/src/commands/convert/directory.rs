@@ -1,6 +1,6 @@
 //! Writes the manifests to a directory. It replaces only the unedited files of an earlier run, and deletes none.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
@@ -9,7 +9,7 @@ use gateway_shared::convert::manifests::objects::Manifest;
 use gateway_shared::reports::words::count;
 use serde_json::{Value, json};
 
-use super::names::{is_dns_label, is_dns_name};
+use super::names::{is_dns_label, is_label_value};
 use crate::exit::{Exit, Failure};
 use crate::input::{self, DirectoryEntry, ReadError};
 use crate::render::convert::manifests::manifests;
@@ -66,12 +66,16 @@ pub(super) fn write(directory: &Path, objects: &[Manifest]) -> Result<Vec<String
 
 /// The text of each file without its first line, by its path in the directory.
 fn file_texts(objects: &[Manifest]) -> Result<BTreeMap<String, String>, Failure> {
+    let applications: BTreeSet<&ObjectKey> = objects
+        .iter()
+        .filter_map(|manifest| manifest.application.as_ref())
+        .collect();
     let mut groups: BTreeMap<String, Vec<&Manifest>> = BTreeMap::new();
     for manifest in objects {
         let is_secret = manifest.object.get("kind").and_then(Value::as_str) == Some("Secret");
         let name = match &manifest.application {
             _ if is_secret => SECRETS.to_owned(),
-            Some(application) => file_of(application)?,
+            Some(application) => file_of(application, &applications)?,
             None => SHARED.to_owned(),
         };
         groups.entry(name).or_default().push(manifest);
@@ -91,13 +95,27 @@ fn file_texts(objects: &[Manifest]) -> Result<BTreeMap<String, String>, Failure>
     Ok(files)
 }
 
-/// `NAMESPACE/NAME.yaml`. The names that Kubernetes accepts can't leave the directory, or be those of its other files.
-fn file_of(application: &ObjectKey) -> Result<String, Failure> {
-    if !is_dns_label(&application.namespace) || !is_dns_name(&application.name) {
-        let message = format!("Ingress {application}: its namespace or name is invalid, so it can't name a file");
-        return Err(Failure::new(Exit::BadInput, message).hint("use lowercase letters, digits and -"));
+/// `NAMESPACE/NAME.yaml` for one of `all` applications. The names and labels that Kubernetes accepts can't leave the
+/// directory, or be those of its other files.
+fn file_of(application: &ObjectKey, all: &BTreeSet<&ObjectKey>) -> Result<String, Failure> {
+    let namespace = &*application.namespace;
+    let name = &*application.name;
+    if !is_dns_label(namespace) || !is_label_value(name) {
+        let message = format!("application {application}: its namespace or name is invalid, so it can't name a file");
+        let hint = "correct the namespace, name or application label of its Ingresses";
+        return Err(Failure::new(Exit::BadInput, message).hint(hint));
     }
-    Ok(format!("{}/{}.yaml", application.namespace, application.name))
+
+    // On macOS and Windows, names that differ only in case are one file. No name has a `+`.
+    let differs_in_case = |other: &&ObjectKey| {
+        *other != application && other.namespace == application.namespace && other.name.eq_ignore_ascii_case(name)
+    };
+    if name.contains(|letter: char| letter.is_ascii_uppercase()) && all.iter().any(differs_in_case) {
+        let mut checksum = flate2::Crc::new();
+        checksum.update(name.as_bytes());
+        return Ok(format!("{namespace}/{name}+{:08x}.yaml", checksum.sum()));
+    }
+    Ok(format!("{namespace}/{name}.yaml"))
 }
 
 /// The first line for `text`. It doesn't depend on the kind of line break, which Git may change.

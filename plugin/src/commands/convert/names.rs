@@ -10,3 +10,9 @@ pub(super) fn is_dns_label(text: &str) -> bool {
 pub(super) fn is_dns_name(text: &str) -> bool {
     text.split('.').all(is_dns_label)
 }
+
+/// Whether `text` has only letters, digits, `-`, `_` and `.`, and starts with a letter or digit, as a label's value does.
+pub(super) fn is_label_value(text: &str) -> bool {
+    let is_allowed = |character: char| character.is_ascii_alphanumeric() || matches!(character, '-' | '_' | '.');
+    text.starts_with(|first: char| first.is_ascii_alphanumeric()) && text.chars().all(is_allowed)
+}

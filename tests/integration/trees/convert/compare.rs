@@ -18,6 +18,15 @@ struct MockGateway {
     server_names: Arc<Mutex<BTreeSet<Option<String>>>>,
 }
 
+/// What a gateway does with a request whose server name isn't its host.
+#[derive(Clone, Copy)]
+enum OtherServerName {
+    Serves,
+    Responds421,
+    Closes,
+    NeverResponds,
+}
+
 /// Reads the head of one request, and returns its host.
 fn read_host(stream: impl Read) -> std::io::Result<String> {
     let mut host = String::new();
@@ -41,8 +50,7 @@ fn respond(mut stream: impl Write, head: &str) -> std::io::Result<()> {
 
 #[expect(clippy::unwrap_used, reason = "a server that can't start fails the test")]
 impl MockGateway {
-    /// One that `is_strict` responds with 421 if the server name isn't the host.
-    fn start(tls: &Arc<ServerConfig>, location: &'static str, is_strict: bool) -> Self {
+    fn start(tls: &Arc<ServerConfig>, location: &'static str, other_name: OtherServerName) -> Self {
         let http = TcpListener::bind("127.0.0.1:0").unwrap();
         let https = TcpListener::bind("127.0.0.1:0").unwrap();
         let gateway = Self {
@@ -64,15 +72,25 @@ impl MockGateway {
         let tls = Arc::clone(tls);
         let server_names = Arc::clone(&gateway.server_names);
         std::thread::spawn(move || {
+            let mut unanswered = Vec::new();
             for stream in https.incoming() {
                 let mut stream = StreamOwned::new(ServerConnection::new(Arc::clone(&tls)).unwrap(), stream.unwrap());
                 let host = read_host(&mut stream).unwrap();
                 let name = stream.conn.server_name().map(str::to_owned);
-                let is_refused = is_strict && name.as_ref() != Some(&host);
+                let behavior = if name.as_ref() == Some(&host) {
+                    OtherServerName::Serves
+                } else {
+                    other_name
+                };
                 if host == "cart.example.com" {
                     server_names.lock().unwrap().insert(name);
                 }
-                respond(stream, if is_refused { "421 Misdirected" } else { "200 OK" }).unwrap();
+                match behavior {
+                    OtherServerName::Serves => respond(stream, "200 OK").unwrap(),
+                    OtherServerName::Responds421 => respond(stream, "421 Misdirected").unwrap(),
+                    OtherServerName::Closes => drop(stream),
+                    OtherServerName::NeverResponds => unanswered.push(stream),
+                }
             }
         });
         gateway
@@ -86,8 +104,8 @@ fn with_tls(name: &str) -> String {
 #[test]
 fn compare_sends_another_server_name_and_none_and_accepts_only_that_the_new_gateway_refuses_them() {
     let tls = TestCa::new().certificate("cart.example.com").server_config(None);
-    let lenient = MockGateway::start(&tls, "/", false);
-    let strict = MockGateway::start(&tls, "/", true);
+    let lenient = MockGateway::start(&tls, "/", OtherServerName::Serves);
+    let strict = MockGateway::start(&tls, "/", OtherServerName::Responds421);
     let documents = [&with_tls("cart"), &with_tls("other"), CONTROLLER];
     let (exit, out, err) = convert(&documents, &["--compare", &lenient.address, &strict.address]);
     assert!(exit == Exit::Success && err.is_empty(), "{out}{err}");
@@ -103,15 +121,31 @@ fn compare_sends_another_server_name_and_none_and_accepts_only_that_the_new_gate
 }
 
 #[test]
+fn closed_connection_refuses_another_server_name_but_a_timeout_does_not() {
+    let tls = TestCa::new().certificate("cart.example.com").server_config(None);
+    let old = MockGateway::start(&tls, "/", OtherServerName::Serves);
+    let documents = [&with_tls("cart"), &with_tls("other"), CONTROLLER];
+    let closing = MockGateway::start(&tls, "/", OtherServerName::Closes);
+    let (exit, out, err) = convert(&documents, &["--compare", &old.address, &closing.address]);
+    assert_eq!(exit, Exit::Success, "{out}{err}");
+
+    let silent = MockGateway::start(&tls, "/", OtherServerName::NeverResponds);
+    let flags = ["--compare", &old.address, &silent.address, "--request-timeout=1s"];
+    let (exit, out, err) = convert(&documents, &flags);
+    let expected = "without SNI\n  old  200\n  new  no response: timed out";
+    assert!(exit == Exit::Problem && out.contains(expected), "{out}{err}");
+}
+
+#[test]
 fn port_in_the_www_redirect_of_ingress_nginx_is_no_difference_but_another_host_is() {
     let tls = TestCa::new().certificate("cart.example.com").server_config(None);
-    let old = MockGateway::start(&tls, "http://cart.example.com:80/", false);
+    let old = MockGateway::start(&tls, "http://cart.example.com:80/", OtherServerName::Serves);
     let cart = ingress("cart", &["from-to-www-redirect: 'true'"]);
     for (location, expected) in [
         ("http://cart.example.com/", Exit::Success),
         ("http://other.example.com/", Exit::Problem),
     ] {
-        let new = MockGateway::start(&tls, location, false);
+        let new = MockGateway::start(&tls, location, OtherServerName::Serves);
         let (exit, out, err) = convert(&[&cart, CONTROLLER], &["--compare", &old.address, &new.address]);
         assert_eq!(exit, expected, "{out}{err}");
     }
@@ -122,7 +156,7 @@ fn compare_with_the_proxy_protocol_asks_for_the_load_balancers() {
     let gateway = MockGateway::start(
         &TestCa::new().certificate("cart.example.com").server_config(None),
         "/",
-        false,
+        OtherServerName::Serves,
     );
     let controller = CONTROLLER.replace("data: {}", "data: {use-proxy-protocol: 'true'}");
     let flags = ["--compare", &gateway.address, &gateway.address];

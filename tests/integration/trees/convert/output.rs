@@ -1,5 +1,6 @@
 //! The summary of `convert`, and the files of `--output-dir`.
 
+use std::collections::BTreeSet;
 use std::os::unix::fs::{PermissionsExt as _, symlink};
 
 use kubectl_gateway::exit::Exit;
@@ -67,6 +68,41 @@ fn output_dir_has_a_file_for_each_application_and_a_private_one_for_secrets() {
 }
 
 #[test]
+fn any_valid_label_names_a_file_and_no_two_files_differ_only_in_case() {
+    let repository = Repository::with(&[("in/controller.yaml", CONTROLLER)]);
+    let labels = [
+        ("a", "My_App"),
+        ("b", "my-app"),
+        ("c", "Web"),
+        ("d", "web"),
+        ("e", "WEB"),
+    ];
+    for (name, label) in labels {
+        let labelled = format!("  labels: {{app: {label}}}\n  namespace: shop");
+        let text = ingress(name, &[]).replace("  namespace: shop", &labelled);
+        repository.write(&format!("in/{name}.yaml"), &text);
+    }
+    repository.run(WRITE).is(Exit::Success, &[]);
+    assert!(repository.read("out/shop/My_App.yaml").contains("a.example.com"));
+    assert!(repository.read("out/shop/web.yaml").contains("d.example.com"));
+
+    let entries = repository.path("out/shop").read_dir().unwrap();
+    let files: BTreeSet<_> = entries
+        .map(|entry| entry.unwrap().file_name().to_ascii_lowercase())
+        .collect();
+    assert_eq!(files.len(), labels.len(), "{files:?}");
+    let built = std::process::Command::new("kubectl")
+        .arg("kustomize")
+        .arg(repository.path("out"))
+        .output()
+        .unwrap();
+    let text = String::from_utf8_lossy(&built.stdout);
+    for (name, _) in labels {
+        assert!(text.contains(&format!(" {name}.example.com")), "{built:?}");
+    }
+}
+
+#[test]
 fn second_run_writes_the_same_bytes_also_if_it_reads_its_own_output() {
     let repository = shop();
     let names = ["kustomization", "shared", "secrets", "shop/cart", "shop/admin"];
@@ -120,6 +156,7 @@ fn name_or_link_that_leads_out_of_the_directory_is_refused() {
     for (old, new) in [
         ("name: cart\n", "name: ../../x\n"),
         ("namespace: shop", "namespace: .."),
+        ("namespace: shop", "namespace: shop\n  labels: {app: ../../x}"),
     ] {
         let repository = shop();
         repository.write("in/cart.yaml", &ingress("cart", &[]).replace(old, new));
