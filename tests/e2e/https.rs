@@ -1,8 +1,11 @@
-//! HTTPS: SNI selects one of two certificates on a port.
+//! HTTPS: SNI selects one of two certificates on a port, and certificates are renewed under traffic.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use gateway_tests::certificates::{TestCa, secret};
-use gateway_tests::client::get;
-use gateway_tests::manifests::http_route;
+use gateway_tests::client::{Connection, get, loopback};
+use gateway_tests::manifests::{GATEWAY, http_route};
 use gateway_tests::ports;
 use gateway_tests::wait;
 
@@ -62,6 +65,51 @@ spec:
     fixture.agent.write("secrets.yaml", &[&first, &second]);
     wait::until("the new certificate", async || {
         get("shop.example.com/").over_tls(port, next.client_config()).await
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn renewal_with_a_certificate_that_starts_in_the_future_fails_no_request() {
+    // The issuer and the clients agree on the time. The agent's clock is behind.
+    let skew = Duration::from_mins(2);
+    let host = "shop.example.com";
+    let port = ports::HTTPS;
+    let https = format!("protocol: HTTPS, port: {port}, tls: {{certificateRefs: [{{name: shop}}]}}");
+    let gateway = GATEWAY.replace("protocol: HTTP, port: 8080", &https);
+    let route = http_route("shop", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let fixture = GatewayFixture::with_gateway(&gateway, &[&route]).await;
+
+    // With a CA for each certificate, a handshake shows which one is served.
+    let old_ca = TestCa::new();
+    let new_ca = TestCa::new();
+    let old_client = old_ca.client_ahead_by(skew);
+    let new_client = new_ca.client_ahead_by(skew);
+    let request = get("shop.example.com/");
+    let first = secret("infra", "shop", &old_ca.certificate(host));
+    fixture.agent.write("secret.yaml", &[&first]);
+    wait::until("the first certificate", async || {
+        let response = request.over_tls(port, Arc::clone(&old_client)).await?;
+        anyhow::ensure!(response.status == 200, "{}", response.status);
+        Ok(())
+    })
+    .await;
+    let opened = Connection::open_tls([0, 0, 0, 0].into(), loopback(port), host, Arc::clone(&old_client));
+    let mut keep_alive = opened.await.unwrap();
+
+    let renewed = secret("infra", "shop", &new_ca.starting_in(host, skew));
+    fixture.agent.write("secret.yaml", &[&renewed]);
+    let mut served_by_new = 0;
+    wait::until("20 requests with the renewed certificate", async || {
+        assert_eq!(keep_alive.send(&request).await.unwrap().status, 200);
+        let mut response = request.over_tls(port, Arc::clone(&old_client)).await;
+        if response.is_err() {
+            response = request.over_tls(port, Arc::clone(&new_client)).await;
+            served_by_new += 1;
+        }
+        assert_eq!(response.unwrap().status, 200);
+        anyhow::ensure!(served_by_new >= 20, "{served_by_new} so far");
+        Ok(())
     })
     .await;
 }

@@ -11,6 +11,7 @@ use tokio_rustls::rustls::sign::CertifiedKey;
 use x509_parser::prelude::{FromDer as _, GeneralName, X509Certificate};
 
 use super::generate::{CertificateOwner, SERVICE};
+use crate::tls::clock_skew;
 use crate::tls::server_config::{TlsFiles, certificates};
 
 /// A certificate that expires within this time counts as expiring soon.
@@ -43,6 +44,9 @@ pub fn inspect(material: &TlsFiles, holder: CertificateOwner, now: SystemTime) -
     let expires_at = from_unix_seconds(parsed.validity().not_after.timestamp());
     if expires_at <= now {
         return Err(format!("tls.crt expired {} ago", days(now, expires_at)));
+    }
+    if let Some(why) = clock_skew::too_early(certificate, unix_time(now).as_secs().cast_signed()) {
+        return Err(format!("tls.crt: {why}"));
     }
     if holder == CertificateOwner::Server && !has_dns_name(&parsed, SERVICE) {
         return Err(format!(
@@ -89,8 +93,13 @@ fn chains_to(
     let Ok(verifier) = WebPkiClientVerifier::builder_with_provider(roots.into(), provider).build() else {
         return false;
     };
-    let now = UnixTime::since_unix_epoch(now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default());
-    verifier.verify_client_cert(leaf, intermediates, now).is_ok()
+    let time = clock_skew::verification_time(leaf, intermediates, unix_time(now));
+    verifier.verify_client_cert(leaf, intermediates, time).is_ok()
+}
+
+/// A time before 1970 counts as 1970.
+fn unix_time(time: SystemTime) -> UnixTime {
+    UnixTime::since_unix_epoch(time.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
 }
 
 /// Whether `wanted` is among the alternative names of `certificate`. An extension that can't be parsed has no names.
@@ -108,7 +117,7 @@ fn from_unix_seconds(seconds: i64) -> SystemTime {
 }
 
 /// A certificate in PEM.
-fn to_pem(certificate: &CertificateDer<'_>) -> String {
+pub(super) fn to_pem(certificate: &CertificateDer<'_>) -> String {
     pem::encode_config(
         &pem::Pem::new("CERTIFICATE", certificate.as_ref()),
         pem::EncodeConfig::new().set_line_ending(pem::LineEnding::LF),

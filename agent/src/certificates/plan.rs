@@ -258,6 +258,22 @@ mod tests {
     }
 
     #[test]
+    fn certificate_that_starts_later_is_kept_only_within_the_clock_skew() {
+        let now = now();
+        let mut existing = ExistingCertificates::default();
+        let step = plan(&existing, &fresh(now), false, now).steps.remove(0);
+        apply(&mut existing, &step);
+        let start = now - Duration::from_hours(24);
+        let finding = |seconds_early| {
+            let time = start - Duration::from_secs(seconds_early);
+            plan(&existing, &fresh(now), false, time).findings.remove(0)
+        };
+        assert_eq!(finding(15).state, CertificateState::Good);
+        assert_eq!(finding(600).state, CertificateState::Unusable);
+        assert!(finding(600).text.contains("check the clocks"));
+    }
+
+    #[test]
     fn rotation_keeps_mutual_trust_between_consecutive_steps() {
         let now = now();
         let old = fresh(now);

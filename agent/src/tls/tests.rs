@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -23,12 +23,21 @@ use crate::program::clock::ManualClock;
 use crate::program::test_waiting::completed;
 
 fn fresh() -> GeneratedCertificates {
+    generated_at(SystemTime::now())
+}
+
+/// Certificates whose validity starts this many seconds from now. certgen backdates by a day.
+fn starting_in(seconds: u64) -> GeneratedCertificates {
+    generated_at(SystemTime::now() + Duration::from_hours(24) + Duration::from_secs(seconds))
+}
+
+fn generated_at(time: SystemTime) -> GeneratedCertificates {
     let place = ControlPlaneLocation {
         namespace: "eg".into(),
         dns_domain: "cluster.local".into(),
         local: false,
     };
-    GeneratedCertificates::generate(&place, SystemTime::now()).unwrap()
+    GeneratedCertificates::generate(&place, time).unwrap()
 }
 
 fn write(directory: &Path, pair: &CertificatePair, authorities: &str) {
@@ -215,4 +224,41 @@ async fn changed_certificate_files_are_reloaded_unless_invalid() {
             .as_deref(),
         Ok("known")
     );
+}
+
+#[tokio::test]
+async fn client_certificate_that_starts_later_is_accepted_only_within_the_clock_skew() {
+    let ours = fresh();
+    let soon = starting_in(120);
+    let late = starting_in(3600);
+    let directory = tempfile::tempdir().unwrap();
+    let trusted = format!("{}{}", soon.ca_certificate, late.ca_certificate);
+    write(directory.path(), &ours.server, &trusted);
+    let stop = CancellationToken::new();
+    let _stop = stop.clone().drop_guard();
+    let Server { address, .. } = server(directory.path(), ClientCertPolicy::Required, &stop).await;
+    assert_eq!(
+        call(address, Some(&soon.proxy), &ours.ca_certificate).await.as_deref(),
+        Ok("known")
+    );
+    assert!(call(address, Some(&late.proxy), &ours.ca_certificate).await.is_err());
+}
+
+#[tokio::test]
+async fn own_certificate_that_starts_later_does_not_replace_a_valid_one() {
+    let old = fresh();
+    let directory = tempfile::tempdir().unwrap();
+    write(directory.path(), &old.server, &old.ca_certificate);
+    let stop = CancellationToken::new();
+    let _stop = stop.clone().drop_guard();
+    let Server { address, time, .. } = server(directory.path(), ClientCertPolicy::Required, &stop).await;
+    for seconds in [120, 3600] {
+        let new = starting_in(seconds);
+        write(directory.path(), &new.server, &new.ca_certificate);
+        poll_files(&time).await;
+        assert_eq!(
+            call(address, Some(&old.proxy), &old.ca_certificate).await.as_deref(),
+            Ok("known")
+        );
+    }
 }

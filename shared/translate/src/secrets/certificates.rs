@@ -33,6 +33,15 @@ const P256: &str = "1.2.840.10045.3.1.7";
 /// P-256, P-384 and P-521.
 const CURVES: [&str; 3] = [P256, "1.3.132.0.34", "1.3.132.0.35"];
 
+/// How long before its `notBefore` a certificate is accepted. An issuer's clock may be ahead of ours, and not all
+/// issuers backdate. Peers check the time themselves.
+pub const CLOCK_SKEW_SECONDS: i64 = 5 * 60;
+
+/// Whether clock skew can't explain that a certificate is only valid from `not_before`. Times are Unix seconds.
+pub const fn starts_too_late(not_before: i64, now: i64) -> bool {
+    not_before.saturating_sub(now) > CLOCK_SKEW_SECONDS
+}
+
 /// A certificate that can be served.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct ServingCertificate {
@@ -53,7 +62,7 @@ pub(crate) struct ServingCertificate {
 pub(crate) struct CertificateError {
     /// The key of the Secret that is at fault, and what is wrong with it.
     pub(crate) message: String,
-    /// When this result may change (Unix seconds): a certificate in the chain becomes valid.
+    /// When this result may change (Unix seconds): a certificate in the chain is no longer too early.
     pub(crate) valid_from: Option<i64>,
 }
 
@@ -226,10 +235,14 @@ fn check_validity_period(certificate: &X509Certificate<'_>, now: i64) -> Result<
         )
         .into());
     }
-    if now < from {
+    if starts_too_late(from, now) {
         return Err(CertificateError {
-            message: format!("certificate {:?} isn't valid before {}", subject(), format_time(from)),
-            valid_from: Some(from),
+            message: format!(
+                "certificate {:?} isn't valid before {}; check the clocks of its issuer and of the agent",
+                subject(),
+                format_time(from)
+            ),
+            valid_from: Some(from.saturating_sub(CLOCK_SKEW_SECONDS)),
         });
     }
     Ok(())
@@ -365,7 +378,7 @@ pub(crate) mod tests {
             "{}",
             late.message
         );
-        let early = serving(&secret, "infra/tls", at("2019-12-31T23:59:59Z")).unwrap_err();
+        let early = serving(&secret, "infra/tls", at("2019-12-31T23:54:59Z")).unwrap_err();
         assert!(
             early.message.contains("isn't valid before 2020-01-01T00:00:00Z"),
             "{}",
@@ -373,9 +386,17 @@ pub(crate) mod tests {
         );
         assert_eq!(
             early.valid_from,
-            at("2020-01-01T00:00:00Z").map(|time| time.unix_seconds())
+            at("2019-12-31T23:55:00Z").map(|time| time.unix_seconds())
         );
         assert!(serving(&secret, "infra/tls", None).is_ok());
+    }
+
+    #[test]
+    fn certificate_that_starts_within_the_clock_skew_is_served() {
+        let secret = secret("tls", &["a.example.com"]);
+        for now in ["2019-12-31T23:55:00Z", "2019-12-31T23:59:45Z"] {
+            assert!(serving(&secret, "infra/tls", at(now)).is_ok(), "{now}");
+        }
     }
 
     #[test]

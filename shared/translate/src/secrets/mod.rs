@@ -13,4 +13,5 @@ pub mod redacted;
 pub(super) mod sds;
 pub(super) mod upstream_ca;
 
+pub use self::certificates::{CLOCK_SKEW_SECONDS, starts_too_late};
 pub use self::sds::SDS_SECRET_TYPE;
