@@ -3,20 +3,27 @@
 use std::collections::BTreeSet;
 
 use gateway_api::diagnostic::{Diagnostic, Origin};
-use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
 use gateway_api::kubernetes::secret::TLS_SECRET_TYPE;
-use gateway_evidence::certificate::{covers, in_pem};
+use gateway_evidence::certificate::{ISSUER_ANNOTATION, VALID_FROM, covers, in_pem};
 use gateway_findings::catalogue;
 use gateway_findings::fix::{Fix, candidates};
 use gateway_findings::report::{Finding, REFERS_TO, ReportedObject};
 use gateway_findings::shell::ShellCommand;
 use gateway_translate::decision::ParentDecision;
 use gateway_translate::fleets::fleet::ListenerContext;
+use gateway_translate::secrets::starts_too_late;
 use serde_json::Value;
 
 use super::attachment::{conflict_finding, is_conflict, listener_owner};
 use super::remedy::{GrantSide, create_grant};
 use crate::facts::{ExplainContext, reference_at};
+
+/// The annotations that make cert-manager create a Certificate for each Secret of a Gateway or ListenerSet.
+const ISSUER_ANNOTATIONS: [&str; 2] = ["cert-manager.io/issuer", "cert-manager.io/cluster-issuer"];
+
+/// The annotation with the names of the listeners for which it doesn't.
+const IGNORED_LISTENERS: &str = "cert-manager.io/ignore-tls-listeners";
 
 /// The findings that keep a listener from being served, except conflicts, which layer 1 reports.
 pub(crate) fn listener_findings(context: &ExplainContext<'_>, gateway: &ObjectKey, ir_name: &str) -> Vec<Finding> {
@@ -79,6 +86,10 @@ fn fault_finding(
             .found(owner, cause)
             .at(path)
             .fix(grant)
+    } else if context.outcome.resources.secrets().get(&secret).is_none()
+        && let Some(annotation) = issuer_annotation(context, gateway, listener)
+    {
+        unissued_finding(context, listener, &path, &secret, annotation)
     } else {
         let fixes = missing_certificate_fixes(context, listener, &path, &secret);
         catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).at(path).fixes(fixes)
@@ -99,6 +110,14 @@ fn invalid_certificate_finding(context: &ExplainContext<'_>, origin: &Origin, ca
     let Origin { kind, key, path } = origin;
     let secret = context.subject(kind, key);
     if path.is_root() {
+        if let Some(start) = late_start(context, key) {
+            let fix = format!(
+                "check the clocks of the certificate's issuer and of the agent's node; if they are right, keep the \
+                 previous certificate in Secret {key} until {start}"
+            );
+            let finding = catalogue::CERTIFICATE_INVALID.found(secret, cause);
+            return finding.fact(VALID_FROM, start).fix(fix);
+        }
         let fix = format!("replace tls.crt and tls.key of Secret {key} with a matching pair that hasn't expired");
         return catalogue::CERTIFICATE_INVALID.found(secret, cause).fix(fix);
     }
@@ -108,6 +127,75 @@ fn invalid_certificate_finding(context: &ExplainContext<'_>, origin: &Origin, ca
     let fix = Fix::set(&secret, &path, TLS_SECRET_TYPE)
         .with("by recreating the Secret if it is in a cluster (its type is immutable)");
     catalogue::CERTIFICATE_INVALID.found(secret, cause).at(path).fix(fix)
+}
+
+/// When a certificate in the chain of `secret` becomes valid, if that is too late to serve it.
+fn late_start(context: &ExplainContext<'_>, secret: &ObjectKey) -> Option<String> {
+    let resources = &context.outcome.resources;
+    let now = resources.now()?.unix_seconds();
+    for certificate in in_pem(resources.secrets().get(secret)?.value("tls.crt")?) {
+        if let Ok(start) = certificate.not_before.parse::<Timestamp>()
+            && starts_too_late(start.unix_seconds(), now)
+        {
+            return Some(certificate.not_before);
+        }
+    }
+    None
+}
+
+/// The annotation that asks cert-manager for the certificates of `listener`, as text. A ListenerSet without one
+/// inherits that of its Gateway.
+fn issuer_annotation(context: &ExplainContext<'_>, gateway: &ObjectKey, listener: &ListenerContext) -> Option<String> {
+    let resources = &context.outcome.resources;
+    let owner = resources.metadata(listener.parent.kind.kind(), &listener.parent.key)?;
+    let ignored = owner.annotations.get(IGNORED_LISTENERS).unwrap_or_default();
+    if ignored.split(',').any(|name| name.trim() == listener.listener.name) {
+        return None;
+    }
+
+    for name in ISSUER_ANNOTATIONS {
+        if let Some(issuer) = owner.annotations.get(name) {
+            return Some(format!("{name}: {issuer}"));
+        }
+    }
+    let inherited = &resources.metadata("Gateway", gateway)?.annotations;
+    let name = ISSUER_ANNOTATIONS.iter().find(|name| inherited.get(name).is_some())?;
+    Some(format!("{name} of Gateway {gateway}"))
+}
+
+/// The finding on the missing `secret` at `path`, which `annotation` asks cert-manager for.
+fn unissued_finding(
+    context: &ExplainContext<'_>,
+    listener: &ListenerContext,
+    path: &str,
+    secret: &ObjectKey,
+    annotation: String,
+) -> Finding {
+    let owner = listener_owner(context, listener);
+    let name = &listener.listener.name;
+    let cause = format!("listener {name}: cert-manager hasn't issued Secret {secret}");
+    let own_certificate = format!(
+        "create a Certificate with `secretName: {}` in namespace {}",
+        secret.name, secret.namespace
+    );
+
+    let finding = if listener.listener.hostname.is_none() {
+        let cause = format!("{cause}, because it skips a listener without a hostname");
+        let fix = format!("set `hostname` of listener {name}, or {own_certificate}");
+        catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).fix(fix)
+    } else if *secret.namespace != *owner.namespace {
+        let cause = format!("{cause}, because it skips a reference to another namespace");
+        catalogue::NO_SUCH_CERTIFICATE.found(owner, cause).fix(own_certificate)
+    } else {
+        let describe = ShellCommand::new("kubectl describe certificate")
+            .argument(&secret.name)
+            .namespace(&secret.namespace);
+        catalogue::NO_SUCH_CERTIFICATE
+            .found(owner, cause)
+            .fact(ISSUER_ANNOTATION, annotation)
+            .fix(format!("find out why the Certificate isn't ready: {describe}"))
+    };
+    finding.at(path)
 }
 
 /// The fix that permits a Gateway or ListenerSet to use a Secret in another namespace.
@@ -124,7 +212,8 @@ fn certificate_grant(owner: &ReportedObject, secret: &ObjectKey) -> Fix {
 }
 
 /// The fixes for the `missing` Secret at `path`: create it, or use a Secret with a similar name. One whose certificate
-/// isn't valid for the listener's hostnames is no candidate, and one that can't be read comes after creating it.
+/// isn't valid for the listener's hostnames is no candidate. The agent reads only Secrets that are in use: one that
+/// can't be read is a candidate only for a listener without a hostname, and comes after creating it.
 fn missing_certificate_fixes(
     context: &ExplainContext<'_>,
     listener: &ListenerContext,
@@ -135,15 +224,23 @@ fn missing_certificate_fixes(
     let is_valid = |name: &str| is_certificate_for(context, &ObjectKey::new(&missing.namespace, name), &hostnames);
     let existing = context.names_in("Secret", &missing.namespace);
     let mut names = candidates::similar_names(&missing.name, existing.iter().map(String::as_str));
-    names.retain(|name| is_valid(name) != Some(false));
+    names.retain(|name| is_valid(name).unwrap_or(listener.listener.hostname.is_none()));
     let verified = names.iter().take_while(|name| is_valid(name) == Some(true)).count();
 
     let owner = listener_owner(context, listener);
-    let use_secret =
-        |name: &str| Fix::set(&owner, &format!("{path}.name"), name).did_you_mean(&format!("Secret {name}"));
+    let has_hostnames = hostnames.iter().any(|hostname| *hostname != "*");
+    let use_secret = |name: &str| {
+        let fix = Fix::set(&owner, &format!("{path}.name"), name).did_you_mean(&format!("Secret {name}"));
+        if has_hostnames && is_valid(name).is_none() {
+            fix.with("if its certificate is valid for the hostnames of the Routes")
+                .by_hand()
+        } else {
+            fix
+        }
+    };
     let mut fixes = match names.as_slice() {
         // Its certificate shows that it is meant.
-        [only] if verified == 1 && hostnames.iter().any(|hostname| *hostname != "*") => vec![use_secret(only)],
+        [only] if verified == 1 && has_hostnames => vec![use_secret(only)],
         _ => candidates::for_misspelled(&missing.name, names.iter().copied(), use_secret),
     };
 

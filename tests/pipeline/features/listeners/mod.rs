@@ -1,6 +1,7 @@
 //! Listeners, their ports and their TLS.
 
 mod ca_references;
+mod certificate_fixes;
 mod default_host;
 mod listener_conflict;
 mod listener_set;
