@@ -2,12 +2,13 @@
 //! stream.
 //!
 //! [`generate`] generates them, [`inspect`] validates the existing ones, [`plan`] decides what to write in which
-//! order, and [`secrets`] and [`folder`] write it.
+//! order, and [`secrets`] and [`folder`] write it. In the running agent, `publisher` keeps the published CA current.
 
 pub mod folder;
 pub mod generate;
 pub mod inspect;
 pub mod plan;
+pub(crate) mod publisher;
 pub mod secrets;
 
 use std::path::PathBuf;
@@ -22,6 +23,7 @@ use self::plan::{CertgenPlan, CertgenStep, CertificateFinding, CertificateState,
 use self::secrets::{CertificateSecrets, WebhookPatch};
 use crate::cluster::ClusterSettings;
 use crate::program::args::Certgen;
+use crate::program::errors::error_text;
 use crate::program::settings::ProcessEnvironment;
 
 /// Where certificates are kept.
@@ -195,7 +197,8 @@ impl CertificateStore {
             Ok(false) => {}
             // Envoys don't need the ConfigMap, so missing RBAC for it must not block their certificates.
             Err(error) => print_line(&format!(
-                "‼ {error:#}; `kubectl gateway` can't verify the agent's certificate"
+                "‼ {}; `kubectl gateway` can't verify the agent's certificate",
+                error_text(&*error)
             )),
         }
         if !skip_webhook && cluster.patch_webhook().await? == WebhookPatch::Patched {

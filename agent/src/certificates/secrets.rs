@@ -134,7 +134,7 @@ impl CertificateSecrets {
     /// # Errors
     /// When the API server rejects the write, or every attempt conflicts.
     pub async fn patch_webhook(&self) -> anyhow::Result<WebhookPatch> {
-        let name = format!("{WEBHOOK}.{}", self.namespace);
+        let name = self.webhook_name();
         let context = || format!("can't update the CA bundle of the MutatingWebhookConfiguration {name}");
         let webhooks: Api<MutatingWebhookConfiguration> = Api::all(self.client.clone());
         for _ in 0..MAX_ATTEMPTS {
@@ -156,8 +156,13 @@ impl CertificateSecrets {
         anyhow::bail!("{}: too many conflicting updates", context())
     }
 
+    /// The name of the topology webhook's configuration.
+    pub(super) fn webhook_name(&self) -> String {
+        format!("{WEBHOOK}.{}", self.namespace)
+    }
+
     /// `ca.crt` of the control plane's Secret.
-    async fn ca_bundle(&self) -> anyhow::Result<Option<Vec<u8>>> {
+    pub(super) async fn ca_bundle(&self) -> anyhow::Result<Option<Vec<u8>>> {
         let secret = self.secret(CertificateOwner::Server.secret()).await?;
         Ok(secret
             .map(|secret| material(&secret).authorities)
@@ -204,7 +209,7 @@ impl CertificateSecrets {
         Api::namespaced(self.client.clone(), &self.namespace)
     }
 
-    fn metadata(&self, name: &str) -> ObjectMeta {
+    pub(super) fn metadata(&self, name: &str) -> ObjectMeta {
         ObjectMeta {
             name: Some(name.to_owned()),
             namespace: Some(self.namespace.clone()),
@@ -215,12 +220,12 @@ impl CertificateSecrets {
 }
 
 /// Whether a write failed because the object changed after it was read, so that another attempt may succeed.
-fn is_conflict(error: &kube::Error) -> bool {
+pub(super) fn is_conflict(error: &kube::Error) -> bool {
     matches!(error, kube::Error::Api(status) if status.code == 409)
 }
 
 /// Sets the CA bundle of each webhook in `configuration`. Returns whether any had another one.
-fn set_ca_bundle(configuration: &mut MutatingWebhookConfiguration, authorities: &ByteString) -> bool {
+pub(super) fn set_ca_bundle(configuration: &mut MutatingWebhookConfiguration, authorities: &ByteString) -> bool {
     let mut changed = false;
     for webhook in configuration.webhooks.iter_mut().flatten() {
         if webhook.client_config.ca_bundle.as_ref() != Some(authorities) {

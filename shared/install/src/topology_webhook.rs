@@ -12,7 +12,7 @@ pub(super) fn name(options: &InstallOptions) -> String {
     format!("envoy-gateway-topology-injector.{}", options.namespace)
 }
 
-/// The webhook, unless it is switched off. `caBundle` is left to certgen.
+/// The webhook, unless it is switched off. `caBundle` is left to certgen and the leader.
 pub(super) fn object(options: &InstallOptions) -> Option<InstallObject> {
     if !options.config.topology_injector() {
         return None;

@@ -251,6 +251,15 @@ pub const RBAC_REQUIREMENTS: &[RbacRequirement] = &[
         &["create"],
         "authenticate proxies and plugin users",
     ),
+    need(
+        RbacScope::Cluster,
+        "admissionregistration.k8s.io",
+        &["mutatingwebhookconfigurations"],
+        &["get", "update"],
+        "keep the CA bundle of the topology webhook equal to the agent's CA",
+    )
+    .when(RbacCondition::TopologyInjector)
+    .with_resource_names(&["envoy-gateway-topology-injector.{namespace}"]),
     kinds("", "what routes and policies refer to"),
     need(
         RbacScope::Watched,
