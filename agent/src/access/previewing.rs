@@ -98,11 +98,6 @@ async fn redact_request_change(change: &mut RequestChange, requester: &Requester
         }
     }
 
-    if !requester.may_get(&change.gateway).await? {
-        change.gateway.namespace.clear();
-        change.gateway.name = "a Gateway that you are not allowed to get".to_owned();
-    }
-
     for outcome in [&mut change.before, &mut change.after] {
         if let Some(route) = &outcome.route
             && !requester.may_get(route).await?
@@ -111,6 +106,18 @@ async fn redact_request_change(change: &mut RequestChange, requester: &Requester
             outcome.rule = None;
             outcome.answer = "the response of a Route that you are not allowed to get".to_owned();
             outcome.differs.clear();
+        }
+    }
+
+    // Reading a Route is enough to see the name of its Gateway, since the Route names it.
+    let has_own_route = change.made_from.is_some() && (change.before.route.is_some() || change.after.route.is_some());
+    if !requester.may_get(&change.gateway).await? {
+        change.gateway.generation = None;
+        change.gateway.origin = None;
+        if !has_own_route {
+            change.gateway.namespace.clear();
+            // It is printed after the kind.
+            "that you are not allowed to get".clone_into(&mut change.gateway.name);
         }
     }
     Ok(())

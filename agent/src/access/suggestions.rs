@@ -62,13 +62,15 @@ fn resources_in_responses(questions: &[ExplainQuery]) -> BTreeSet<(&'static str,
         kinds.extend(ExplainKind::every().filter(|kind| *kind != EXTENSION));
     }
 
-    // Every response names the policies that apply, and the response for a policy names the Routes it applies to.
+    // Every response names the policies that apply, and the response for a policy names the Routes it applies to. That
+    // for a Route may name the parents of the caller's other Routes.
     kinds.extend(ExplainKind::all().filter(|kind| matches!(kind, ExplainKind::Raw(_)) && *kind != EXTENSION));
     if questions
         .iter()
-        .any(|question| matches!(question.kind, ExplainKind::Raw(_)))
+        .any(|question| matches!(question.kind, ExplainKind::Raw(_) | ExplainKind::Route(_)))
     {
         kinds.extend(ExplainKind::all().filter(|kind| kind.route().is_some()));
+        kinds.extend(ExplainKind::of(ObjectKind::ListenerSet));
     }
 
     let mut resources: BTreeSet<_> = kinds.into_iter().map(|kind| (kind.group(), kind.plural())).collect();

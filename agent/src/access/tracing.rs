@@ -28,6 +28,13 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     redact_considered_routes(&mut trace, requester).await?;
     redact_filter_policies(&mut trace, requester).await?;
 
+    // If no Gateway has the port, there is no fix, and the cause lists the Gateways of all namespaces.
+    let has_no_listener = trace.gateway.is_none() && trace.fix.is_empty();
+    if has_no_listener && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
+        let cause = format!("no matching Gateway listens on port {}", trace.request.port);
+        replace_if_set(&mut trace.cause, &cause);
+    }
+
     let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
     if let Some(gateway) = &trace.gateway
         && !requester.may_get(gateway).await?
@@ -104,6 +111,10 @@ fn hide_gateway(trace: &mut Trace) {
         &mut trace.unknown,
         "details require permission to get the Route or the Gateway",
     );
+    // Without a matching host, the cause lists the Gateway's hostnames.
+    if trace.host.is_none() {
+        replace_if_set(&mut trace.cause, "details require permission to get the Gateway");
+    }
     // Fix actions would reveal the name of the proxy Deployment.
     trace.fix.retain(|fix| fix.action.is_none());
 }
@@ -367,5 +378,23 @@ mod tests {
             !none.contains("cart") && !none.contains("edge") && !none.contains("vault"),
             "{none}"
         );
+    }
+
+    #[tokio::test]
+    async fn unmatched_request_reveals_neither_other_hostnames_nor_other_gateways() {
+        let mut unknown_host = sample_trace();
+        unknown_host.considered.clear();
+        unknown_host.host = None;
+        unknown_host.cause = Some("there are routes for vault.example.com".to_owned());
+        let mut unknown_port = unknown_host.clone();
+        unknown_port.gateway = None;
+        unknown_port.cause = Some("no Gateway listens on port 80: bank/vault on 443".to_owned());
+
+        for trace in [unknown_host, unknown_port] {
+            let all = redact(trace.clone(), &Requester::allowed_if(|_| true)).await.unwrap();
+            assert_eq!(all.cause, trace.cause);
+            let none = redact(trace, &Requester::with_permissions(&[])).await.unwrap();
+            assert!(!none.cause.unwrap().contains("vault"));
+        }
     }
 }

@@ -12,7 +12,7 @@ use maud::{Markup, PreEscaped, html};
 use serde::Deserialize;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::layout::{Tab, code, hidden_note, layout, object_url, state};
+use super::layout::{Tab, code, hidden_note, layout, no_objects, object_url, state};
 
 /// How many nodes of each tier are shown individually.
 pub(super) const NODES_PER_TIER: u32 = 30;
@@ -43,7 +43,7 @@ pub(super) async fn page(client: PageClient, Query(wanted): Query<GraphQuery>) -
         }
         (hidden_note(&graph.hidden))
         @if has_summary_nodes { p.faint { "Showing up to " (NODES_PER_TIER) " objects of each kind, most severe first. The rest are counted. Open an object to see its own graph." } }
-        @if graph.nodes.is_empty() { p.nothing { "No objects yet." } } @else { (figure(&graph)) }
+        @if graph.nodes.is_empty() { p.nothing { (no_objects(&graph.hidden)) } } @else { (figure(&graph)) }
     };
     Ok(layout("Graph", Tab::Picture, &content))
 }

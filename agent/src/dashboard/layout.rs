@@ -124,3 +124,12 @@ pub(super) fn hidden_note(what: &[String]) -> Markup {
         }
     }
 }
+
+/// The text for a page without objects. `hidden` describes those that the user may not see.
+pub(super) const fn no_objects(hidden: &[String]) -> &'static str {
+    if hidden.is_empty() {
+        "No objects yet."
+    } else {
+        "No objects that you may list."
+    }
+}

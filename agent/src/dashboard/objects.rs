@@ -12,7 +12,7 @@ use maud::{Markup, html};
 use serde::Deserialize;
 
 use super::api_client::{ErrorPage, PageClient, read};
-use super::layout::{Tab, code, hidden_note, layout, link, object_url, state};
+use super::layout::{Tab, code, hidden_note, layout, link, no_objects, object_url, state};
 
 /// The maximum number of rows shown. The filter finds the others.
 const MAX_ROWS: usize = 200;
@@ -54,7 +54,7 @@ fn content(list: &StatusList, wanted: &ObjectFilter) -> Markup {
         }
         (hidden_note(&list.hidden))
         @if found.is_empty() {
-            p.nothing { @if list.items.is_empty() { "No objects yet." } @else { "No objects match. " a href="./" { "Show all" } } }
+            p.nothing { @if list.items.is_empty() { (no_objects(&list.hidden)) } @else { "No objects match. " a href="./" { "Show all" } } }
         } @else {
             table role="table" {
                 caption.unseen { "Objects, most severe first" }

@@ -20,7 +20,7 @@ pub(super) async fn page(client: PageClient) -> Result<Html<String>, ErrorPage> 
     let content = html! {
         h1 { "Proxies" }
         (hidden_note(&list.hidden))
-        @if list.items.is_empty() { p.nothing { "No proxies, because there are no Gateways." } }
+        @if list.items.is_empty() && list.hidden.is_empty() { p.nothing { "No proxies, because there are no Gateways." } }
         @for fleet in list.items.chunk_by(|proxy, next| proxy.gateways == next.gateways) { (fleet_table(fleet)) }
     };
     Ok(layout("Proxies", Tab::Proxies, &content))

@@ -169,7 +169,7 @@ fn entry_point(trace: &Trace) -> Markup {
     html! {
         @if let Some(gateway) = &trace.gateway {
             (object_link(gateway))
-        } @else if trace.host.is_some() {
+        } @else if trace.host.is_some() || trace.answer.status.is_some() || !trace.considered.is_empty() {
             "a Gateway you are not allowed to read"
         } @else {
             "no Gateway"

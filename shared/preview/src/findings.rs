@@ -9,6 +9,7 @@ use gateway_reports::facts::suppression::is_suppressed_on;
 use gateway_reports::facts::{ExplainContext, evidence_scope};
 use gateway_reports::filter::Filter;
 use gateway_reports::layers;
+use gateway_reports::other_owners::{add_whom_to_ask, has_other_owner};
 
 use crate::report::{FindingState, PreviewFinding, RequestChange, Suppression, sort};
 use crate::same_mistake;
@@ -69,12 +70,19 @@ fn all_findings(context: &ExplainContext<'_>) -> BTreeMap<FindingKey, Finding> {
         if matches!(kind, ExplainKind::Used(_)) {
             continue;
         }
-        for finding in layers(context, kind, &key).into_iter().flat_map(|layer| layer.findings) {
+        let subject = context.subject_of(kind, &key);
+        for mut finding in layers(context, kind, &key).into_iter().flat_map(|layer| layer.findings) {
             // As in `status`, an object of another controller is no error.
             if finding.acknowledged.unwrap_or(finding.severity) == Severity::Info
                 || finding.code == FOREIGN_CLASS.code()
             {
                 continue;
+            }
+            add_whom_to_ask(context, &subject, &mut finding);
+            // The findings of objects that the caller may not get are removed, but this one is also about their Route.
+            if kind.route().is_some() && has_other_owner(context, &subject, &finding.object) {
+                finding.object = subject.clone();
+                finding.path = None;
             }
             // A finding stays unless every object that reports it acknowledges it.
             let key = finding_key(&finding);

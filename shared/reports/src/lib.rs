@@ -17,6 +17,7 @@ mod fleet_size;
 pub mod foreign;
 pub mod headline;
 pub mod layers;
+pub mod other_owners;
 pub mod proxies;
 pub mod status;
 pub mod subjects;
@@ -35,10 +36,15 @@ use self::facts::ExplainContext;
 pub fn explain(question: &ExplainQuery, context: &ExplainContext<'_>) -> Report {
     let ExplainQuery { kind, key, all } = question;
     let key = &resolve(context, *kind, key);
+    let subject = context.subject_of(*kind, key);
+    let mut layers = layers(context, *kind, key);
+    for finding in layers.iter_mut().flat_map(|layer| &mut layer.findings) {
+        other_owners::add_whom_to_ask(context, &subject, finding);
+    }
     Report {
         became: generated_names(context, *kind, key),
         policies: subjects::effective_policies::for_object(context, *kind, key),
-        ..Report::new(context.subject_of(*kind, key), layers(context, *kind, key), *all)
+        ..Report::new(subject, layers, *all)
     }
 }
 

@@ -91,9 +91,33 @@ spec: {parentRefs: [{name: vault-edge, namespace: bank}], rules: [{backendRefs: 
         ] {
             let all = explanation_json(route, VisibleObjects::Everything);
             assert!(all.contains(secret), "{route}: {all}");
-            let own = ["httproutes", "gateways", "services"].map(|resource| (resource, Some("mine".to_owned())));
-            let some = explanation_json(route, VisibleObjects::Only(BTreeSet::from(own)));
+            let mut own = BTreeSet::from(["gateways", "services"].map(|resource| (resource, Some("mine".to_owned()))));
+            // The Route `prober` would reveal the Gateway that `spy` means.
+            if route != "spy" {
+                own.insert(("httproutes", Some("mine".to_owned())));
+            }
+            let some = explanation_json(route, VisibleObjects::Only(own));
             assert!(!some.contains(secret), "{route}: {some}");
         }
+    }
+
+    #[test]
+    fn omitted_parent_namespace_is_proposed_only_from_routes_that_the_caller_may_list() {
+        let own_routes = VisibleObjects::Only(BTreeSet::from([("httproutes", Some("mine".to_owned()))]));
+        let proposed = explanation_json("spy", own_routes);
+        assert!(
+            proposed.contains("to attach it to Gateway bank/vault-edge"),
+            "{proposed}"
+        );
+
+        let explained = explanation_json("spy", VisibleObjects::Only(BTreeSet::new()));
+        assert!(
+            explained.contains("a parentRef without a namespace means the HTTPRoute's own"),
+            "{explained}"
+        );
+        assert!(
+            !explained.contains("bank/vault-edge") && !explained.contains("create Gateway"),
+            "{explained}"
+        );
     }
 }

@@ -2,7 +2,7 @@
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_findings::catalogue;
-use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::fix::Fix;
 use gateway_findings::report::{Fact, Finding, Layer, LayerCode, LayerName, ReportedObject, Severity};
 use gateway_findings::words::{count, list};
 use gateway_translate::decision::{ListenerDecision, ListenerOutcome, ParentDecision, ParentOutcome, RouteFragment};
@@ -10,7 +10,9 @@ use gateway_translate::fleets::fleet::ListenerContext;
 use gateway_translate::parent::Parent;
 
 use super::listener_refusal::{AttachmentRefusal, free_port, no_listener, refused_elsewhere};
-use super::parent_fault::{attach_to_gateway_fixes, failed_gateway, foreign_class, no_such_gateway, unattached_set};
+use super::parent_fault::{
+    attach_to_gateway_fixes, failed_gateway, foreign_class, no_such_gateway, no_such_listener_set, unattached_set,
+};
 use super::reference_fault::{first_not_permitted, not_permitted};
 use crate::facts::ExplainContext;
 
@@ -118,9 +120,8 @@ fn attachment_refusal(
     let path = format!("spec.parentRefs[{}]", parent.index);
     let (summary, finding) = match &parent.outcome {
         ParentOutcome::ForeignKind => unsupported_parent_kind(context, subject, &path, parent),
-        ParentOutcome::UnattachedSet { set } => {
-            unattached_set(context, set).unwrap_or_else(|| no_such_listener_set(context, subject, &path, set))
-        }
+        ParentOutcome::UnattachedSet { set } => unattached_set(context, set)
+            .unwrap_or_else(|| no_such_listener_set(context, subject, &path, &parent.parent, set)),
         ParentOutcome::NoSuchGateway { gateway } => no_such_gateway(context, subject, &path, &parent.parent, gateway),
         ParentOutcome::ForeignClass { gateway, class } => foreign_class(context, gateway, class),
         ParentOutcome::FailedGateway { gateway } => {
@@ -156,29 +157,6 @@ fn unsupported_parent_kind(
         .at(format!("{path}.kind"))
         .fixes(attach_to_gateway_fixes(context, subject, Some(parent.index)));
     (format!("its parent is a {kind}, which isn't supported"), finding)
-}
-
-/// The summary and finding for the parentRef at `path`, which names a ListenerSet that doesn't exist.
-fn no_such_listener_set(
-    context: &ExplainContext<'_>,
-    subject: &ReportedObject,
-    path: &str,
-    set: &ObjectKey,
-) -> (String, Finding) {
-    let name_path = format!("{path}.name");
-    let existing_sets = context.outcome.resources.listener_sets().in_namespace(&set.namespace);
-    let existing_names = existing_sets.map(|existing| existing.metadata.name.as_str());
-    let corrections = candidates::for_misspelled(&set.name, existing_names, |name| {
-        Fix::set(subject, &name_path, name).did_you_mean(name)
-    });
-
-    let summary = format!("there is no ListenerSet {set}");
-    let finding = catalogue::NO_SUCH_GATEWAY
-        .found(subject.clone(), summary.clone())
-        .at(name_path)
-        .fixes(corrections)
-        .fix(format!("create ListenerSet {set}"));
-    (summary, finding)
 }
 
 /// The refusal of `target` if every listener that the Route is attached to is in conflict with another one.

@@ -7,6 +7,7 @@ use gateway_api::gateway_api::gateway::Gateway;
 use gateway_api::gateway_api::gateway::listener::FromNamespaces;
 use gateway_api::gateway_api::gateway::listener_set::ListenerSet;
 use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kinds::ObjectKind;
 use gateway_api::kubernetes::label_selector::LabelSelector;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_api::kubernetes::namespace::Namespace;
@@ -16,9 +17,11 @@ use gateway_findings::fix::{self, Fix, candidates, namespaces};
 use gateway_findings::query::ExplainKind;
 use gateway_findings::report::{Finding, ReportedObject};
 use gateway_findings::words::list;
+use gateway_translate::decision::{ParentDecision, ParentOutcome, RouteKind};
+use gateway_translate::engine::assembly::RouteId;
 use gateway_translate::fleets::classes::ClassDecision;
 use gateway_translate::fleets::fleet::GatewayContext;
-use gateway_translate::parent::Parent;
+use gateway_translate::parent::{Parent, ParentKind};
 use serde_json::{Value, json};
 
 use crate::facts::{ExplainContext, manifest_of, value_at};
@@ -39,9 +42,19 @@ pub(super) fn attach_to_gateway_fixes(
     let translation = &context.outcome.translation;
     let keys = context.outcome.resources.gateways().iter().map(|gateway| gateway.key());
     let served = keys.filter(|key| translation.gateway(key).is_some());
-    let gateways = context.visible(ExplainKind::Gateway.plural(), served);
+    let mut gateways = context.visible(ExplainKind::Gateway.plural(), served);
+    for key in gateways_of_own_routes(context, &route.namespace) {
+        if translation.gateway(&key).is_some() && !gateways.contains(&key) {
+            gateways.push(key);
+        }
+    }
     if gateways.is_empty() {
-        return vec!["create a Gateway, and add it to `spec.parentRefs`".into()];
+        let fix = if may_list_all_gateways(context) {
+            "create a Gateway, and add it to `spec.parentRefs`"
+        } else {
+            "ask a cluster administrator which Gateway to use, and add it to `spec.parentRefs`"
+        };
+        return vec![fix.into()];
     }
 
     let mut fixes = Vec::new();
@@ -55,6 +68,120 @@ pub(super) fn attach_to_gateway_fixes(
         fixes.push(fix.with(&format!("to attach it to Gateway {key}")).by_hand());
     }
     candidates::one_of(fixes)
+}
+
+/// Whether the caller may list the Gateways of all namespaces.
+fn may_list_all_gateways(context: &ExplainContext<'_>) -> bool {
+    let is_all_read = context
+        .cluster_read()
+        .is_none_or(|reading| reading.unread.lists.is_empty());
+    is_all_read && context.may_name(ObjectKind::Gateway, &ObjectKey::cluster(""))
+}
+
+/// The existing parents that the caller's Routes in `namespace` name. A caller who may not list them knows them from
+/// those Routes. Empty for any other caller.
+fn parents_of_own_routes(context: &ExplainContext<'_>, namespace: &str) -> Vec<Parent> {
+    let mut parents = Vec::new();
+    if may_list_all_gateways(context) {
+        return parents;
+    }
+    for kind in RouteKind::ALL {
+        let keys = context.outcome.resources.keys_in(kind.kind(), namespace);
+        for key in context.visible(kind.object_kind().names().plural, keys.into_iter()) {
+            let Some(route) = context.outcome.translation.routes.get(&RouteId { kind, key }) else {
+                continue;
+            };
+            for parent in route.parents.iter().filter_map(existing_parent) {
+                if !parents.contains(&parent) {
+                    parents.push(parent);
+                }
+            }
+        }
+    }
+    parents
+}
+
+/// The Gateway or ListenerSet that a parentRef names, if it is known to exist.
+fn existing_parent(decision: &ParentDecision) -> Option<Parent> {
+    let names_gateway = decision.parent.kind.as_deref().is_none_or(|kind| kind == Gateway::KIND);
+    match &decision.outcome {
+        ParentOutcome::Ours { parent, .. } => Some(parent.clone()),
+        ParentOutcome::ForeignClass { gateway, .. } | ParentOutcome::FailedGateway { gateway } if names_gateway => {
+            Some(Parent::gateway(gateway.clone()))
+        }
+        _ => None,
+    }
+}
+
+/// The Gateways among [`parents_of_own_routes`].
+fn gateways_of_own_routes(context: &ExplainContext<'_>, namespace: &str) -> Vec<ObjectKey> {
+    let parents = parents_of_own_routes(context, namespace).into_iter();
+    let gateways = parents.filter(|parent| parent.kind == ParentKind::Gateway);
+    gateways.map(|parent| parent.key).collect()
+}
+
+/// The advice for the parentRef at `path` of `subject`, which has no namespace, if its parent may be in another one.
+fn omitted_namespace_fix(subject: &ReportedObject, path: &str, parent_kind: &str) -> String {
+    format!(
+        "a parentRef without a namespace means the {}'s own: if the {parent_kind} is in another namespace, set \
+         `{path}.namespace`",
+        subject.kind
+    )
+}
+
+/// The summary and finding for the `reference` at `path` of `subject`, which names the ListenerSet `set` that doesn't
+/// exist.
+pub(super) fn no_such_listener_set(
+    context: &ExplainContext<'_>,
+    subject: &ReportedObject,
+    path: &str,
+    reference: &ParentReference,
+    set: &ObjectKey,
+) -> (String, Finding) {
+    let summary = format!("there is no ListenerSet {set}");
+    let finding = catalogue::NO_SUCH_GATEWAY.found(subject.clone(), summary.clone());
+
+    let keys = context.outcome.resources.listener_sets().iter().map(|set| set.key());
+    let mut known = context.visible(ObjectKind::ListenerSet.names().plural, keys);
+    for parent in parents_of_own_routes(context, &subject.namespace) {
+        if parent.kind == ParentKind::ListenerSet && !known.contains(&parent.key) {
+            known.push(parent.key);
+        }
+    }
+
+    let namesakes: Vec<&ObjectKey> = known.iter().filter(|other| other.name == set.name).collect();
+    if reference.namespace.is_none()
+        && let [only] = namesakes.as_slice()
+    {
+        let namespace_path = format!("{path}.namespace");
+        let fix = Fix::set(subject, &namespace_path, &*only.namespace);
+        let fix = fix.with(&format!("to attach it to ListenerSet {only}"));
+        return (summary, finding.at(namespace_path).fix(fix));
+    }
+
+    let name_path = format!("{path}.name");
+    let neighbors = known.iter().filter(|other| other.namespace == set.namespace);
+    let corrections = candidates::for_misspelled(&set.name, neighbors.map(|other| &*other.name), |name| {
+        Fix::set(subject, &name_path, name).did_you_mean(name)
+    });
+    let mut finding = finding.at(name_path).fixes(corrections);
+    if reference.namespace.is_none() && !may_list_all_gateways(context) {
+        finding = finding.fix(omitted_namespace_fix(subject, path, ListenerSet::KIND));
+    }
+    (
+        summary,
+        finding.fix(creation_fix(context, ObjectKind::ListenerSet, set)),
+    )
+}
+
+/// The advice to create the missing parent `key`. A caller who may not list such objects can't be expected to.
+fn creation_fix(context: &ExplainContext<'_>, kind: ObjectKind, key: &ObjectKey) -> String {
+    let name = kind.names().kind;
+    if context.may_name(kind, key) {
+        format!("create {name} {key}")
+    } else {
+        format!("ask a cluster administrator for the name and namespace of the {name} to use")
+    }
 }
 
 /// The finding, with suggestions, that the Gateway named by `reference` at `path` of `subject` doesn't exist.
@@ -133,6 +260,11 @@ impl MissingGateway<'_> {
             .iter()
             .map(|gateway| gateway.key());
         let mut gateways = self.context.visible(ExplainKind::Gateway.plural(), keys);
+        for key in gateways_of_own_routes(self.context, &self.subject.namespace) {
+            if !gateways.contains(&key) {
+                gateways.push(key);
+            }
+        }
         gateways.sort_by_cached_key(|other| {
             let distance = candidates::distance(&self.gateway.name, &other.name);
             (distance, other.namespace != self.gateway.namespace)
@@ -192,10 +324,11 @@ impl MissingGateway<'_> {
             let guess = Fix::patch(self.subject, changes).with(&format!("if you meant Gateway {key}"));
             guesses.push(guess.by_hand());
         }
-        finding
-            .fact("seen", seen)
-            .fixes(candidates::one_of(guesses))
-            .fix(format!("create Gateway {}", self.gateway))
+        let mut finding = finding.fact("seen", seen).fixes(candidates::one_of(guesses));
+        if self.reference.namespace.is_none() && !may_list_all_gateways(self.context) {
+            finding = finding.fix(omitted_namespace_fix(self.subject, self.path, Gateway::KIND));
+        }
+        finding.fix(creation_fix(self.context, ObjectKind::Gateway, self.gateway))
     }
 }
 

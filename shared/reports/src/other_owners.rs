@@ -1,0 +1,49 @@
+//! Findings whose fix is in a namespace where the caller has no permissions, such as that of a shared Gateway.
+
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::fix::Action;
+use gateway_findings::report::{Finding, ReportedObject};
+use serde_json::Value;
+
+use crate::facts::ExplainContext;
+
+/// Whether `object`, which the report on `subject` names, is in another namespace, where the caller may list neither
+/// such objects nor Routes.
+pub fn has_other_owner(context: &ExplainContext<'_>, subject: &ReportedObject, object: &ReportedObject) -> bool {
+    is_out_of_reach(context, subject, &object.kind, &object.namespace)
+}
+
+fn is_out_of_reach(context: &ExplainContext<'_>, subject: &ReportedObject, kind: &str, namespace: &str) -> bool {
+    let key = ObjectKey::new(namespace, "");
+    // The permission for HTTPRoutes is known for every caller, and that for `kind` only for some.
+    let may_list = context.may_name(ObjectKind::HttpRoute, &key)
+        || ObjectKind::named(kind).is_some_and(|kind| context.may_name(kind, &key));
+    namespace != subject.namespace && !may_list
+}
+
+/// Adds whom to ask to a `finding` about `subject`, if the caller can't be expected to apply its first fix.
+pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, finding: &mut Finding) {
+    let Some(first) = finding.fix.first() else {
+        return;
+    };
+    let (kind, namespace) = match &first.action {
+        Some(Action::Patch(patch)) => (patch.kind.as_str(), patch.namespace.as_str()),
+        Some(Action::Create(manifest)) => (text_at(manifest, "/kind"), text_at(manifest, "/metadata/namespace")),
+        Some(Action::Command(_)) | None => (finding.object.kind.as_str(), finding.object.namespace.as_str()),
+    };
+    if !is_out_of_reach(context, subject, kind, namespace) {
+        return;
+    }
+
+    let advice = if namespace.is_empty() {
+        "ask a cluster administrator to do this, if you may not".to_owned()
+    } else {
+        format!("ask the owner of namespace {namespace} to do this, if you may not")
+    };
+    finding.fix.push(advice.into());
+}
+
+fn text_at<'v>(manifest: &'v Value, pointer: &str) -> &'v str {
+    manifest.pointer(pointer).and_then(Value::as_str).unwrap_or_default()
+}
