@@ -14,6 +14,7 @@ use crate::infra::host::{EXEC_MODE, GUARD_MODE, guard};
 use crate::infra::shutdown_manager;
 use crate::lifecycle::Agent;
 use crate::program::args::{Args, Cli, Command};
+use crate::program::errors::error_text;
 use crate::program::input_file;
 use crate::program::logging;
 use crate::program::settings::{ProcessEnvironment, Settings};
@@ -36,7 +37,7 @@ pub fn main() -> ExitCode {
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("error: {error:#}");
+            eprintln!("error: {}", error_text(&*error));
             ExitCode::FAILURE
         }
     }

@@ -19,6 +19,7 @@ use kube::{Api, Client};
 use tonic::Status;
 
 use super::caller::Caller;
+use crate::program::errors::error_text;
 
 /// How long a result is cached, and so how long a revoked permission can still work.
 const CACHE_TTL: Duration = Duration::from_secs(5);
@@ -220,7 +221,7 @@ async fn review_access(client: Client, caller: Caller, permission: RbacPermissio
     let review = access_review(caller, permission);
     match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
         Ok(Ok(reviewed)) => Ok(reviewed.status.is_some_and(|status| status.allowed)),
-        Ok(Err(error)) => Err(error.to_string()),
+        Ok(Err(error)) => Err(error_text(&error)),
         Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
     }
 }

@@ -8,6 +8,7 @@ use kube::{Api, Client};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
+use crate::program::errors::error_text;
 use crate::program::waiting::send_if_changed;
 use crate::tls::server_config::{ClientCertPolicy, certificates};
 
@@ -63,8 +64,7 @@ async fn poll(client: Client, sender: watch::Sender<ClientCertPolicy>, stop: Can
 async fn read_policy(maps: &Api<ConfigMap>) -> Result<ClientCertPolicy, String> {
     let map = match maps.get(CONFIG_MAP).await {
         Ok(map) => map,
-        Err(kube::Error::Api(status)) => return Err(status.message.clone()),
-        Err(error) => return Err(error.to_string()),
+        Err(error) => return Err(error_text(&error)),
     };
     let Some(pem) = map.data.unwrap_or_default().remove(KEY) else {
         return Err(format!("key {KEY} is missing"));

@@ -7,6 +7,8 @@ use kube::api::{ObjectMeta, PostParams};
 use kube::core::Status;
 use kube::{Api, Client};
 
+use crate::program::errors::error_text;
+
 /// The user name prefix of service accounts.
 pub(crate) const SERVICE_ACCOUNT_PREFIX: &str = "system:serviceaccount:";
 
@@ -34,7 +36,7 @@ pub(crate) async fn review_token(
     let reviews = Api::<TokenReview>::all(client);
     let params = PostParams::default();
     match tokio::time::timeout(REVIEW_TIMEOUT, reviews.create(&params, &review)).await {
-        Ok(response) => response.map(|review| review.status).map_err(|error| error.to_string()),
+        Ok(response) => response.map(|review| review.status).map_err(|error| error_text(&error)),
         Err(_) => Err(format!("timed out after {} s", REVIEW_TIMEOUT.as_secs())),
     }
 }

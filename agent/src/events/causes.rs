@@ -214,8 +214,8 @@ impl EventCause {
                 text,
             } => {
                 let what = match resource {
-                    Some(name) => format!("{kind:?} {name}"),
-                    None => format!("resources of type {kind:?}"),
+                    Some(name) => format!("{} {name}", kind.label()),
+                    None => format!("resources of type {}", kind.label()),
                 };
                 format!("The Envoy proxies of {ir_key} rejected {what} and keep their previous configuration: {text}")
             }

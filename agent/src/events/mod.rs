@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{error, info, warn};
 
 use crate::evidence::rate_limits::RateLimitStatus;
+use crate::program::errors::error_text;
 use crate::translation::unprotected::UnprotectedRoutes;
 use crate::translation::{LatestTranslation, PublishedTranslation};
 use crate::xds::ledger::Ledger;
@@ -274,7 +275,10 @@ impl Publisher {
         if let Err(error) = &written
             && !self.is_failing
         {
-            warn!(%error, "can't create an Event; the problem it reports is in the log");
+            warn!(
+                error = error_text(error),
+                "can't create an Event; the problem it reports is in the log"
+            );
         }
         self.is_failing = written.is_err();
         written

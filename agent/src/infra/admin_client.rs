@@ -23,6 +23,7 @@ use tokio::net::{TcpStream, UnixStream};
 use tokio_util::either::Either;
 use tokio_util::task::AbortOnDropHandle;
 
+use crate::program::errors::error_text;
 use crate::program::private_files;
 use crate::program::sockets::ByteStream;
 use crate::program::tasks::spawn;
@@ -187,7 +188,7 @@ impl AdminClient {
             Ok(Err(cause)) => Err(AdminError::Unreachable {
                 address: self.address.clone(),
                 request,
-                cause: Causes(&*cause).to_string(),
+                cause: error_text(&*cause),
             }),
             Err(_) => Err(AdminError::TimedOut {
                 address: self.address.clone(),
@@ -354,20 +355,5 @@ fn connection_error(error: TransportError) -> String {
         format!("the connection failed: {error}")
     } else {
         error.to_string()
-    }
-}
-
-/// Displays an error and its chain of causes on one line.
-struct Causes<'a>(&'a (dyn std::error::Error + 'static));
-
-impl fmt::Display for Causes<'_> {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}", self.0)?;
-        let mut cause = self.0.source();
-        while let Some(error) = cause {
-            write!(f, ": {error}")?;
-            cause = error.source();
-        }
-        Ok(())
     }
 }

@@ -27,6 +27,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::metrics::Metrics;
+use crate::program::errors::error_text;
 use crate::program::sockets;
 use crate::program::tasks::Tasks;
 use crate::serving::http::{self, HttpListener};
@@ -92,7 +93,12 @@ impl TopologyWebhook {
             return Err(SkipReason::NoAction);
         };
         let failed = |what: &str, error: &kube::Error| {
-            tracing::warn!(pod = request.name, node, %error, "can't set a proxy's zone: can't get {what}");
+            tracing::warn!(
+                pod = request.name,
+                node,
+                error = error_text(error),
+                "can't set a proxy's zone: can't get {what}"
+            );
             SkipReason::Failed
         };
         let pods = Api::<Pod>::namespaced(self.client.clone(), namespace);

@@ -17,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
 use crate::metrics::Metrics;
+use crate::program::errors::error_text;
 use crate::program::tasks::Tasks;
 use crate::program::waiting::plus_jitter;
 use elector::{Elector, LeaseAction, LeaseRecord};
@@ -148,7 +149,7 @@ impl Candidate {
             if logged_holder != holder {
                 info!(
                     lease = self.election.lease,
-                    ?holder,
+                    holder = holder.as_deref(),
                     "another replica is the leader; this replica serves xDS but does not write"
                 );
                 logged_holder = holder;
@@ -213,7 +214,7 @@ impl Candidate {
             .leases
             .get_opt(&self.election.lease)
             .await
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| error_text(&error))?;
         let found = self
             .lease
             .as_ref()
@@ -248,7 +249,7 @@ impl Candidate {
             }
             // Another replica created it first.
             Err(kube::Error::Api(status)) if status.code == 409 => Ok(()),
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error_text(&error)),
         }
     }
 
@@ -278,7 +279,7 @@ impl Candidate {
                 Ok(true)
             }
             Err(kube::Error::Api(status)) if matches!(status.code, 404 | 409) => Ok(false),
-            Err(error) => Err(error.to_string()),
+            Err(error) => Err(error_text(&error)),
         }
     }
 
@@ -287,10 +288,11 @@ impl Candidate {
         match tokio::time::timeout(RELEASE_TIMEOUT, self.write_release()).await {
             Ok(Ok(true)) => info!(lease = self.election.lease, "released the Lease"),
             Ok(Ok(false)) => {}
-            given => debug!(
-                ?given,
+            Ok(Err(error)) => debug!(
+                error,
                 "can't release the Lease; another replica acquires it when it expires"
             ),
+            Err(_) => debug!("can't release the Lease in time; another replica acquires it when it expires"),
         }
     }
 
@@ -308,7 +310,7 @@ impl Candidate {
             .leases
             .get(&self.election.lease)
             .await
-            .map_err(|error| error.to_string())?;
+            .map_err(|error| error_text(&error))?;
         let found = lease.spec.as_ref().map(LeaseRecord::read);
         self.elector.next(found, Instant::now(), Timestamp::now());
         match self.elector.release(Timestamp::now()) {

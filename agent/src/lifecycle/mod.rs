@@ -15,6 +15,7 @@ use self::components::Components;
 pub use self::listeners::BoundAddresses;
 use self::listeners::Listeners;
 use crate::infra::host::Host;
+use crate::program::errors::error_text;
 use crate::program::logging::LogLevel;
 use crate::program::settings::Settings;
 use crate::program::tasks::Tasks;
@@ -138,7 +139,7 @@ impl Agent {
         match Self::start(newer, guard_program.clone(), log_level.clone()).await {
             Ok(agent) => Ok(agent),
             Err(error) => {
-                error!("{error:#}; keeping the previous configuration");
+                error!("{}; keeping the previous configuration", error_text(&*error));
                 Self::start(before, guard_program, log_level).await
             }
         }

@@ -3,6 +3,7 @@
 pub mod args;
 pub(crate) mod checks;
 pub(crate) mod clock;
+pub(crate) mod errors;
 pub(super) mod input_file;
 pub mod logging;
 pub(super) mod metrics;

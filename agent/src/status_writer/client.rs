@@ -10,6 +10,7 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 
 use crate::cluster::requests::names_object;
+use crate::program::errors::error_text;
 use crate::provider::kube::StatusCache;
 
 /// The field manager of our writes.
@@ -188,7 +189,7 @@ fn classify_error(error: kube::Error) -> StatusError {
             _ => StatusError::Refused(status.message),
         },
         kube::Error::SerdeError(error) => StatusError::Refused(error.to_string()),
-        error => StatusError::ServerUnavailable(error.to_string()),
+        error => StatusError::ServerUnavailable(error_text(&error)),
     }
 }
 

@@ -26,6 +26,7 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::quarantine::Suspect;
 use crate::cluster::watching;
 use crate::program::clock::Clock;
+use crate::program::errors::error_text;
 use crate::program::private_files::replace;
 use crate::program::tasks::Tasks;
 use crate::program::waiting::changed;
@@ -164,11 +165,11 @@ async fn sync_config_map(
                     Ok(Event::Apply(map) | Event::InitApply(map)) => drop(sender.send_replace(read_map(map))),
                     Ok(Event::Init | Event::InitDone | Event::Delete(_)) => {}
                     Err(error) if is_forbidden(&error) && !has_logged_forbidden => {
-                        warn!(%error, "can't read ConfigMap {REFUSED_CONFIG_MAP}: check the agent's RBAC permissions");
+                        warn!(error = error_text(&error), "can't read ConfigMap {REFUSED_CONFIG_MAP}: check the agent's RBAC permissions");
                         has_logged_forbidden = true;
                     }
                     // The watch is retried, and the provider reports an API server that is unreachable.
-                    Err(error) => debug!(%error, "can't watch the quarantine shared by the agent replicas"),
+                    Err(error) => debug!(error = error_text(&error), "can't watch the quarantine shared by the agent replicas"),
                 }
                 continue;
             }
@@ -181,7 +182,10 @@ async fn sync_config_map(
         must_retry = result.is_err();
         match result {
             Ok(()) => written_entries = current_entries,
-            Err(error) => warn!(%error, "can't share the quarantine with the other agent replicas yet"),
+            Err(error) => warn!(
+                error = error_text(&error),
+                "can't share the quarantine with the other agent replicas yet"
+            ),
         }
     }
 }

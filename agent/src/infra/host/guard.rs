@@ -93,6 +93,16 @@ enum StopReason {
     Abandoned,
 }
 
+impl StopReason {
+    const fn description(self) -> &'static str {
+        match self {
+            Self::Asked => "requested by the agent",
+            Self::Terminated => "SIGTERM received",
+            Self::Abandoned => "no agent is connected",
+        }
+    }
+}
+
 struct Guard {
     dir: InstanceDir,
     launch: Arc<Launch>,
@@ -137,7 +147,7 @@ impl Guard {
 
         let reason = self.supervise(&mut stop_reasons).await;
 
-        self.log.line(&format!("guard: stopped ({reason:?})"));
+        self.log.line(&format!("guard: stopped ({})", reason.description()));
         self.state.send_modify(|state| {
             state.phase = Phase::Stopped;
             state.pid = None;
@@ -275,7 +285,8 @@ impl Guard {
 
     /// Stops Envoy: drains its connections, then sends SIGTERM, then SIGKILL.
     async fn stop(&self, child: &mut Child, reason: StopReason) {
-        self.log.line(&format!("guard: stopping Envoy ({reason:?})"));
+        self.log
+            .line(&format!("guard: stopping Envoy ({})", reason.description()));
         self.state.send_modify(|state| state.phase = Phase::Draining);
         let admin = self.state.borrow().admin.clone();
         if let Some(address) = admin {

@@ -10,6 +10,7 @@ use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use serde_json::Value;
 
 use crate::cluster::requests::names_object;
+use crate::program::errors::error_text;
 
 /// Whether a fleet may be deleted, according to the API server.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -95,7 +96,8 @@ async fn get(api: &Api<DynamicObject>, name: &str) -> Result<Option<DynamicObjec
         // An unknown kind also returns 404, but without an object name in the details.
         Err(kube::Error::Api(status)) if status.code == 404 && names_object(&status) => Ok(None),
         Err(error) => Err(format!(
-            "keeping unused proxies until {name} is confirmed deleted; the lookup failed: {error}"
+            "keeping unused proxies until {name} is confirmed deleted; the lookup failed: {}",
+            error_text(&error)
         )),
     }
 }

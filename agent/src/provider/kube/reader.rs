@@ -22,6 +22,7 @@ use super::source::WatchScope;
 use super::status_cache::StatusCache;
 use super::store::StoreEvent;
 use super::untyped::UntypedObject;
+use crate::program::errors::error_text;
 use crate::program::tasks::spawn;
 
 /// How many are read at once.
@@ -120,7 +121,7 @@ async fn read_unreferenced(client: &Client, known: &Resources, key: ObjectKey) -
         Ok(Ok(found)) => found,
         // The watches don't have it either, so the agent would report it as missing after the change too.
         _ if !exists => None,
-        Ok(Err(error)) => return Err(format!("the agent can't read Secret {key}: {error}")),
+        Ok(Err(error)) => return Err(format!("the agent can't read Secret {key}: {}", error_text(&error))),
         Err(_) => return Err(format!("the API server did not send Secret {key} to the agent in time")),
     };
     // The store ignores a Secret that doesn't decode too.
@@ -180,7 +181,7 @@ async fn why_outdated(
     let name = watched.kind;
     let found = match tokio::time::timeout(READ_TIMEOUT, api.get_opt(&key.name)).await {
         Ok(Ok(found)) => found,
-        Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {error}")),
+        Ok(Err(error)) => return Some(format!("the agent can't read {name} {key}: {}", error_text(&error))),
         Err(_) => return Some(format!("the API server did not send {name} {key} to the agent in time")),
     };
     // The store lacks a version that doesn't decode too, and reports its error.

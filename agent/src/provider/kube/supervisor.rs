@@ -26,6 +26,7 @@ use super::store::StoreEvent;
 use super::watch::{FORBIDDEN_LIMIT, Watch};
 use crate::cluster::watching;
 use crate::program::clock::Clock;
+use crate::program::errors::error_text;
 
 /// The discovery interval while the watch on CRDs works.
 const SLOW_DISCOVERY: Duration = Duration::from_mins(1);
@@ -316,7 +317,10 @@ async fn watch_crds(
             Ok(watcher::Event::Init | watcher::Event::InitApply(_)) => {}
             Err(error) => {
                 is_working.store(false, Ordering::Relaxed);
-                debug!(%error, "can't watch CRDs; polling API discovery every few seconds");
+                debug!(
+                    error = error_text(&error),
+                    "can't watch CRDs; polling API discovery every few seconds"
+                );
             }
         }
     }

@@ -13,6 +13,7 @@ use tokio::sync::mpsc;
 use tracing::warn;
 
 use super::state::{Condition, ListRequest, Listing, Revision};
+use crate::program::errors::error_text;
 use crate::program::tasks::spawn;
 use crate::provider::ObjectIdentity;
 use crate::provider::kube::registry::WATCHED;
@@ -65,7 +66,7 @@ impl ListReader {
 }
 
 fn log_hold(condition: &Condition, error: Option<&kube::Error>) {
-    let error = error.map(ToString::to_string);
+    let error = error.map(|error| error_text(error));
     match condition {
         Condition::PoliciesKnown => {
             warn!(
