@@ -1,5 +1,6 @@
 //! Builds a Kubernetes client from a kubeconfig and the flags that override it.
 
+use std::error::Error;
 use std::ffi::OsString;
 use std::future::Future;
 use std::path::{Path, PathBuf};
@@ -10,10 +11,12 @@ use gateway_shared::reports::question::ExplainKind;
 use gateway_shared::values::http_proxy::HttpProxies;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, Uri};
+use hyper_util::client::legacy;
 use kube::api::{ApiResource, DynamicObject};
-use kube::client::{Body, ClientBuilder};
+use kube::client::{AuthError, Body, ClientBuilder};
 use kube::config::{AuthInfo, ExecConfig, KubeConfigOptions, Kubeconfig, KubeconfigError};
 use kube::{Api, Client, Config};
+use tokio_rustls::rustls::{self, CertificateError};
 use tower::util::MapRequestLayer;
 
 use crate::args::connection::ConnectionFlags;
@@ -222,18 +225,71 @@ pub fn failure_from_kube_error(what: &str, error: &kube::Error) -> Failure {
     }
 }
 
-/// An error and its causes on one line, without repetitions.
-pub fn error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut cause = error.source();
-    while let Some(error) = cause {
-        let more = error.to_string();
-        if !text.contains(&more) {
-            text = format!("{text}: {more}");
-        }
-        cause = error.source();
+/// An error and its causes on one line, without repetitions. Use it instead of `Display`, which prints Rust's debug
+/// format for the errors of kube, tonic and rustls.
+pub fn error_chain(error: &(dyn Error + 'static)) -> String {
+    if let Some(text) = library_error_text(error) {
+        return text;
     }
-    text
+    let text = match error.downcast_ref::<tonic::Status>() {
+        Some(status) if status.message().is_empty() => status.code().description().to_owned(),
+        Some(status) => status.message().to_owned(),
+        None => error.to_string(),
+    };
+    let Some(cause) = error.source() else {
+        return text;
+    };
+
+    // Many errors quote their cause.
+    let quoted = cause.to_string();
+    if text.contains(&quoted) {
+        text.replacen(&quoted, &error_chain(cause), 1)
+    } else {
+        format!("{text}: {}", error_chain(cause))
+    }
+}
+
+/// The text of an error whose own text is of no use; `None` for any other.
+fn library_error_text(error: &(dyn Error + 'static)) -> Option<String> {
+    if let Some(wrapper) = error.downcast_ref::<std::io::Error>() {
+        return Some(error_chain(wrapper.get_ref()?));
+    }
+    if let Some(rustls::Error::InvalidCertificate(fault)) = error.downcast_ref::<rustls::Error>() {
+        return certificate_fault_text(fault);
+    }
+    if let Some(AuthError::AuthExecRun { out, .. }) = error.downcast_ref::<AuthError>() {
+        let stderr = String::from_utf8_lossy(&out.stderr);
+        return Some(format!(
+            "the credential plugin failed ({}): {}",
+            out.status,
+            stderr.trim()
+        ));
+    }
+    if error.is::<legacy::Error>() {
+        return Some(error_chain(error.source()?));
+    }
+    match error.downcast_ref::<kube::Error>()? {
+        kube::Error::Api(status) if status.message.is_empty() => {
+            Some(format!("the API server returned status {}", status.code))
+        }
+        kube::Error::Api(status) => Some(status.message.clone()),
+        kube::Error::Service(_) | kube::Error::HyperError(_) => Some(error_chain(error.source()?)),
+        _ => None,
+    }
+}
+
+fn certificate_fault_text(fault: &CertificateError) -> Option<String> {
+    match fault {
+        CertificateError::UnknownIssuer | CertificateError::BadSignature => {
+            Some("the server's certificate is signed by an untrusted CA".to_owned())
+        }
+        CertificateError::NotValidForNameContext { expected, .. } => Some(format!(
+            "the server's certificate is not valid for {}",
+            expected.to_str()
+        )),
+        CertificateError::Other(reason) => Some(format!("the certificate is invalid: {reason}")),
+        _ => None,
+    }
 }
 
 /// Where a kubeconfig may be when no flag names one.
@@ -296,7 +352,7 @@ async fn configuration(connection: &ConnectionFlags, places: &KubeconfigLocation
         };
         configuration_from_files(&files, &options).await?
     } else if places.in_pod {
-        Config::incluster().map_err(|error| unusable(&error.to_string()))?
+        Config::incluster().map_err(|error| unusable(&error_chain(&error)))?
     } else {
         return Err(no_kubeconfig_error(places));
     };
@@ -519,5 +575,19 @@ contexts:
         assert_eq!(forbidden.short_reason(), "you may not list pods");
         assert!(!failure(500).is_forbidden() && !Failure::usage("you may not do that").is_forbidden());
         assert_eq!(failure(500).short_reason(), "can't list pods: no: never");
+    }
+
+    #[test]
+    fn errors_of_kube_and_tonic_are_worded_without_their_debug_format() {
+        let status = kube::core::Status::failure("pods is forbidden", "Forbidden").with_code(403);
+        let mut wrapper = tonic::Status::unknown("transport error");
+        wrapper.set_source(std::sync::Arc::new(kube::Error::Api(status.boxed())));
+        assert_eq!(error_chain(&wrapper), "transport error: pods is forbidden");
+
+        let untrusted = std::io::Error::other(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer));
+        assert_eq!(
+            error_chain(&kube::Error::Service(Box::new(untrusted))),
+            "the server's certificate is signed by an untrusted CA"
+        );
     }
 }

@@ -66,6 +66,9 @@ impl From<Exit> for ExitCode {
     }
 }
 
+/// The hint for a request that the user may not make.
+pub const ASK_FOR_PERMISSION: &str = "ask a cluster administrator for this RBAC permission, or to run the command";
+
 /// Why a command gave up.
 #[derive(Clone, Debug)]
 pub enum Failure {
@@ -106,7 +109,7 @@ impl Failure {
         Self::Message {
             exit: Exit::Undetermined,
             message,
-            hints: Vec::new(),
+            hints: vec![ASK_FOR_PERMISSION.to_owned()],
             forbidden: Some(request.to_owned()),
         }
     }

@@ -14,13 +14,13 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use gateway_shared::install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY};
+use gateway_shared::install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME};
 use gateway_shared::reports::shell::ShellCommand;
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, UPGRADE};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::core::v1::{ConfigMap, Pod};
-use kube::client::{Body, ConfigExt as _};
+use kube::client::{Body, ConfigExt as _, UpgradeConnectionError};
 use kube::{Api, Config};
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::sync::oneshot;
@@ -38,8 +38,9 @@ use tower::{Layer as _, ServiceExt as _};
 
 use crate::cluster::{Cluster, error_chain, failure_from_kube_error};
 use crate::exit::{Exit, Failure};
-use crate::installation::live::list_typed;
-use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR};
+use crate::installation::facts::manager::AgentManager;
+use crate::installation::live::{Lookup, list_typed, lookup};
+use crate::installation::objects::{API_PORT_NAME, CONTROL_PLANE_SELECTOR, is_from_helm_chart, is_ours};
 
 /// The agent's Service, its port, and the name in its certificate.
 const SERVICE: &str = "envoy-gateway";
@@ -72,12 +73,22 @@ pub type Tunnel = TlsStream<Box<dyn Bidirectional>>;
 /// Why an attempt to connect failed.
 #[derive(Debug)]
 enum AttemptError {
+    /// The user lacks an RBAC permission for this way.
+    Forbidden(String),
     /// The API server won't connect to any replica.
     Refused(String),
     /// This replica didn't take the connection, or closed it. Another one may work.
     Lost(String),
     /// The peer isn't the agent, or its certificate is invalid.
     Untrusted(String),
+}
+
+impl AttemptError {
+    fn reason(&self) -> &str {
+        match self {
+            Self::Forbidden(why) | Self::Refused(why) | Self::Lost(why) | Self::Untrusted(why) => why,
+        }
+    }
 }
 
 type Attempt<T = Tunnel> = Result<T, AttemptError>;
@@ -165,11 +176,10 @@ async fn by_proxy_with_retries(
 }
 
 /// The tunnel, or why there is none. Fails if another way isn't worth trying.
-fn tunnel_or_cause(attempt: Attempt) -> Result<Result<Tunnel, String>, Failure> {
+fn tunnel_or_cause(attempt: Attempt) -> Result<Attempt, Failure> {
     match attempt {
-        Ok(tunnel) => Ok(Ok(tunnel)),
-        Err(AttemptError::Refused(why) | AttemptError::Lost(why)) => Ok(Err(why)),
         Err(AttemptError::Untrusted(why)) => Err(untrusted(&why)),
+        other => Ok(other),
     }
 }
 
@@ -187,7 +197,9 @@ async fn repeat<T, A: Future<Output = Attempt<T>>>(
             Err(_still_running) => pause = interval,
             Ok(None | Some(Err(AttemptError::Lost(_)))) => {}
             // A new attempt would be refused too, but a running one may still succeed.
-            Ok(Some(Err(refusal @ AttemptError::Refused(_)))) => return first_success(running, refusal).await,
+            Ok(Some(Err(refusal @ (AttemptError::Forbidden(_) | AttemptError::Refused(_))))) => {
+                return first_success(running, refusal).await;
+            }
             Ok(Some(success_or_untrusted)) => return success_or_untrusted,
         }
         running.push(attempt());
@@ -209,26 +221,54 @@ async fn first_success<T>(
     Err(error)
 }
 
-fn lost(error: impl std::error::Error) -> AttemptError {
+fn lost(error: impl std::error::Error + 'static) -> AttemptError {
     AttemptError::Lost(error_chain(&error))
+}
+
+/// The error of a request to the API server. `what` describes the request, such as `list pods`.
+fn request_error(what: &str, error: kube::Error) -> AttemptError {
+    let is_forbidden = match &error {
+        kube::Error::Api(status) => status.code == 403,
+        kube::Error::UpgradeConnection(UpgradeConnectionError::ProtocolSwitch(status)) => {
+            *status == StatusCode::FORBIDDEN
+        }
+        _ => false,
+    };
+    if is_forbidden {
+        AttemptError::Forbidden(format!("you may not {what}"))
+    } else {
+        lost(error)
+    }
 }
 
 /// The CA that signed the agent's certificate.
 async fn read_ca(cluster: &Cluster, namespace: &str) -> Result<String, Failure> {
     let maps: Api<ConfigMap> = Api::namespaced(cluster.client.clone(), namespace);
     let found = maps.get_opt(AUTHORITY_CONFIG_MAP).await;
-    let Some(map) = found.map_err(|error| unreadable_ca_error(cluster, namespace, &error))? else {
-        let message = format!("no agent is installed in namespace {namespace}");
-        return Err(Failure::new(Exit::Undetermined, message)
-            .hint("install it: kubectl gateway install")
-            .hint("or pass its namespace: --control-plane-namespace NAMESPACE")
-            .hint("or read manifests without an agent: -f manifests/"));
-    };
+    let map = found.map_err(|error| unreadable_ca_error(cluster, namespace, &error))?;
+    if let Some(ca_pem) = map.and_then(|map| map.data?.remove(AUTHORITY_KEY)) {
+        return Ok(ca_pem);
+    }
 
-    map.data.unwrap_or_default().remove(AUTHORITY_KEY).ok_or_else(|| {
-        let message = format!("the ConfigMap {namespace}/{AUTHORITY_CONFIG_MAP} has no {AUTHORITY_KEY}");
-        Failure::new(Exit::Undetermined, message).hint("recreate it: kubectl gateway upgrade")
-    })
+    let deployment = lookup(cluster, InstallKind::Deployment, Some(namespace), NAME).await?;
+    let may_have_agent = match &deployment {
+        Lookup::Found(deployment) => is_ours(deployment) || is_from_helm_chart(deployment),
+        Lookup::Absent => false,
+        Lookup::Forbidden => true,
+    };
+    if may_have_agent {
+        let message = format!(
+            "the agent's CA isn't published: the ConfigMap {namespace}/{AUTHORITY_CONFIG_MAP} is missing, or has no \
+             {AUTHORITY_KEY}"
+        );
+        let reapply = AgentManager::of(deployment.as_ref()).reapply();
+        return Err(Failure::new(Exit::Undetermined, message).hint(format!("recreate it: {reapply}")));
+    }
+    let message = format!("no agent is installed in namespace {namespace}");
+    Err(Failure::new(Exit::Undetermined, message)
+        .hint("install it: kubectl gateway install")
+        .hint("or pass its namespace: --control-plane-namespace NAMESPACE")
+        .hint("or read manifests without an agent: -f manifests/"))
 }
 
 fn unreadable_ca_error(cluster: &Cluster, namespace: &str, error: &kube::Error) -> Failure {
@@ -245,8 +285,8 @@ fn unreadable_ca_error(cluster: &Cluster, namespace: &str, error: &kube::Error) 
 
 fn with_rbac_hint(failure: Failure, namespace: &str) -> Failure {
     failure.hint(format!(
-        "`kubectl gateway install` lets every user query the agent (Role envoy-gateway-ask in namespace \
-         {namespace}); ask an administrator whether that Role exists"
+        "the Role envoy-gateway-ask in namespace {namespace} lets users query the agent; ask an administrator \
+         whether that Role exists and is bound to you"
     ))
 }
 
@@ -276,7 +316,9 @@ async fn proxy_error(response: Response<Body>) -> AttemptError {
 
     // The API server has the same status for a Service without endpoints as for an endpoint that refuses.
     let is_of_one_replica = status.is_server_error() && !why.starts_with("no endpoints available");
-    if is_of_one_replica {
+    if status == StatusCode::FORBIDDEN {
+        AttemptError::Forbidden(why)
+    } else if is_of_one_replica {
         AttemptError::Lost(why)
     } else {
         AttemptError::Refused(why)
@@ -294,7 +336,7 @@ async fn status_message(body: Body) -> Option<String> {
 async fn by_port_forward(cluster: &Cluster, namespace: &str, tls: &TlsConnector) -> Attempt {
     let pods: Vec<Pod> = list_typed(&cluster.client, namespace, CONTROL_PLANE_SELECTOR)
         .await
-        .map_err(lost)?;
+        .map_err(|error| request_error(&format!("list pods in namespace {namespace}"), error))?;
     let api: Api<Pod> = Api::namespaced(cluster.client.clone(), namespace);
 
     let attempts = FuturesUnordered::new();
@@ -318,7 +360,7 @@ async fn forward_to_pod(api: &Api<Pod>, name: &str, tls: &TlsConnector) -> Attem
     let stream = api
         .portforward(name, &[POD_PORT])
         .await
-        .map_err(lost)?
+        .map_err(|error| request_error(&format!("port-forward to pod {name}"), error))?
         .take_stream(POD_PORT);
     let stream = stream.ok_or_else(|| AttemptError::Lost("the port wasn't forwarded".to_owned()))?;
     encrypt(Box::new(stream), tls).await
@@ -331,21 +373,19 @@ pub(crate) fn is_ready(pod: &Pod) -> bool {
     pod.metadata.deletion_timestamp.is_none() && ready.any(|condition| condition.status == "True")
 }
 
-fn unreachable(namespace: &str, by_proxy: &str, by_port_forward: &str) -> Failure {
+fn unreachable(namespace: &str, by_proxy: &AttemptError, by_port_forward: &AttemptError) -> Failure {
     let failure = Failure::new(
         Exit::Undetermined,
         format!("the agent in namespace {namespace} can't be reached"),
     )
-    .hint(format!("through its Service: {by_proxy}"))
-    .hint(format!("through its pod: {by_port_forward}"));
-    if by_proxy.contains("forbidden") {
-        return with_rbac_hint(failure, namespace);
+    .hint(format!("through its Service: {}", by_proxy.reason()))
+    .hint(format!("through its pod: {}", by_port_forward.reason()));
+    let check = ShellCommand::new("kubectl gateway check").option("--control-plane-namespace", namespace);
+    match (by_proxy, by_port_forward) {
+        (AttemptError::Forbidden(_), _) => with_rbac_hint(failure, namespace),
+        (_, AttemptError::Forbidden(_)) => failure.hint(format!("ask a cluster administrator to run: {check}")),
+        _ => failure.hint(format!("find the cause: {check}")),
     }
-    let pods = ShellCommand::new("kubectl get pods")
-        .namespace(namespace)
-        .words("-l")
-        .words(CONTROL_PLANE_SELECTOR);
-    failure.hint(format!("check its pods: {pods}"))
 }
 
 /// The client certificate of the kubeconfig, if it has one (or its exec plugin gives one).
@@ -406,7 +446,7 @@ async fn authorization(config: &Config) -> Result<Option<HeaderValue>, Failure> 
         std::future::ready(Ok::<_, tower::BoxError>(Response::new(header)))
     });
     let response = layer.layer(echo_header).oneshot(Request::new(Body::empty())).await;
-    let header = response.map_err(|error| failed(error.to_string()))?.into_body();
+    let header = response.map_err(|error| failed(error_chain(&*error)))?.into_body();
 
     // A password is never sent to the agent.
     Ok(header.filter(|header| header.to_str().is_ok_and(|header| header.starts_with("Bearer "))))
@@ -418,7 +458,7 @@ fn untrusted(why: &str) -> Failure {
         format!("TLS handshake with the agent failed (wrong server or invalid certificate): {why}"),
     )
     .hint("your credentials were not sent")
-    .hint("check the certificates: kubectl gateway upgrade creates missing ones")
+    .hint("a cluster administrator can check the certificates: kubectl gateway check")
 }
 
 /// The TLS settings that trust only the agent's CA.
@@ -447,7 +487,7 @@ async fn encrypt(stream: Box<dyn Bidirectional>, tls: &TlsConnector) -> Attempt 
         let cause = error.get_ref();
         let is_tls_error = cause.is_some_and(|cause| cause.is::<tokio_rustls::rustls::Error>());
         if is_tls_error {
-            AttemptError::Untrusted(error.to_string())
+            AttemptError::Untrusted(error_chain(&error))
         } else {
             AttemptError::Lost(format!(
                 "the connection closed before the agent responded ({})",

@@ -22,7 +22,7 @@ metadata:
   namespace: other-control-plane
   labels: {app.kubernetes.io/managed-by: Helm, app.kubernetes.io/version: v1.9.0, helm.sh/chart: gateway-helm-v1.9.0}
 spec:
-  replicas: 0
+  paused: true
   selector: {matchLabels: {app: other}}
   template:
     metadata: {labels: {app: other}}

@@ -44,7 +44,7 @@ use super::location::{AgentLocation, local, url};
 use super::queries::{Queries, manifest, needs_agent};
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster, error_chain};
-use crate::exit::{Exit, Failure};
+use crate::exit::{ASK_FOR_PERMISSION, Exit, Failure};
 use crate::tunnel;
 
 /// The maximum size of a response, in bytes. Thousands of rows take a few MiB.
@@ -608,9 +608,9 @@ fn refused(location: &AgentLocation, status: &Status) -> Failure {
     match status.code() {
         Code::InvalidArgument => Failure::usage(message),
         Code::DeadlineExceeded => Failure::new(Exit::TimedOut, format!("{location}: {message}")),
-        Code::PermissionDenied => undetermined(&format!("denied the request: {message}")).hint(
-            "the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i",
-        ),
+        Code::PermissionDenied => undetermined(&format!("denied the request: {message}"))
+            .hint("the agent only shows objects that your RBAC permissions let you read: check with kubectl auth can-i")
+            .hint(ASK_FOR_PERMISSION),
         // The API server has just accepted the same credentials.
         Code::Unauthenticated if matches!(location, AgentLocation::Cluster { .. }) => {
             let cause = "the API server accepts your kubeconfig, so a proxy in front of it, such as Rancher, \

@@ -34,7 +34,7 @@ pub fn run(args: &Proxies, printer: &mut Printer<'_>) -> CommandResult {
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
-    if list.items.is_empty() {
+    if list.items.is_empty() && list.hidden.is_empty() {
         if gateway.is_some() && !is_watching {
             return Err(no_proxy_error(&request.gateway));
         }
@@ -51,7 +51,20 @@ pub fn run(args: &Proxies, printer: &mut Printer<'_>) -> CommandResult {
             printer,
         );
     }
+    if list.items.is_empty() && !list.hidden.is_empty() {
+        return Err(hidden_proxies_error());
+    }
     Ok(list.items.iter().map(exit).max().unwrap_or(Exit::Success))
+}
+
+/// The failure for an empty response about proxies, if the agent omits those that the user may not see.
+pub(super) fn hidden_proxies_error() -> Failure {
+    Failure::new(
+        Exit::Undetermined,
+        "it is unknown whether there are proxies: you may not list Gateways in all namespaces",
+    )
+    .hint("see whether the proxies serve your Route: kubectl gateway explain httproute/NAME")
+    .hint("or ask a cluster administrator for the RBAC permission to get the Gateway")
 }
 
 /// The failure for a Gateway without proxies. `gateway` is `namespace/name`, or `/name` for any namespace.

@@ -132,7 +132,8 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
     let filter = filter(&args.object, &args.scope, Some(client))?;
     let request = request(&filter, &args.scope);
 
-    let (list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
+    let (mut list, shown) = query_and_print_early_rows(client, request.clone(), output, printer)?;
+    client.add_network_policies_to_rows(&args.agent.connection, &mut list.items);
     client.note_other_controllers(printer);
     let at_least = report_gaps(list.source.as_ref(), printer);
     show(shown.as_deref(), &list, &filter, output, printer)?;
@@ -140,7 +141,9 @@ fn list_live(args: &Status, client: &QueryClient<'_>, printer: &mut Printer<'_>)
     if args.watch {
         let query = || {
             client.refresh();
-            client.status(request.clone())
+            let mut list = client.status(request.clone())?;
+            client.add_network_policies_to_rows(&args.agent.connection, &mut list.items);
+            Ok(list)
         };
         return watch(
             list,
@@ -190,7 +193,7 @@ fn show(
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
-    if list.items.is_empty() && !is_partly_read(list) {
+    if list.items.is_empty() && list.hidden.is_empty() {
         match &filter.namespace {
             Some(namespace) => printer.note(&format!("nothing found in namespace {namespace}")),
             None => printer.note("nothing found anywhere"),
@@ -199,16 +202,11 @@ fn show(
     print(shown, list, format, printer)
 }
 
-/// Whether `list` was made without an agent, and without objects that the user may not read.
-fn is_partly_read(list: &StatusList) -> bool {
-    list.source.is_some() && !list.hidden.is_empty()
-}
-
 /// The exit code for `list`. Names on stderr the objects of `filter` that it lacks.
 fn exit_for_list(list: &StatusList, filter: &Filter, live: bool, fail_on: FailOn, printer: &mut Printer<'_>) -> Exit {
     let missing = missing_objects(filter, list.items.iter().map(|row| &row.object));
     for what in &missing {
-        printer.note(&not_found_message(what, is_partly_read(list)));
+        printer.note(&not_found_message(what, !list.hidden.is_empty()));
     }
 
     // Objects that are hidden from the user matter only if they may be the ones that were asked for.
@@ -274,13 +272,10 @@ pub(super) fn matching_rows(
         ..request(&filter, scope)
     })?;
 
-    // Without an agent, a row may be missing only because its object couldn't be read.
+    // A row may be missing only because the user may not read its object.
     let missing = missing_objects(&filter, list.items.iter().map(|row| &row.object));
     let lacks_answer = list.items.is_empty() || !missing.is_empty();
-    if lacks_answer
-        && list.source.is_some()
-        && let Some(unread) = list.hidden.first()
-    {
+    if lacks_answer && let Some(unread) = list.hidden.first() {
         let failure = Failure::new(Exit::Undetermined, not_found_message("matching object", true));
         return Err(failure.hint(format!("not read: {unread}")));
     }

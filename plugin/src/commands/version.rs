@@ -13,6 +13,7 @@ use crate::args::version::Version;
 use crate::client::{AgentLocation, QueryClient, local_agent_is_running};
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
+use crate::installation::facts::manager::AgentManager;
 use crate::installation::facts::{self, InstalledCrd};
 use crate::installation::gateway_api;
 use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
@@ -41,13 +42,14 @@ struct Versions {
 pub fn run(args: &Version, printer: &mut Printer<'_>) -> CommandResult {
     let Version { client, agent, output } = args;
     let mut found = ComponentVersions::default();
+    let mut manager = AgentManager::Standalone;
     let mut is_complete = true;
     // If no agent or cluster is configured, their absence isn't an error.
     if !*client && has_something_to_query(agent) {
-        is_complete = query_versions(agent, &mut found, printer);
+        is_complete = query_versions(agent, &mut found, &mut manager, printer);
     }
 
-    let problems = problems(env!("CARGO_PKG_VERSION"), &found);
+    let problems = problems(env!("CARGO_PKG_VERSION"), &found, &manager);
     let exit = if problems.iter().any(|problem| !problem.works) {
         Exit::Problem
     } else if is_complete {
@@ -80,19 +82,25 @@ fn has_something_to_query(agent: &AgentFlags) -> bool {
 }
 
 /// Queries the agent and its cluster, printing a note for each query that fails. Returns whether all succeeded.
-fn query_versions(agent: &AgentFlags, found: &mut ComponentVersions, printer: &mut Printer<'_>) -> bool {
+fn query_versions(
+    agent: &AgentFlags,
+    found: &mut ComponentVersions,
+    manager: &mut AgentManager,
+    printer: &mut Printer<'_>,
+) -> bool {
     let Some(client) = ok_or_note("agent", QueryClient::new(agent), printer) else {
         return false;
     };
 
     let mut has_unknown_crds = false;
-    if matches!(client.location(), AgentLocation::Cluster { .. }) {
+    if let AgentLocation::Cluster { namespace } = client.location() {
         // The agent is reached through the API server, so it isn't queried if this fails.
-        let Some((kubernetes, definitions)) = ok_or_note("cluster", query_cluster(agent), printer) else {
+        let Some(cluster) = ok_or_note("cluster", query_cluster(agent, namespace), printer) else {
             return false;
         };
-        found.kubernetes = Some(kubernetes);
-        if let Some(definitions) = definitions {
+        found.kubernetes = Some(cluster.kubernetes);
+        *manager = cluster.manager;
+        if let Some(definitions) = cluster.definitions {
             found.installed_gateway_api = Some(crd_versions(&definitions, GATEWAY_API, |crd| {
                 crd.bundle_version.as_ref()
             }));
@@ -112,21 +120,33 @@ fn query_versions(agent: &AgentFlags, found: &mut ComponentVersions, printer: &m
     let Some(proxies) = ok_or_note("Envoy", client.proxies(ProxiesRequest::default()), printer) else {
         return false;
     };
+    if proxies.items.is_empty() && !proxies.hidden.is_empty() {
+        printer.note("Envoy: unknown, because you may not list Gateways in all namespaces");
+        return false;
+    }
     found.proxies = Some(proxies.items.into_iter().filter_map(|proxy| proxy.envoy).collect());
     !has_unknown_crds
 }
 
-/// The version of the API server, and the CRDs if the user may list them.
-fn query_cluster(agent: &AgentFlags) -> Result<(String, Option<BTreeMap<String, InstalledCrd>>), Failure> {
+/// What the API server says about an installation.
+struct ClusterVersions {
+    kubernetes: String,
+    /// `None` if the user may not list CRDs.
+    definitions: Option<BTreeMap<String, InstalledCrd>>,
+    manager: AgentManager,
+}
+
+fn query_cluster(agent: &AgentFlags, namespace: &str) -> Result<ClusterVersions, Failure> {
     cluster::block_on(async {
         let cluster = Cluster::connect(&agent.connection).await?;
         let info = cluster
             .request("read the version of the API server", cluster.client.apiserver_version())
             .await?;
-        Ok((
-            info.git_version.trim_start_matches('v').to_owned(),
-            facts::definitions(&cluster).await?,
-        ))
+        Ok(ClusterVersions {
+            kubernetes: info.git_version.trim_start_matches('v').to_owned(),
+            definitions: facts::definitions(&cluster).await?,
+            manager: AgentManager::read(&cluster, namespace).await?,
+        })
     })
 }
 
@@ -222,7 +242,7 @@ mod tests {
             kubernetes: Some("1.35.0".to_owned()),
             ..ComponentVersions::default()
         };
-        let problems = problems("0.1.0", &found);
+        let problems = problems("0.1.0", &found, &AgentManager::Plugin);
         let versions = Versions {
             client: "0.1.0",
             gateway_api: "1.6.1",

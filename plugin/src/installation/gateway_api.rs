@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use gateway_shared::install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
+use gateway_shared::reports::shell::ShellCommand;
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::Body;
 use serde::Deserialize as _;
@@ -77,6 +78,13 @@ impl GatewayApiCrds {
             }
         }
         Ok(Self { source, objects })
+    }
+
+    /// The command that applies a release without the plugin.
+    pub fn apply_command(channel: Channel) -> String {
+        ShellCommand::new("kubectl apply --server-side")
+            .option("-f", &Self::release_url(channel))
+            .to_string()
     }
 
     /// The address of a release.
@@ -259,7 +267,9 @@ impl Download<'_> {
 
     async fn read_body(&self, body: Body) -> Result<String, Failure> {
         let collected = Limited::new(body, MAX_DOWNLOAD_BYTES).collect().await;
-        let bytes = collected.map_err(|error| self.failure(&error.to_string()))?.to_bytes();
+        let bytes = collected
+            .map_err(|error| self.failure(&error_chain(&*error)))?
+            .to_bytes();
         String::from_utf8(bytes.to_vec()).map_err(|_| self.failure("the response is not UTF-8 text"))
     }
 

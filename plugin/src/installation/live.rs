@@ -47,6 +47,54 @@ pub async fn get(
     Ok(found.map(|object| document(&object)))
 }
 
+/// The result of a request for one object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lookup<T> {
+    /// It exists.
+    Found(T),
+    /// It doesn't exist.
+    Absent,
+    /// The user may not get it, so it may exist.
+    Forbidden,
+}
+
+impl<T> Lookup<T> {
+    /// The look-up that a request ended in.
+    ///
+    /// # Errors
+    /// When the request failed for another reason than a missing permission.
+    pub fn from_result(result: Result<Option<T>, Failure>) -> Result<Self, Failure> {
+        match result {
+            Ok(Some(found)) => Ok(Self::Found(found)),
+            Ok(None) => Ok(Self::Absent),
+            Err(failure) if failure.is_forbidden() => Ok(Self::Forbidden),
+            Err(failure) => Err(failure),
+        }
+    }
+
+    /// The same look-up, with a reference to the object.
+    pub const fn as_ref(&self) -> Lookup<&T> {
+        match self {
+            Self::Found(found) => Lookup::Found(found),
+            Self::Absent => Lookup::Absent,
+            Self::Forbidden => Lookup::Forbidden,
+        }
+    }
+}
+
+/// Like [`get`], for a caller that can continue without the permission.
+///
+/// # Errors
+/// When the API server doesn't answer, or fails.
+pub async fn lookup(
+    cluster: &Cluster,
+    kind: InstallKind,
+    namespace: Option<&str>,
+    name: &str,
+) -> Result<Lookup<Value>, Failure> {
+    Lookup::from_result(get(cluster, kind, namespace, name).await)
+}
+
 /// The objects of a kind with these labels, everywhere; none where the API server doesn't know the kind.
 ///
 /// # Errors
@@ -121,7 +169,7 @@ fn resource(kind: ObjectKind, version: &str) -> ApiResource {
     }
 }
 
-/// Turns a forbidden read into `None`. That means unknown, not absent: the caller or the permissions check reports it.
+/// Turns a forbidden list into `None`. That means unknown, not absent: the caller or the permissions check reports it.
 ///
 /// # Errors
 /// When the read fails for another reason.

@@ -9,7 +9,9 @@ use gateway_shared::reports::proxies::is_supported_envoy;
 use gateway_shared::reports::report::API_VERSION;
 use serde::Serialize;
 
-use crate::installation::gateway_api;
+use crate::args::installation::install::Channel;
+use crate::installation::facts::manager::AgentManager;
+use crate::installation::gateway_api::{self, GatewayApiCrds};
 use crate::installation::version::{OLDEST_KUBERNETES, Version, version};
 
 /// A version incompatibility.
@@ -39,9 +41,6 @@ impl VersionSkew {
     }
 }
 
-/// The fix for a component that is older than the plugin.
-const UPGRADE: &str = "run `kubectl gateway upgrade`";
-
 /// The versions that were found. Unknown ones are absent.
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -67,7 +66,7 @@ pub struct ComponentVersions {
 }
 
 /// The incompatibilities with `client`, this program's version. Patch versions of one release are compatible.
-pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
+pub fn problems(client: &str, found: &ComponentVersions, manager: &AgentManager) -> Vec<VersionSkew> {
     let ComponentVersions {
         agent,
         agent_api,
@@ -79,7 +78,7 @@ pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
 
     let mut problems = Vec::new();
     if let Some(agent) = agent {
-        problems.extend(agent_skew(agent, client));
+        problems.extend(agent_skew(agent, client, manager));
     }
     if let Some(api) = agent_api {
         problems.extend(api_skew(api));
@@ -91,17 +90,20 @@ pub fn problems(client: &str, found: &ComponentVersions) -> Vec<VersionSkew> {
         problems.extend(kubernetes_skew(kubernetes));
     }
     if let Some(versions) = installed_gateway_api {
-        problems.extend(gateway_api_skews(versions));
+        problems.extend(gateway_api_skews(versions, manager));
     }
     for crd_version in definitions.iter().flatten() {
-        problems.extend(crd_skew(crd_version, client));
+        problems.extend(crd_skew(crd_version, client, manager));
     }
     problems
 }
 
-fn agent_skew(agent: &str, client: &str) -> Option<VersionSkew> {
+fn agent_skew(agent: &str, client: &str, manager: &AgentManager) -> Option<VersionSkew> {
     match release(agent).cmp(&release(client)) {
-        Ordering::Less => Some(VersionSkew::new("the agent is older than the plugin", UPGRADE)),
+        Ordering::Less => Some(VersionSkew::new(
+            "the agent is older than the plugin",
+            &manager.upgrade(),
+        )),
         Ordering::Equal => None,
         Ordering::Greater => Some(VersionSkew::new(
             "the agent is newer than the plugin",
@@ -136,34 +138,36 @@ fn kubernetes_skew(kubernetes: &str) -> Option<VersionSkew> {
     Some(VersionSkew::new(&cause, &format!("{major}.{minor} or newer is needed")))
 }
 
-fn gateway_api_skews(versions: &BTreeSet<String>) -> Vec<VersionSkew> {
+fn gateway_api_skews(versions: &BTreeSet<String>, manager: &AgentManager) -> Vec<VersionSkew> {
+    let fix_with = |plugin_fix: &str| match manager {
+        AgentManager::Plugin => plugin_fix.to_owned(),
+        _ => format!("run `{}`", GatewayApiCrds::apply_command(Channel::default())),
+    };
     if versions.is_empty() {
-        return vec![VersionSkew::new(
-            "the Gateway API isn't installed",
-            "run `kubectl gateway install`",
-        )];
+        let fix = fix_with("run `kubectl gateway install`");
+        return vec![VersionSkew::new("the Gateway API isn't installed", &fix)];
     }
 
     let mut skews = Vec::new();
     for installed in versions {
         if release(installed) < release(gateway_api::OLDEST_COMPLETE_VERSION) {
             let cause = format!("the Gateway API CRDs have version {installed}, so kinds and fields may be missing");
-            let fix = "upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`";
+            let fix = fix_with("upgrade them with `kubectl gateway upgrade --gateway-api-crds=URL`");
             skews.push(VersionSkew {
                 works: true,
-                ..VersionSkew::new(&cause, fix)
+                ..VersionSkew::new(&cause, &fix)
             });
         }
     }
     skews
 }
 
-fn crd_skew(installed: &str, client: &str) -> Option<VersionSkew> {
+fn crd_skew(installed: &str, client: &str, manager: &AgentManager) -> Option<VersionSkew> {
     if release(installed) >= release(client) {
         return None;
     }
     let cause = format!("the {ENVOY_GATEWAY} CRDs have version {installed}, older than the plugin");
-    Some(VersionSkew::new(&cause, UPGRADE))
+    Some(VersionSkew::new(&cause, &manager.upgrade()))
 }
 
 /// The major and minor version: `1.9` for `1.9.3`.
@@ -192,8 +196,11 @@ mod tests {
 
     #[test]
     fn patch_versions_of_one_release_are_compatible() {
-        assert_eq!(problems("1.4.0", &compatible_versions()), []);
-        assert_eq!(problems("1.4.0", &ComponentVersions::default()), []);
+        assert_eq!(problems("1.4.0", &compatible_versions(), &AgentManager::Plugin), []);
+        assert_eq!(
+            problems("1.4.0", &ComponentVersions::default(), &AgentManager::Plugin),
+            []
+        );
     }
 
     #[test]
@@ -204,7 +211,7 @@ mod tests {
             installed_gateway_api: set(&["1.4.0", "1.6.1"]),
             ..compatible_versions()
         };
-        let skews = problems("1.5.0", &lagging);
+        let skews = problems("1.5.0", &lagging, &AgentManager::Plugin);
         let begins = [
             "the agent is older than the plugin: run `kubectl gateway upgrade`",
             "proxies run Envoy 1.37.2, but their configuration is generated for",
@@ -218,7 +225,7 @@ mod tests {
         }
         assert_eq!(skews.iter().filter(|problem| problem.works).count(), 1, "{skews:#?}");
         assert!(
-            problems("1.3.9", &compatible_versions())[0]
+            problems("1.3.9", &compatible_versions(), &AgentManager::Plugin)[0]
                 .message
                 .starts_with("the agent is newer than the plugin")
         );
@@ -227,7 +234,7 @@ mod tests {
             ..compatible_versions()
         };
         assert!(
-            problems("1.4.0", &without)[0]
+            problems("1.4.0", &without, &AgentManager::Plugin)[0]
                 .message
                 .starts_with("the Gateway API isn't installed")
         );

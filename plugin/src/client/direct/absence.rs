@@ -41,9 +41,14 @@ pub(in crate::client) async fn check_agent_installed(
         Err(failure) if !failure.is_forbidden() => return Err(failure),
         _ if is_envoy_gateway => not_installed,
         Ok(Some(_)) => return Ok(None),
+        // An agent whose CA isn't published. The query to it reports that.
+        Ok(None) if matches!(service, Ok(Some(_))) => return Ok(None),
         Ok(None) => not_installed,
         // An installation lets its users read that ConfigMap.
-        Err(forbidden) => format!("no agent was found in namespace {namespace}: {forbidden}"),
+        Err(forbidden) => format!(
+            "it is unknown whether namespace {namespace} has an agent: {}",
+            forbidden.short_reason()
+        ),
     };
     Ok(Some(AgentAbsence {
         failure: Failure::new(Exit::Undetermined, message),
@@ -78,6 +83,7 @@ mod tests {
     #[tokio::test]
     async fn agent_is_distinguished_from_envoy_gateway_even_with_forbidden_reads() {
         assert_eq!(absence_message(200, Some("api")).await.unwrap(), None);
+        assert_eq!(absence_message(404, Some("api")).await.unwrap(), None);
         assert_eq!(absence_message(200, None).await.unwrap(), None);
         for (code, port) in [
             (404, Some("grpc")),

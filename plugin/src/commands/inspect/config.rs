@@ -8,7 +8,7 @@ use gateway_shared::proto::v1::{BootstrapRequest, ResourcesRequest};
 use gateway_shared::xds::table::ResourceType;
 use serde_json::Value;
 
-use super::query_gateway_or_proxy;
+use super::{query_gateway_or_proxy, require_visible_proxies};
 use crate::args::inspect::config::{Config, ConfigResourceType};
 use crate::args::output::{DocumentFormat, Format};
 use crate::client::QueryClient;
@@ -67,6 +67,9 @@ pub fn run(args: &Config, printer: &mut Printer<'_>) -> CommandResult {
         Format::Yaml => printer.document(DocumentFormat::Yaml, &list)?,
         Format::Name => printer.data(&super::names(&list))?,
     }
+    if list.items.is_empty() && !list.hidden.is_empty() {
+        require_visible_proxies(&client)?;
+    }
     print_notes(&list, *diff, printer);
     Ok(exit(&list, *diff))
 }
@@ -98,10 +101,11 @@ fn print_notes(list: &ResourceList, diff: bool, printer: &mut Printer<'_>) {
         printer.note(&format!("not shown: {what}"));
     }
     if list.items.is_empty() && list.unknown.is_empty() {
-        printer.note(if diff {
-            "every proxy matches the snapshot"
-        } else {
-            "the proxies have no resources of this type"
+        printer.note(match (diff, list.hidden.is_empty()) {
+            (true, true) => "every proxy matches the snapshot",
+            (true, false) => "the resources that you may see match the snapshot",
+            (false, true) => "the proxies have no resources of this type",
+            (false, false) => "the proxies have no resources of this type that you may see",
         });
     }
 }

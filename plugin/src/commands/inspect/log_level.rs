@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use gateway_shared::inspect::levels::{LEVELS, LogLevelList};
 use gateway_shared::proto::v1::LogLevelsRequest;
 
-use super::query_gateway_or_proxy;
+use super::{query_gateway_or_proxy, require_visible_proxies};
 use crate::args::inspect::log_level::LogLevel;
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::ScopeFlags;
@@ -52,6 +52,9 @@ pub fn run(args: &LogLevel, printer: &mut Printer<'_>) -> CommandResult {
         })
     })?;
     print(&list, *output, printer)?;
+    if list.items.is_empty() && list.unknown.is_empty() {
+        require_visible_proxies(&client)?;
+    }
 
     // A change only succeeds if it reaches every proxy. For showing the levels, one response is enough.
     let is_change = !levels.is_empty() || *reset;

@@ -9,11 +9,12 @@ use gateway_shared::api::kubernetes::metadata::Timestamp;
 use gateway_shared::inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection};
 use gateway_shared::proto::v1::logs_response::What;
 use gateway_shared::proto::v1::{LogLines, LogsRequest, Pods, Target};
+use gateway_shared::reports::shell::ShellCommand;
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::LogParams;
 
-use super::single_target;
+use super::{require_visible_proxies, single_target};
 use crate::args::connection::ConnectionFlags;
 use crate::args::inspect::logs::Logs;
 use crate::client::{AgentLocation, QueryClient};
@@ -312,6 +313,7 @@ pub(in crate::commands) fn read(
     };
 
     // A standalone agent responds with the lines. One in a cluster names the pods to read them from.
+    let target = request.target.clone();
     let mut pods = Vec::new();
     let mut has_files = false;
     client.agent()?.logs(request, |answer| {
@@ -329,11 +331,46 @@ pub(in crate::commands) fn read(
         }
         Ok(ControlFlow::Continue(()))
     })?;
-    if pods.is_empty() {
-        if has_files { Ok(()) } else { each(LogEvent::Sources(0)) }
-    } else {
-        read_pod_logs(connection, &pods, &params, &mut each)
+    if let Some(fleet) = pods.first() {
+        let result = read_pod_logs(connection, &pods, &params, &mut each);
+        return result.map_err(|failure| with_alternatives(failure, &fleet.namespace, target.as_ref()));
     }
+    if has_files {
+        return Ok(());
+    }
+    if target.is_none() {
+        require_visible_proxies(client)?;
+    }
+    each(LogEvent::Sources(0))
+}
+
+/// If the user may not read the logs in `namespace`, says what to ask for, and what they can see of `target` instead.
+fn with_alternatives(failure: Failure, namespace: &str, target: Option<&Target>) -> Failure {
+    if !failure.is_forbidden() {
+        return failure;
+    }
+    let mut failure = Failure::new(Exit::Undetermined, failure.short_reason()).hint(format!(
+        "the logs are those of the proxy pods: ask a cluster administrator for `list` on pods and `get` on pods/log \
+         in namespace {namespace}"
+    ));
+    if let Some(Target {
+        kind,
+        namespace,
+        name: Some(name),
+    }) = target
+    {
+        let command = |words: &'static str| ShellCommand::new(words).object(kind, name).namespace(namespace);
+        failure = failure
+            .hint(format!(
+                "or see its requests and errors: {}",
+                command("kubectl gateway stats").words("--since 1h")
+            ))
+            .hint(format!(
+                "or see why requests fail: {}",
+                command("kubectl gateway explain")
+            ));
+    }
+    failure.hint("or see the log entry of one request: kubectl gateway trace URL --live")
 }
 
 /// Reads pod logs with the user's own permissions.

@@ -16,6 +16,7 @@ use gateway_shared::reports::proxies::GatewaySelector;
 
 use crate::args::selection::{ObjectArgument, ScopeFlags, targets};
 use crate::client::QueryClient;
+use crate::commands::proxies::hidden_proxies_error;
 use crate::exit::{Exit, Failure};
 
 /// The one object that `words` name, in `namespace`; `None` where there are no words.
@@ -82,6 +83,15 @@ fn query_gateway_or_proxy<T>(
 fn is_known_proxy(client: &QueryClient<'_>, name: &str) -> bool {
     let proxies = client.proxies(ProxiesRequest::default());
     proxies.is_ok_and(|list| list.items.iter().any(|proxy| proxy.name == name))
+}
+
+/// Fails if the user may see no proxy although there may be some. Call it when a query for all Gateways is empty.
+fn require_visible_proxies(client: &QueryClient<'_>) -> Result<(), Failure> {
+    let list = client.proxies(ProxiesRequest::default())?;
+    if list.items.is_empty() && !list.hidden.is_empty() {
+        return Err(hidden_proxies_error());
+    }
+    Ok(())
 }
 
 /// The names of resources, one a line.

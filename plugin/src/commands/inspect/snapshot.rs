@@ -45,7 +45,10 @@ pub fn run(args: &Snapshot, reader: &mut Reader<'_>, printer: &mut Printer<'_>) 
     for what in &list.hidden {
         printer.note(&format!("not shown: {what}"));
     }
-    if list.items.is_empty() {
+    if list.items.is_empty() && !list.hidden.is_empty() {
+        super::require_visible_proxies(&QueryClient::new(agent)?)?;
+        printer.note("nothing that you may see is served");
+    } else if list.items.is_empty() {
         printer.note("nothing is served: this controller has no Gateway with a valid listener");
     }
     Ok(exit)

@@ -484,7 +484,9 @@ fn print(figures: &Figures, args: &Stats, is_watching: bool, printer: &mut Print
                 printer.note(note);
             }
             if !is_by_path && traffic.flows().next().is_none() && traffic.unknown.is_empty() {
-                printer.note(if traffic.from.is_some() {
+                printer.note(if !traffic.hidden.is_empty() {
+                    "the objects that you may see had no traffic"
+                } else if traffic.from.is_some() {
                     "no request or connection ended in this period; the history has no UDP traffic"
                 } else {
                     "no request has arrived yet"

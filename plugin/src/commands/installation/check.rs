@@ -59,7 +59,11 @@ pub fn run(args: &Check, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> 
                 CheckSubject::Running => health_checks(&mut prepared, agent),
                 CheckSubject::Install | CheckSubject::Upgrade => prepared.checks(),
             };
-            print_checks(&checks, &prepared.facts.differences, *output, printer)
+            let exit = print_checks(&checks, &prepared.facts.differences, *output, printer)?;
+            if subject == CheckSubject::Running && !prepared.facts.forbidden.is_empty() && output.document().is_none() {
+                printer.note("For the checks that you may not make, ask a cluster administrator to run this command.");
+            }
+            Ok(exit)
         }
         Inspection::ApiServerFailed(failure) => {
             let hint = "fix this first, because the other checks need the API server";
@@ -193,6 +197,7 @@ fn query_agent(agent: &AgentFlags) -> (ValueOrReason<ComponentVersions>, ValueOr
         .proxies(ProxiesRequest::default())
         .map_err(|failure| failure.to_string());
     let envoys = match &proxies {
+        Ok(list) if list.items.is_empty() && !list.hidden.is_empty() => None,
         Ok(list) => Some(list.items.iter().filter_map(|proxy| proxy.envoy.clone()).collect()),
         // The check of the proxies reports the failure.
         Err(_) => None,

@@ -16,6 +16,7 @@ use crate::installation::checks::{self, InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;
 use crate::installation::facts::permissions::RequiredPermission;
 use crate::installation::gateway_api::{CrdSource, GatewayApiCrds};
+use crate::installation::live::Lookup;
 use crate::installation::objects::{is_from_helm_chart, is_ours, key};
 use crate::installation::platform::Platform;
 use crate::installation::settings::{self, InstallInput, PreviousInstall};
@@ -345,11 +346,15 @@ impl PreparedInstall {
 
 /// The settings of the control plane that runs in `namespace`, or the defaults if there is none.
 async fn previous_install(cluster: &Cluster, namespace: &str) -> Result<PreviousInstall, Failure> {
-    // A forbidden object counts as absent only here. The checks report the missing permission, and nothing is applied.
-    let deployment = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await;
-    let deployment = live::none_if_forbidden(deployment)?.flatten();
-    let config = live::get(cluster, InstallKind::ConfigMap, Some(namespace), CONFIG_MAP).await;
-    let config = live::none_if_forbidden(config)?.flatten();
+    let read = async |kind: InstallKind, name: &str| -> Result<Option<Value>, Failure> {
+        Ok(match live::lookup(cluster, kind, Some(namespace), name).await? {
+            Lookup::Found(object) => Some(object),
+            // The checks report a forbidden object, and nothing is applied.
+            Lookup::Absent | Lookup::Forbidden => None,
+        })
+    };
+    let deployment = read(InstallKind::Deployment, NAME).await?;
+    let config = read(InstallKind::ConfigMap, CONFIG_MAP).await?;
     Ok(PreviousInstall::from_objects(deployment.as_ref(), config.as_ref()))
 }
 

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use crate::args::installation::uninstall::Uninstall;
 use crate::cluster::{self, Cluster};
 use crate::exit::{CommandResult, Exit, Failure};
-use crate::installation::checks::managers::manager;
+use crate::installation::facts::manager::ManagingTool;
 use crate::installation::facts::ownership::{self, OtherControlPlane};
 use crate::installation::facts::{ControlPlane, foreign_objects};
 use crate::installation::objects::{self, FLEET_KINDS, Key, key_of};
@@ -114,7 +114,7 @@ async fn refuse_foreign_installation(cluster: &Cluster, namespace: &str) -> Resu
     let Some(deployment) = live::get(cluster, InstallKind::Deployment, Some(namespace), NAME).await? else {
         return Ok(None);
     };
-    let tool = manager(&deployment);
+    let tool = ManagingTool::of(&deployment).map(|tool| tool.to_string());
     let control_plane = ControlPlane::from_deployment(&deployment);
     if control_plane.is_ours() {
         return Ok(tool);

@@ -80,7 +80,7 @@ fn show(drawn: &Drawn, filter: &Filter, live: bool, output: GraphFormat, printer
     for what in &drawn.hidden {
         printer.note(&format!("not shown: {what}"));
     }
-    if drawn.nodes.is_empty() && !is_partly_read(drawn) {
+    if drawn.nodes.is_empty() && drawn.hidden.is_empty() {
         match &filter.namespace {
             Some(namespace) => printer.note(&format!("nothing found in namespace {namespace}")),
             None => printer.note("nothing found"),
@@ -93,16 +93,11 @@ fn show(drawn: &Drawn, filter: &Filter, live: bool, output: GraphFormat, printer
     Ok(exit_for_nodes(drawn, live).and(exit_for_missing).and(exit_for_gaps))
 }
 
-/// Whether `drawn` was made without an agent, and without objects that the user may not read.
-fn is_partly_read(drawn: &Drawn) -> bool {
-    drawn.source.is_some() && !drawn.hidden.is_empty()
-}
-
 /// Names on stderr the objects of `filter` that `drawn` lacks, and returns the exit code for that.
 fn report_missing_objects(drawn: &Drawn, filter: &Filter, printer: &mut Printer<'_>) -> Exit {
     let missing = missing_objects(filter, drawn.nodes.iter().filter_map(|node| node.object.as_ref()));
     for what in &missing {
-        printer.note(&not_found_message(what, is_partly_read(drawn)));
+        printer.note(&not_found_message(what, !drawn.hidden.is_empty()));
     }
 
     if missing.is_empty() {

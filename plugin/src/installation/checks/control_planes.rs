@@ -4,6 +4,7 @@ use gateway_shared::api::envoy_gateway::behavior::Behavior;
 use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
 
 use super::{InstallCheck, InstallPlan, managers};
+use crate::installation::facts::manager::AgentManager;
 use crate::installation::facts::{ClusterState, ControlPlane};
 use crate::installation::objects::{has_api_port, image_name_and_tag, is_from_helm_chart};
 use crate::installation::version::{Version, version};
@@ -28,7 +29,7 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
     let mut checks = Vec::new();
     match here.first() {
         Some(plane) if plane.is_ours() || managers::runs_chart(facts, plan) => {
-            checks.push(check_installed_agent(plane, plan));
+            checks.push(check_installed_agent(plane, facts, plan));
         }
         Some(plane) if plan.take_over => checks.push(check_take_over(plane, plan)),
         Some(plane) => checks.push(namespace_is_occupied(plane)),
@@ -147,7 +148,7 @@ fn check_accepted_classes(facts: &ClusterState, name: &str) -> InstallCheck {
 }
 
 /// Compares the version of an agent that already runs in our namespace with the plugin's.
-fn check_installed_agent(plane: &ControlPlane, plan: &InstallPlan<'_>) -> InstallCheck {
+fn check_installed_agent(plane: &ControlPlane, facts: &ClusterState, plan: &InstallPlan<'_>) -> InstallCheck {
     let label = plane.version.as_deref().unwrap_or(UNKNOWN_VERSION);
     let installed = version(label);
     let wanted = version(&plan.options.version);
@@ -160,7 +161,11 @@ fn check_installed_agent(plane: &ControlPlane, plan: &InstallPlan<'_>) -> Instal
             "use the kubectl-gateway of that version",
         )
     } else if installed < wanted && !plan.upgrade {
-        InstallCheck::failed(format!("agent {label} is already installed"), "kubectl gateway upgrade")
+        let fix = match managers::agent_manager(facts, plan) {
+            AgentManager::Plugin => "kubectl gateway upgrade".to_owned(),
+            other => other.upgrade(),
+        };
+        InstallCheck::failed(format!("agent {label} is already installed"), fix)
     } else {
         InstallCheck::passed(format!(
             "agent {label} is already installed: only differences will be applied"

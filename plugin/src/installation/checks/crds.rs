@@ -84,7 +84,7 @@ fn check_other_manager(
     // With `crds.enabled: false` or the Helm chart, the CRDs are expected to have another owner.
     let are_disabled = plan.options.values.chart.flag("crds.enabled") == Some(false);
     let is_health_check_of_chart = facts.running.is_some() && managers::runs_chart(facts, plan);
-    if are_disabled || is_health_check_of_chart {
+    if are_disabled || is_health_check_of_chart || managers::is_health_check_for_other_manager(facts, plan) {
         return None;
     }
     Some(InstallCheck::warning(

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_shared::api::kinds::{GATEWAY_API, ObjectKind};
 
-use super::{InstallCheck, InstallPlan};
+use super::{InstallCheck, InstallPlan, managers};
 use crate::args::installation::install::Channel;
 use crate::installation::facts::{ClusterState, InstalledCrd, SAFE_UPGRADES};
 use crate::installation::gateway_api::{GatewayApiCrds, OLDEST_COMPLETE_VERSION};
@@ -32,7 +32,13 @@ pub(super) fn check(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Install
 
     if !bundle.should_apply(is_installed) {
         if is_installed {
-            return vec![check_kept(&installed)];
+            let url = GatewayApiCrds::release_url(channel(&installed));
+            let apply = if managers::is_health_check_for_other_manager(facts, plan) {
+                GatewayApiCrds::apply_command(channel(&installed))
+            } else {
+                format!("--gateway-api-crds={url}")
+            };
+            return vec![check_kept(&installed, &apply)];
         }
         return vec![InstallCheck::failed(
             "Gateway API is not installed, and --gateway-api-crds=none skips it",
@@ -71,14 +77,13 @@ fn rejected_by_safe_upgrades(bundle: &GatewayApiCrds) -> InstallCheck {
     )
 }
 
-/// Checks installed CRDs that will be kept.
-fn check_kept(installed: &CrdsByPlural<'_>) -> InstallCheck {
+/// Checks installed CRDs that will be kept. `apply` is the flag or command that replaces them.
+fn check_kept(installed: &CrdsByPlural<'_>, apply: &str) -> InstallCheck {
     let description = describe_installed(installed);
-    let release_url = GatewayApiCrds::release_url(channel(installed));
     if let Some(missing) = NEEDED.iter().find(|plural| !installed.contains_key(**plural)) {
         return InstallCheck::failed(
             format!("{description}, but without {missing}.{GATEWAY_API}"),
-            format!("install all its CRDs: --gateway-api-crds={release_url}"),
+            format!("install all its CRDs: {apply}"),
         );
     }
 
@@ -88,7 +93,7 @@ fn check_kept(installed: &CrdsByPlural<'_>) -> InstallCheck {
             "its CRDs have no valid version annotation and will be kept",
         );
     };
-    let upgrade = format!("it will be kept; to upgrade it: --gateway-api-crds={release_url}");
+    let upgrade = format!("it will be kept; to upgrade it: {apply}");
     let missing = missing_kinds(installed);
     if !missing.is_empty() {
         InstallCheck::warning(format!("{description}, without {}", missing.join(", ")), upgrade)

@@ -1,10 +1,11 @@
 //! Preflight and health checks of an installation: one function per check, each evaluating the gathered facts.
 
+mod authorities;
 mod cluster;
 mod control_planes;
 mod crds;
 mod gateway_api;
-pub mod managers;
+mod managers;
 mod platform;
 pub mod running;
 pub mod server;
@@ -121,6 +122,7 @@ const HEALTH: &[Checker] = &[
     running::gateway_api,
     crds::check,
     running::roles,
+    authorities::check,
     running::agents,
     running::leader,
     running::certificates,

@@ -1,15 +1,21 @@
 //! The health checks of a running installation. Each failure may be the cause of those that follow.
 
 use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME, Validity};
+use gateway_shared::names::CERTGEN_SUFFIX;
 use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
 use gateway_shared::reports::report::LayerName;
 use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::reports::status::{ObjectState, StatusRow};
 use gateway_shared::reports::words::{age, proxies};
+use serde_json::Value;
 
-use super::{InstallCheck, InstallPlan, sizing};
+use super::{InstallCheck, InstallPlan, authorities, managers, sizing};
+use crate::args::installation::install::Channel;
 use crate::installation::facts::ClusterState;
 use crate::installation::facts::health::{Leader, ValueOrReason};
+use crate::installation::facts::manager::AgentManager;
+use crate::installation::gateway_api::GatewayApiCrds;
+use crate::installation::live::Lookup;
 use crate::installation::objects::{has_ca_bundle, key};
 use crate::installation::skew::{ComponentVersions, VersionSkew, problems};
 use crate::installation::waiting::rollout::RolloutProgress;
@@ -35,48 +41,64 @@ const ROLES: [InstallKind; 5] = [
 /// Whether the Gateway API is there, and new enough.
 pub(super) fn gateway_api(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     if facts.definitions.is_some() && !facts.has_gateway_api() {
-        return vec![InstallCheck::failed(
-            "the Gateway API isn't installed",
-            "kubectl gateway install",
-        )];
+        let fix = match managers::agent_manager(facts, plan) {
+            AgentManager::Plugin => "kubectl gateway install".to_owned(),
+            _ => GatewayApiCrds::apply_command(Channel::default()),
+        };
+        return vec![InstallCheck::failed("the Gateway API isn't installed", fix)];
     }
     super::gateway_api::check(facts, plan)
 }
 
-/// Whether the agent has its RBAC permissions.
+/// Whether the agent and the certgen Job have their RBAC permissions.
 pub(super) fn roles(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
-    let roles: Vec<&InstallObject> = plan
-        .objects
-        .iter()
-        .filter(|object| ROLES.contains(&object.kind))
-        .collect();
-    if let Some(hidden) = roles.iter().find(|role| is_get_denied(facts, role.kind)) {
-        let why = format!("you may not get {}", hidden.kind.plural());
-        return vec![InstallCheck::unknown("whether the agent has its RBAC permissions", why)];
+    let mut agent_lacks = Vec::new();
+    let mut certgen_lacks = Vec::new();
+    for role in plan.objects.iter().filter(|object| ROLES.contains(&object.kind)) {
+        match facts.lookup(&key(role)) {
+            Lookup::Found(_) => {}
+            Lookup::Absent if is_for_certgen(role) => certgen_lacks.push(role),
+            Lookup::Absent => agent_lacks.push(role),
+            Lookup::Forbidden => {
+                let why = format!("you may not get {}", role.kind.plural());
+                return vec![InstallCheck::unknown("whether the agent has its RBAC permissions", why)];
+            }
+        }
     }
-
     if let Some(why) = why_settings_are_unread(facts, plan) {
         return vec![InstallCheck::unknown("which RBAC permissions the agent needs", why)];
     }
 
-    let mut missing = roles.iter().filter(|role| !facts.existing.contains_key(&key(role)));
-    let Some(first) = missing.next() else {
-        return vec![InstallCheck::passed("the agent has its RBAC permissions")];
-    };
-    let missing = match missing.count() {
-        0 => first.qualified_name(),
-        more => format!("{} and {more} more", first.qualified_name()),
-    };
-    let text = format!("the agent lacks RBAC permissions (missing {missing})");
-    vec![InstallCheck::failed(text, "kubectl gateway upgrade")]
+    let mut checks = vec![match first_and_count(&agent_lacks) {
+        Some(missing) => InstallCheck::failed(
+            format!("the agent lacks RBAC permissions (missing {missing})"),
+            managers::reapply(facts, plan),
+        ),
+        None => InstallCheck::passed("the agent has its RBAC permissions"),
+    }];
+    if let Some(missing) = first_and_count(&certgen_lacks) {
+        checks.push(InstallCheck::warning(
+            format!("the certgen Job, which runs only during an upgrade, lacks RBAC permissions (missing {missing})"),
+            managers::reapply(facts, plan),
+        ));
+    }
+    checks
 }
 
-/// Whether the user may not get some of the installation's objects of this kind.
-fn is_get_denied(facts: &ClusterState, kind: InstallKind) -> bool {
-    facts
-        .denied
-        .iter()
-        .any(|permission| permission.verb == "get" && permission.resource == kind.plural())
+/// Whether this is the ServiceAccount of the certgen Job, or one of its roles or bindings.
+fn is_for_certgen(role: &InstallObject) -> bool {
+    // A cluster-wide name ends in a colon and the namespace.
+    let name = role.name.split(':').next().unwrap_or_default();
+    name.ends_with(CERTGEN_SUFFIX)
+}
+
+/// `Role gw/first and 2 more`; `None` without `objects`.
+fn first_and_count(objects: &[&InstallObject]) -> Option<String> {
+    let (first, others) = objects.split_first()?;
+    Some(match others.len() {
+        0 => first.qualified_name(),
+        more => format!("{} and {more} more", first.qualified_name()),
+    })
 }
 
 /// Why the installation's settings are unknown, if they are. `plan` then has the defaults, and so may name other objects
@@ -84,7 +106,7 @@ fn is_get_denied(facts: &ClusterState, kind: InstallKind) -> bool {
 fn why_settings_are_unread(facts: &ClusterState, plan: &InstallPlan<'_>) -> Option<String> {
     let namespace = &plan.options.namespace;
     for (kind, name) in [(InstallKind::Deployment, NAME), (InstallKind::ConfigMap, CONFIG_MAP)] {
-        if facts.existing_in(namespace, kind, name).is_none() && is_get_denied(facts, kind) {
+        if facts.lookup_in(namespace, kind, name) == Lookup::Forbidden {
             return Some(format!("you may not get {} {namespace}/{name}", kind.kind()));
         }
     }
@@ -97,20 +119,55 @@ pub(super) fn agents(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         return Vec::new();
     };
     let namespace = &plan.options.namespace;
-
-    let mut checks = vec![check_rollout(&running.rollout, namespace)];
-    let is_installed = matches!(running.rollout, Ok(Some(_)));
-    if is_installed && let Err(why) = &running.agent_version {
-        let logs = ShellCommand::new("kubectl logs deployment/envoy-gateway").namespace(namespace);
-        checks.push(InstallCheck::failed(
-            format!("the agent doesn't respond: {why}"),
-            format!("check its log: {logs}"),
-        ));
+    let manager = managers::agent_manager(facts, plan);
+    if is_scaled_to_zero(facts, plan) {
+        return vec![scaled_to_zero(plan, &manager)];
     }
+
+    let mut checks = vec![check_rollout(&running.rollout, namespace, &manager)];
+    let Err(why) = &running.agent_version else {
+        return checks;
+    };
+    let fix = match &running.rollout {
+        Ok(Some(_)) => {
+            let logs = ShellCommand::new("kubectl logs deployment/envoy-gateway").namespace(namespace);
+            format!("check its log: {logs}")
+        }
+        // The published CA shows an installation to a user who may not get its Deployment.
+        Err(_) if facts.ca_published => "ask a cluster administrator to run this check".to_owned(),
+        Ok(None) | Err(_) => return checks,
+    };
+    checks.push(InstallCheck::failed(format!("the agent doesn't respond: {why}"), fix));
     checks
 }
 
-fn check_rollout(rollout: &ValueOrReason<Option<RolloutProgress>>, namespace: &str) -> InstallCheck {
+fn is_scaled_to_zero(facts: &ClusterState, plan: &InstallPlan<'_>) -> bool {
+    let replicas = managers::deployment(facts, plan).and_then(|deployment| deployment.pointer("/spec/replicas"));
+    replicas.and_then(Value::as_i64) == Some(0)
+}
+
+/// The failure for a Deployment with no replicas. An autoscaler doesn't scale it up either.
+fn scaled_to_zero(plan: &InstallPlan<'_>, manager: &AgentManager) -> InstallCheck {
+    let namespace = &plan.options.namespace;
+    let replicas = plan.options.values.replicas.unwrap_or(1).max(1);
+    let scale = ShellCommand::new("kubectl scale deployment/envoy-gateway")
+        .joined("--replicas=", &replicas.to_string())
+        .namespace(namespace);
+    let fix = match manager {
+        AgentManager::Tool(tool) => format!("check the replica count in {}, and run: {scale}", tool.release()),
+        _ => scale.to_string(),
+    };
+    InstallCheck::failed(
+        format!("the agent isn't running, because Deployment {namespace}/{NAME} is scaled to zero"),
+        fix,
+    )
+}
+
+fn check_rollout(
+    rollout: &ValueOrReason<Option<RolloutProgress>>,
+    namespace: &str,
+    manager: &AgentManager,
+) -> InstallCheck {
     match rollout {
         Ok(Some(RolloutProgress::Ready(words))) => InstallCheck::passed(format!("the agent is running: {words}")),
         Ok(Some(RolloutProgress::Waiting(words))) => {
@@ -119,9 +176,13 @@ fn check_rollout(rollout: &ValueOrReason<Option<RolloutProgress>>, namespace: &s
                 .words("-l control-plane=envoy-gateway");
             InstallCheck::failed(format!("the agent isn't ready: {words}"), describe.to_string())
         }
-        Ok(None) => InstallCheck::failed(
+        Ok(None) if *manager == AgentManager::Plugin => InstallCheck::failed(
             format!("no agent is installed in namespace {namespace}"),
             "kubectl gateway install",
+        ),
+        Ok(None) => InstallCheck::failed(
+            format!("the agent's Deployment {namespace}/{NAME} doesn't exist"),
+            manager.reapply(),
         ),
         Err(why) => InstallCheck::unknown("agent status", why),
     }
@@ -133,7 +194,7 @@ pub(super) fn leader(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Instal
         return Vec::new();
     };
     let election = plan.options.config.file.leader_election();
-    if election.is_some_and(|election| election.disable == Some(true)) {
+    if election.is_some_and(|election| election.disable == Some(true)) || is_scaled_to_zero(facts, plan) {
         return Vec::new();
     }
 
@@ -191,12 +252,19 @@ pub(super) fn certificates(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<
     for (secret, certificate) in &running.certificates {
         match certificate {
             Ok(Some(validity)) => {
-                checks.extend(check_expiry(&plan.options.namespace, secret, validity, running.now));
+                let namespace = &plan.options.namespace;
+                let fix = authorities::renewal_fix(running, namespace, secret).unwrap_or_else(|| {
+                    let delete = ShellCommand::new("kubectl delete secret")
+                        .argument(secret)
+                        .namespace(namespace);
+                    format!("{delete}, then {}", managers::reapply(facts, plan))
+                });
+                checks.extend(check_expiry(secret, validity, running.now, fix));
                 validities.push(validity);
             }
             Ok(None) => checks.push(InstallCheck::failed(
                 format!("Secret {secret} has no certificate"),
-                "kubectl gateway upgrade",
+                managers::reapply(facts, plan),
             )),
             Err(why) => {
                 checks.push(InstallCheck::unknown("certificate expiry", why));
@@ -217,17 +285,13 @@ pub(super) fn certificates(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<
 }
 
 /// The check for a certificate that has expired at the time `now`, or expires soon.
-fn check_expiry(namespace: &str, secret: &str, validity: &Validity, now: i64) -> Option<InstallCheck> {
+fn check_expiry(secret: &str, validity: &Validity, now: i64, fix: String) -> Option<InstallCheck> {
     let ends = i64::try_from(validity.ends).unwrap_or(i64::MAX);
     let seconds_left = ends.saturating_sub(now);
     if seconds_left >= EXPIRY_WARNING_DAYS * SECONDS_PER_DAY {
         return None;
     }
 
-    let delete = ShellCommand::new("kubectl delete secret")
-        .argument(secret)
-        .namespace(namespace);
-    let fix = format!("{delete}, then kubectl gateway upgrade");
     let day = &validity.day;
     Some(if seconds_left < 0 {
         InstallCheck::failed(format!("the certificate in Secret {secret} expired on {day}"), fix)
@@ -244,23 +308,23 @@ pub(super) fn webhooks(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Inst
     };
 
     let effect = "new proxies don't get their topology zone";
-    let check = match facts.existing.get(&key(wanted)) {
-        Some(webhook) if has_ca_bundle(webhook) => {
+    let check = match facts.lookup(&key(wanted)) {
+        Lookup::Found(webhook) if has_ca_bundle(webhook) => {
             InstallCheck::passed("the topology injector webhook has a CA bundle")
         }
-        Some(_) => InstallCheck::warning(
+        Lookup::Found(_) => InstallCheck::warning(
             format!("the webhook {} has no CA bundle yet, so {effect}", wanted.name),
             "the leader agent sets it",
         ),
-        None if is_get_denied(facts, kind) => InstallCheck::unknown(
+        Lookup::Forbidden => InstallCheck::unknown(
             "whether the topology injector webhook exists",
             format!("you may not get {}", kind.plural()),
         ),
-        None => match why_settings_are_unread(facts, plan) {
+        Lookup::Absent => match why_settings_are_unread(facts, plan) {
             Some(why) => InstallCheck::unknown("whether the topology injector webhook is needed", why),
             None => InstallCheck::warning(
                 format!("the webhook {} doesn't exist, so {effect}", wanted.name),
-                "kubectl gateway upgrade",
+                managers::reapply(facts, plan),
             ),
         },
     };
@@ -268,10 +332,10 @@ pub(super) fn webhooks(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<Inst
 }
 
 /// Whether the versions of this program, the agent and the Envoys are compatible.
-pub(super) fn versions(facts: &ClusterState, _: &InstallPlan<'_>) -> Vec<InstallCheck> {
+pub(super) fn versions(facts: &ClusterState, plan: &InstallPlan<'_>) -> Vec<InstallCheck> {
     // If the agent doesn't respond, the check of the agents reports that.
     match facts.running.as_ref().map(|running| &running.agent_version) {
-        Some(Ok(found)) => check_versions(found),
+        Some(Ok(found)) => check_versions(found, &managers::agent_manager(facts, plan)),
         Some(Err(_)) | None => Vec::new(),
     }
 }
@@ -292,7 +356,7 @@ pub fn check_standalone(
     match agent {
         Ok(found) => {
             let mut checks = vec![InstallCheck::passed("the agent responds")];
-            checks.extend(check_versions(found));
+            checks.extend(check_versions(found, &AgentManager::Standalone));
             checks.extend(check_proxies(proxies));
             checks
         }
@@ -347,12 +411,14 @@ fn describe_row(row: &StatusRow, others: usize) -> String {
     }
 }
 
-fn check_versions(found: &ComponentVersions) -> Vec<InstallCheck> {
-    let problems = problems(env!("CARGO_PKG_VERSION"), found);
+fn check_versions(found: &ComponentVersions, manager: &AgentManager) -> Vec<InstallCheck> {
+    let problems = problems(env!("CARGO_PKG_VERSION"), found, manager);
     if problems.is_empty() {
-        return vec![InstallCheck::passed(
-            "the plugin, agent and proxy versions are compatible",
-        )];
+        return vec![InstallCheck::passed(if found.proxies.is_some() {
+            "the plugin, agent and proxy versions are compatible"
+        } else {
+            "the plugin and agent versions are compatible"
+        })];
     }
     problems.into_iter().map(check_skew).collect()
 }
@@ -370,7 +436,18 @@ fn check_proxies(answer: &ValueOrReason<ProxyList>) -> Vec<InstallCheck> {
         Ok(list) => list,
         Err(why) => return vec![InstallCheck::unknown("proxy status", why)],
     };
+    let why_hidden = "you may not list Gateways in all namespaces";
+    if list.items.is_empty() && !list.hidden.is_empty() {
+        return vec![InstallCheck::unknown("proxy status", why_hidden)];
+    }
+
     let mut checks = check_proxy_states(list);
+    if !list.hidden.is_empty() {
+        checks.push(InstallCheck::unknown(
+            "status of the proxies of other Gateways",
+            why_hidden,
+        ));
+    }
     checks.extend(check_missing_sizes(list));
     checks.extend(sizing::advice(&list.fleets));
     checks
@@ -473,7 +550,7 @@ mod tests {
 
     #[test]
     fn proxies_without_fleet_sizes_get_a_warning_that_sizing_was_not_checked() {
-        let checks_of = |items: serde_json::Value| {
+        let checks_of = |items: Value| {
             let list = json!({"apiVersion": "v", "kind": "ProxyList", "items": items});
             check_proxies(&Ok(serde_json::from_value(list).unwrap()))
         };
@@ -489,7 +566,7 @@ mod tests {
     fn fleet_without_a_size_among_others_is_named_in_a_warning() {
         let warning_for = |gateways: &[&str]| {
             let row = |gateway: &&str| json!({"gateways": [gateway], "name": "envoy", "state": "current"});
-            let items: Vec<serde_json::Value> = gateways.iter().map(row).collect();
+            let items: Vec<Value> = gateways.iter().map(row).collect();
             let size = json!({
                 "gateways": ["infra/edge"], "lean": false, "profileAnnotated": false,
                 "routes": 1, "clusters": 1, "duplicateClusters": 0,
@@ -503,5 +580,13 @@ mod tests {
             warning.text.contains("Gateway shop/web were not checked"),
             "{warning:?}"
         );
+    }
+
+    #[test]
+    fn proxies_that_the_user_may_not_see_are_unknown_and_not_absent() {
+        let list = json!({"apiVersion": "v", "kind": "ProxyList", "items": [], "hidden": ["some"]});
+        let checks = check_proxies(&Ok(serde_json::from_value(list).unwrap()));
+        let marks: Vec<Mark> = checks.iter().map(|check| check.mark).collect();
+        assert_eq!(marks, [Mark::Unknown]);
     }
 }

@@ -165,6 +165,7 @@ fn health_check_failures_are_listed_in_causal_order() {
         serde_json::from_value(list).unwrap()
     };
     let running = InstallationHealth {
+        authorities: None,
         rollout: Ok(Some(RolloutProgress::Ready("1 of 1 replicas ready".to_owned()))),
         leader: Ok(Some(Leader {
             holder: "envoy-gateway-x_1".to_owned(),
@@ -989,18 +990,15 @@ fn running_agent_with_hidden(kind: InstallKind) -> ClusterState {
         rollout: Ok(Some(RolloutProgress::Ready("1 of 1 replicas ready".to_owned()))),
         leader: Ok(None),
         certificates: Vec::new(),
+        authorities: None,
         agent_version: Ok(ComponentVersions::default()),
         proxies: Err("not queried".to_owned()),
         now: 0,
     };
-    let get = RequiredPermission {
-        verb: "get",
-        group: kind.group(),
-        resource: kind.plural(),
-        namespace: None,
-    };
+    let mut objects = install::render(&options());
+    objects.retain(|object| object.kind == kind);
     ClusterState {
-        denied: vec![get],
+        forbidden: objects.iter().map(key).collect(),
         running: Some(running),
         ..empty_cluster()
     }
@@ -1142,4 +1140,69 @@ fn object_that_cannot_be_parsed_makes_the_comparison_unknown() {
         PlanFlags::default(),
         "unknown: unknown whether an object would be served differently: the plugin can't parse spec of HTTPRoute",
     );
+}
+
+/// A running agent whose Deployment has `metadata` and `replicas`, and whose objects exist if `exists` says so.
+fn running_agent(metadata: &serde_json::Value, replicas: i32, exists: fn(&InstallObject) -> bool) -> ClusterState {
+    let mut facts = running_agent_with_hidden(InstallKind::Job);
+    facts.definitions = Some(gateway_api("v1.5.1", ALL));
+    for mut object in install::render(&options()).into_iter().filter(exists) {
+        if object.kind == InstallKind::Deployment {
+            object.content = json!({ "metadata": metadata, "spec": { "replicas": replicas } });
+        }
+        facts.existing.insert(key(&object), object.content);
+    }
+    facts
+}
+
+#[test]
+fn agent_that_is_scaled_to_zero_fails_once_with_the_command_that_scales_it_up() {
+    let mut facts = running_agent(&json!({ "labels": { MANAGED_BY: MANAGER } }), 0, |_| true);
+    facts.running.as_mut().unwrap().agent_version = Err("no endpoints".to_owned());
+    let mut failures = check_lines(&facts, PlanFlags::default());
+    failures.retain(|line| line.starts_with("bad"));
+    assert_eq!(
+        failures,
+        [
+            "bad: the agent isn't running, because Deployment envoy-gateway-system/envoy-gateway is scaled to zero: \
+          kubectl scale deployment/envoy-gateway --replicas=1 -n envoy-gateway-system"
+        ]
+    );
+}
+
+#[test]
+fn missing_certgen_roles_are_only_a_warning() {
+    let facts = running_agent(&json!({}), 1, |object| !object.name.contains("certgen"));
+    assert_has_line(&facts, PlanFlags::default(), "good: the agent has its RBAC permissions");
+    assert_has_line(&facts, PlanFlags::default(), "doubtful: the certgen Job");
+}
+
+#[test]
+fn health_checks_of_a_managed_release_never_advise_the_plugins_upgrade() {
+    let helm = json!({ "labels": { MANAGED_BY: "Helm" }, "annotations": { "meta.helm.sh/release-name": "eg" } });
+    for (metadata, advice) in [
+        (helm, "upgrade the Helm release eg"),
+        (
+            json!({ "annotations": { "argocd.argoproj.io/tracking-id": "edge:apps/Deployment:gw/envoy-gateway" } }),
+            "sync the Argo CD Application edge",
+        ),
+        (
+            json!({ "labels": { "helm.toolkit.fluxcd.io/name": "eg" } }),
+            "reconcile the Flux HelmRelease eg",
+        ),
+    ] {
+        let mut facts = running_agent(&metadata, 1, |object| object.kind == InstallKind::Deployment);
+        let running = facts.running.as_mut().unwrap();
+        running.certificates.push(("envoy", Ok(None)));
+        running.agent_version = Ok(ComponentVersions {
+            agent: Some("0.0.1".to_owned()),
+            ..ComponentVersions::default()
+        });
+
+        let output = check_lines(&facts, PlanFlags::default()).join("\n");
+        assert_eq!(output.matches(&format!(": {advice}\n")).count(), 4, "{output}");
+        for plugin_advice in ["gateway upgrade", "gateway install", "--gateway-api-crds"] {
+            assert!(!output.contains(plugin_advice), "{output}");
+        }
+    }
 }

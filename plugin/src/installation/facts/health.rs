@@ -12,6 +12,7 @@ use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
+use super::authorities::InstalledAuthorities;
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
 use crate::installation::live;
@@ -31,6 +32,8 @@ pub struct InstallationHealth {
     pub leader: ValueOrReason<Option<Leader>>,
     /// How long the certificate of each Secret is valid; `None` where there is none.
     pub certificates: Vec<(&'static str, ValueOrReason<Option<Validity>>)>,
+    /// The CA bundles of the installation; `None` if they weren't read.
+    pub authorities: Option<InstalledAuthorities>,
     /// The version that the agent reports.
     pub agent_version: ValueOrReason<ComponentVersions>,
     /// The proxies.
@@ -64,6 +67,7 @@ impl InstallationHealth {
             rollout: agent_rollout(cluster, namespace).await.map_err(why),
             leader: leader(cluster, namespace).await.map_err(why),
             certificates,
+            authorities: Some(InstalledAuthorities::gather(cluster, namespace).await),
             agent_version: Err("it wasn't queried".to_owned()),
             proxies: Err("the agent wasn't queried".to_owned()),
             now,
@@ -72,7 +76,7 @@ impl InstallationHealth {
 }
 
 fn why(failure: Failure) -> String {
-    failure.to_string()
+    failure.short_reason()
 }
 
 async fn agent_pods(cluster: &Cluster, namespace: &str) -> Result<Vec<Pod>, Failure> {

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use super::differences::Differences;
 use super::live;
-use super::live::{MAX_CONCURRENT_REQUESTS, none_if_forbidden};
+use super::live::{Lookup, MAX_CONCURRENT_REQUESTS, none_if_forbidden};
 use super::objects::{Key, annotation, config_text, first_image, is_condition_true, items_at, key, label, string_at};
 use super::platform::Platform;
 use crate::cluster::Cluster;
@@ -23,9 +23,11 @@ use crate::installation::facts::permissions::{
     RequiredPermission, denied, is_allowed, permission, permissions_to_apply, required_permissions,
 };
 
+pub mod authorities;
 pub mod behavior;
 pub mod foreign_objects;
 pub mod health;
+pub mod manager;
 pub mod ownership;
 pub mod permissions;
 
@@ -50,7 +52,9 @@ pub struct ClusterState {
     pub are_classes_unlisted: bool,
     /// The live versions of the objects to be applied, for those that exist.
     pub existing: BTreeMap<Key, Value>,
-    /// Which of the control plane's Secrets exist.
+    /// The objects to be applied that the user may not get.
+    pub forbidden: BTreeSet<Key>,
+    /// Which of the control plane's Secrets are known to exist.
     pub secrets: BTreeSet<String>,
     /// Whether the CA of the agent's certificate is published for clients to verify the agent.
     pub ca_published: bool,
@@ -156,7 +160,7 @@ impl ClusterState {
             namespace: None,
         };
 
-        Ok(Self {
+        let mut facts = Self {
             kubernetes_version,
             platform,
             denied,
@@ -165,7 +169,8 @@ impl ClusterState {
             control_planes: control_planes(cluster).await?,
             are_classes_unlisted: classes.is_none(),
             classes: classes.unwrap_or_default(),
-            existing: existing_objects(cluster, objects).await?,
+            existing: BTreeMap::new(),
+            forbidden: BTreeSet::new(),
             secrets: secrets(cluster, &options.namespace).await?,
             ca_published: is_ca_published(cluster, &options.namespace).await?,
             unusable_namespaces: unusable_namespaces(cluster, objects).await?,
@@ -174,7 +179,45 @@ impl ClusterState {
             safe_upgrades: safe_upgrades(cluster).await?,
             differences: Differences::default(),
             running: None,
-        })
+        };
+        facts.read_objects(cluster, objects).await?;
+        Ok(facts)
+    }
+
+    /// Adds each of `objects` to `existing` or to `forbidden`, unless it is absent.
+    async fn read_objects(&mut self, cluster: &Cluster, objects: &[InstallObject]) -> Result<(), Failure> {
+        for batch in objects.chunks(MAX_CONCURRENT_REQUESTS) {
+            let requests = batch
+                .iter()
+                .map(|object| live::lookup(cluster, object.kind, object.namespace.as_deref(), &object.name));
+            let lookups = futures::future::join_all(requests).await;
+            for (object, lookup) in batch.iter().zip(lookups) {
+                match lookup? {
+                    Lookup::Found(manifest) => {
+                        self.existing.insert(key(object), manifest);
+                    }
+                    Lookup::Forbidden => {
+                        self.forbidden.insert(key(object));
+                    }
+                    Lookup::Absent => {}
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// The live version of an object that is to be applied.
+    pub(super) fn lookup(&self, key: &Key) -> Lookup<&Value> {
+        match self.existing.get(key) {
+            Some(manifest) => Lookup::Found(manifest),
+            None if self.forbidden.contains(key) => Lookup::Forbidden,
+            None => Lookup::Absent,
+        }
+    }
+
+    /// Like [`Self::lookup`], for an object in `namespace`.
+    pub(super) fn lookup_in(&self, namespace: &str, kind: InstallKind, name: &str) -> Lookup<&Value> {
+        self.lookup(&(kind, Some(namespace.to_owned()), name.to_owned()))
     }
 
     /// Gathers the facts for more objects that are to be applied.
@@ -182,7 +225,7 @@ impl ClusterState {
     /// # Errors
     /// When the API server can't be queried.
     pub async fn gather_more(&mut self, cluster: &Cluster, objects: &[InstallObject]) -> Result<(), Failure> {
-        self.existing.extend(existing_objects(cluster, objects).await?);
+        self.read_objects(cluster, objects).await?;
         let mut more = denied(cluster, &permissions_to_apply(objects)).await?;
         more.retain(|permission| !self.denied.contains(permission));
         self.denied.extend(more);
@@ -243,9 +286,9 @@ async fn control_planes(cluster: &Cluster) -> Result<Option<Vec<ControlPlane>>, 
     let mut planes = Vec::new();
     for deployment in &deployments {
         let mut plane = ControlPlane::from_deployment(deployment);
-        let answer = live::get(cluster, InstallKind::ConfigMap, Some(&plane.namespace), CONFIG_MAP).await;
+        let answer = live::lookup(cluster, InstallKind::ConfigMap, Some(&plane.namespace), CONFIG_MAP).await?;
         // Otherwise the controller name stays unknown, which the preflight checks treat as a conflict.
-        if let Some(Some(config_map)) = none_if_forbidden(answer)? {
+        if let Lookup::Found(config_map) = answer {
             plane.controller_name = controller_name(&config_map);
         }
         planes.push(plane);
@@ -307,24 +350,6 @@ impl InstalledClass {
     }
 }
 
-/// The live versions of those `objects` that exist. One that the user may not get is left out, and
-/// [`ClusterState::denied`] has that permission.
-pub async fn existing_objects(cluster: &Cluster, objects: &[InstallObject]) -> Result<BTreeMap<Key, Value>, Failure> {
-    let mut existing = BTreeMap::new();
-    for batch in objects.chunks(MAX_CONCURRENT_REQUESTS) {
-        let requests = batch
-            .iter()
-            .map(|object| live::get(cluster, object.kind, object.namespace.as_deref(), &object.name));
-        let answers = futures::future::join_all(requests).await;
-        for (object, answer) in batch.iter().zip(answers) {
-            if let Some(Some(manifest)) = none_if_forbidden(answer)? {
-                existing.insert(key(object), manifest);
-            }
-        }
-    }
-    Ok(existing)
-}
-
 /// The control plane's Secrets that exist. If the user may not get them, the permissions check fails.
 async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>, Failure> {
     let api: Api<Secret> = Api::namespaced(cluster.client.clone(), namespace);
@@ -333,7 +358,7 @@ async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>,
         let answer = cluster
             .request(&format!("get Secret {name}"), api.get_metadata_opt(name))
             .await;
-        if let Some(Some(_)) = none_if_forbidden(answer)? {
+        if let Lookup::Found(_) = Lookup::from_result(answer)? {
             found.insert(name.to_owned());
         }
     }
@@ -342,8 +367,8 @@ async fn secrets(cluster: &Cluster, namespace: &str) -> Result<BTreeSet<String>,
 
 /// Whether the CA is known to be published. If the user may not get ConfigMaps, the permissions check fails.
 async fn is_ca_published(cluster: &Cluster, namespace: &str) -> Result<bool, Failure> {
-    let answer = live::get(cluster, InstallKind::ConfigMap, Some(namespace), AUTHORITY_CONFIG_MAP).await;
-    let Some(Some(config_map)) = none_if_forbidden(answer)? else {
+    let answer = live::lookup(cluster, InstallKind::ConfigMap, Some(namespace), AUTHORITY_CONFIG_MAP).await?;
+    let Lookup::Found(config_map) = answer else {
         return Ok(false);
     };
     let certificate = config_map
@@ -360,15 +385,13 @@ async fn unusable_namespaces(
     let names: BTreeSet<&String> = objects.iter().filter_map(|object| object.namespace.as_ref()).collect();
     let mut unusable = BTreeMap::new();
     for name in names {
-        let problem = match live::get(cluster, InstallKind::Namespace, None, name).await {
-            Ok(None) => NamespaceProblem::Absent,
-            Ok(Some(namespace)) if string_at(&namespace, "/status/phase") == Some("Terminating") => {
+        let problem = match live::lookup(cluster, InstallKind::Namespace, None, name).await? {
+            Lookup::Absent => NamespaceProblem::Absent,
+            Lookup::Found(namespace) if string_at(&namespace, "/status/phase") == Some("Terminating") => {
                 NamespaceProblem::Terminating
             }
-            Ok(Some(_)) => continue,
-            // If it is unusable, the API server says so when the first object is created in it.
-            Err(failure) if failure.is_forbidden() => continue,
-            Err(failure) => return Err(failure),
+            // If a hidden one is unusable, the API server says so when the first object is created in it.
+            Lookup::Found(_) | Lookup::Forbidden => continue,
         };
         unusable.insert(name.clone(), problem);
     }
@@ -396,8 +419,8 @@ pub const SAFE_UPGRADES: &str = "safe-upgrades.gateway.networking.k8s.io";
 /// Whether that policy is known to be in force. If it is hidden from the user, its own rejection names it.
 async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
     let kind = InstallKind::ValidatingAdmissionPolicyBinding;
-    let answer = live::get(cluster, kind, None, SAFE_UPGRADES).await;
-    Ok(matches!(none_if_forbidden(answer)?, Some(Some(_))))
+    let answer = live::lookup(cluster, kind, None, SAFE_UPGRADES).await?;
+    Ok(matches!(answer, Lookup::Found(_)))
 }
 
 #[cfg(test)]
