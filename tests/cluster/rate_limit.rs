@@ -73,13 +73,16 @@ pub(crate) async fn rate_limit_service_is_deployed_enforces_limit_and_is_removed
     }
     ensure!(answers == [200, 200, 429], "{answers:?}");
 
+    // Changing the configuration has reset the number of replicas.
+    cluster.scale_agents(2).await?;
+    new_route_is_limited_from_its_first_request(&cluster, address).await?;
+    // This comes last, because the stopped pod loses its readiness.
     if let Some(processes) = &cluster.processes {
         signal_service(&cluster, processes, "SIGSTOP").await?;
         let waited = every_replica_waits_for_the_stopped_service(&cluster).await;
         signal_service(&cluster, processes, "SIGCONT").await?;
         waited?;
     }
-    new_route_is_limited_from_its_first_request(&cluster, address).await?;
 
     cluster.configure("").await?;
     wait::within(WAIT_TIMEOUT * 2, "the service to be gone", async || {
