@@ -143,6 +143,7 @@ fn tests() -> Vec<Test> {
             "refused_deployment",
             replicas::service::every_replica_names_the_refusal_of_a_deployment
         )
+        .long()
         .with_two_replicas(),
         cluster_test!(
             "unreachable",
@@ -153,6 +154,7 @@ fn tests() -> Vec<Test> {
             "load_balancer",
             replicas::service::pending_load_balancer_is_a_warning_with_its_event
         )
+        .long()
         .with_two_replicas(),
         cluster_test!("network_policy", network_policy::blocking_network_policy_is_named).with_two_replicas(),
         cluster_test!(
@@ -175,6 +177,7 @@ fn tests() -> Vec<Test> {
             "transitions",
             transitions::every_envoy_proxy_transition_converges_or_names_its_field
         )
+        .long()
         .with_two_replicas(),
         cluster_test!("developer", developer::forbidden_is_never_reported_as_absent).with_two_replicas(),
         cluster_test!(

@@ -233,7 +233,11 @@ pub(crate) async fn listener_that_the_service_does_not_reach_is_broken(cluster: 
             .await?;
         scene.wait_for_traffic(added, false).await?;
         replicas
-            .expect(1, "trace http://example.com:8080/ --gateway edge", "8080/TCP")
+            .expect(
+                1,
+                "trace http://example.com:8080/ --gateway unreachable/edge",
+                "8080/TCP",
+            )
             .await?;
         replicas.agree_that_it_serves("httproute/home").await?;
 
