@@ -151,7 +151,7 @@ fn by_owner(objects: Vec<Value>) -> ObjectsByOwner {
 fn take_owned(listed: &mut Result<ObjectsByOwner, String>, key: &str) -> Result<Vec<Value>, String> {
     let owner = match key.split_once('/') {
         Some((namespace, name)) => format!("{namespace}/{}", label_value(name)),
-        None => label_value(key).to_string(),
+        None => label_value(key),
     };
     match listed {
         Ok(grouped) => Ok(grouped.remove(&owner).unwrap_or_default()),

@@ -111,7 +111,7 @@ pub(super) async fn execute_actions(
         .filter(|step| matches!(step, CompletedStep::Applied { .. } | CompletedStep::Deleted { .. }));
     span.set_count("gateway.objects", written.count());
     if let Some(failure) = &failure {
-        span.fail(&failure.describe(None));
+        span.fail(failure.describe(None));
     }
     ReconcileResult { fleet, done, failure }
 }
