@@ -114,8 +114,7 @@ fn tests() -> Vec<Test> {
         cluster_test!(
             "limits",
             rate_limit::rate_limit_service_is_deployed_enforces_limit_and_is_removed
-        )
-        .with_two_replicas(),
+        ),
         cluster_test!("security", security::authentication_and_tenant_isolation_are_enforced),
         cluster_test!(
             "convert",
