@@ -8,5 +8,7 @@ pub mod incoming;
 pub(crate) mod metrics;
 pub mod server_config;
 
+pub(crate) use gateway_probe::clock_skew;
+
 #[cfg(test)]
 mod tests;

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+pub use gateway_probe::tls::certificates;
 use tokio::sync::watch;
 use tokio_rustls::rustls::crypto::{CryptoProvider, ring};
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
@@ -15,6 +16,7 @@ use tokio_rustls::rustls::version::TLS13;
 use tokio_rustls::rustls::{RootCertStore, ServerConfig};
 use tokio_util::sync::CancellationToken;
 
+use super::clock_skew::{self, SkewTolerantVerifier};
 use crate::program::clock::Clock;
 
 /// How often the files are looked at. The kubelet swaps all of them at once, minutes after the Secret changed.
@@ -135,20 +137,8 @@ fn client_verifier(
         ClientCertPolicy::Required => trusting(&certificates(own_authorities)?),
         ClientCertPolicy::Optional(authorities) => trusting(authorities).allow_unauthenticated(),
     };
-    builder.build().map_err(|error| error.to_string())
-}
-
-/// The certificates in a PEM file.
-///
-/// # Errors
-/// When there are none, or one is broken.
-pub fn certificates(pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, String> {
-    let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    match found {
-        Ok(found) if found.is_empty() => Err("no PEM certificate found".to_owned()),
-        Ok(found) => Ok(found),
-        Err(error) => Err(format!("invalid PEM ({error})")),
-    }
+    let verifier = builder.build().map_err(|error| error.to_string())?;
+    Ok(Arc::new(SkewTolerantVerifier(verifier)))
 }
 
 /// When the first of the certificates in a PEM file expires, in Unix seconds; `None` if none can be read.
@@ -248,7 +238,17 @@ impl LoadedConfig {
         let Ok(files) = tokio::task::spawn_blocking(move || TlsFiles::read(&directory)).await else {
             return Ok(false);
         };
-        let files = files?;
+        let mut files = files?;
+        if files != self.files && clock_skew::must_wait(&self.files.certificate, &files.certificate) {
+            if let Some(why) = clock_skew::too_early(&files.certificate, clock_skew::now()) {
+                return Err(TlsFilesError::Unusable {
+                    directory: self.directory.clone(),
+                    file: "tls.crt",
+                    why,
+                });
+            }
+            files = self.files.clone();
+        }
         if files == self.files && policy == self.policy {
             return Ok(false);
         }

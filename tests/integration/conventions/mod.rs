@@ -30,7 +30,7 @@ const IMPURE: &[&str] = &[
 const BANNED_NAMES: &[&str] = &["utils", "util", "helpers", "helper", "common", "misc"];
 
 /// The folders that hold all Rust sources.
-const SOURCE_FOLDERS: [&str; 4] = ["shared", "agent", "plugin", "tests"];
+const SOURCE_FOLDERS: [&str; 5] = ["shared", "probe", "agent", "plugin", "tests"];
 
 fn root() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("..")
@@ -55,7 +55,8 @@ fn pure_folders() -> Vec<String> {
 
 /// The source folders of everything that ships.
 fn product_folders() -> Vec<String> {
-    [pure_folders(), vec!["agent/src".to_owned(), "plugin/src".to_owned()]].concat()
+    let with_io = ["probe/src", "agent/src", "plugin/src"].map(str::to_owned);
+    [pure_folders(), with_io.to_vec()].concat()
 }
 
 /// The path and the text of each Rust file below `folder`.

@@ -1,0 +1,141 @@
+//! Sends one HTTP request, gRPC call or WebSocket handshake, and keeps only a summary of the response.
+
+use std::time::Duration;
+
+use gateway_shared::trace::live::Reply;
+use gateway_shared::trace::report::Response;
+use gateway_shared::trace::request::Request as Asked;
+use http_body_util::{BodyExt as _, Full};
+use hyper::body::{Bytes, Incoming};
+use hyper::client::conn::{http1, http2};
+use hyper::header::{HOST, HeaderMap, LOCATION, USER_AGENT};
+use hyper::{Request, StatusCode};
+use hyper_util::rt::{TokioExecutor, TokioIo};
+use tokio::io::AsyncWriteExt as _;
+use tokio::time::{Instant, timeout, timeout_at};
+use tokio_util::task::AbortOnDropHandle;
+
+use crate::client::{ByteStream, failure};
+
+/// How long to keep reading the response body.
+const BODY_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// An uncompressed gRPC message of length 0, which protobuf decodes as any message type.
+const EMPTY_MESSAGE: &[u8] = &[0; 5];
+
+/// A masked WebSocket close frame with the status 1000, normal closure (RFC 6455 section 5.5.1).
+const CLOSE_FRAME: &[u8] = &[0x88, 0x82, 0, 0, 0, 0, 0x03, 0xe8];
+
+/// Sends `traced` with `mark` as its user agent, unless it has one. `None` if no response begins before `deadline`.
+///
+/// # Errors
+/// The reply of a connection that ends without a response.
+pub async fn exchange(
+    stream: Box<dyn ByteStream>,
+    traced: &Asked,
+    uses_http2: bool,
+    mark: &str,
+    deadline: Instant,
+) -> Result<Option<Response>, Reply> {
+    let request = request(traced, uses_http2, mark)?;
+    let started = Instant::now();
+    let Some((head, _connection)) = send(stream, request, uses_http2, deadline).await? else {
+        return Ok(None);
+    };
+
+    let location = head.headers().get(LOCATION);
+    let mut response = Response {
+        status: head.status().as_u16().into(),
+        milliseconds: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+        location: location.map(|value| String::from_utf8_lossy(value.as_bytes()).into_owned()),
+        grpc_status: grpc_status(head.headers()),
+        ..Response::default()
+    };
+
+    if head.status() == StatusCode::SWITCHING_PROTOCOLS {
+        // The handshake has succeeded, however the connection ends.
+        let _ = timeout(BODY_TIMEOUT, close(head, traced.is_websocket())).await;
+    } else {
+        let drained = timeout(BODY_TIMEOUT, drain(head.into_body(), &mut response.grpc_status)).await;
+        response.unfinished = drained.is_err();
+    }
+    Ok(Some(response))
+}
+
+/// The task that drives a connection. Dropping it closes the connection.
+type ConnectionTask = AbortOnDropHandle<hyper::Result<()>>;
+
+/// Sends `request`, and waits until `deadline` for the head of the response.
+async fn send(
+    stream: Box<dyn ByteStream>,
+    request: Request<Full<Bytes>>,
+    uses_http2: bool,
+    deadline: Instant,
+) -> Result<Option<(hyper::Response<Incoming>, ConnectionTask)>, Reply> {
+    let connection_failure = |error: hyper::Error| failure("the connection closed without a response", &error);
+    let io = TokioIo::new(stream);
+    let (result, connection) = if uses_http2 {
+        let (mut sender, connection) = http2::handshake(TokioExecutor::new(), io)
+            .await
+            .map_err(connection_failure)?;
+        let connection = AbortOnDropHandle::new(tokio::spawn(connection));
+        (timeout_at(deadline, sender.send_request(request)).await, connection)
+    } else {
+        let (mut sender, connection) = http1::handshake(io).await.map_err(connection_failure)?;
+        let connection = AbortOnDropHandle::new(tokio::spawn(connection.with_upgrades()));
+        (timeout_at(deadline, sender.send_request(request)).await, connection)
+    };
+    match result {
+        Err(_elapsed) => Ok(None),
+        Ok(Ok(head)) => Ok(Some((head, connection))),
+        // The request only learns that it was canceled. The connection has the reason.
+        Ok(Err(request_error)) => match timeout(BODY_TIMEOUT, connection).await {
+            Ok(Ok(Err(connection_error))) => Err(connection_failure(connection_error)),
+            _ => Err(connection_failure(request_error)),
+        },
+    }
+}
+
+/// Reads `body` to its end, so that the proxy doesn't see a client disconnect. Stores the gRPC status of its trailers.
+async fn drain(mut body: Incoming, status: &mut Option<u32>) {
+    // An error ends the body too. The flags in the access log say why the stream was reset.
+    while let Some(Ok(frame)) = body.frame().await {
+        if let Some(in_trailers) = frame.trailers_ref().and_then(grpc_status) {
+            *status = Some(in_trailers);
+        }
+    }
+}
+
+fn request(traced: &Asked, uses_http2: bool, mark: &str) -> Result<Request<Full<Bytes>>, Reply> {
+    let request = Request::builder().method(traced.method.as_str());
+    let mut request = if uses_http2 {
+        let scheme = if traced.secure { "https" } else { "http" };
+        request.uri(format!("{scheme}://{}{}", traced.authority, traced.path))
+    } else {
+        request.uri(&traced.path).header(HOST, &traced.authority)
+    };
+    let body = if traced.is_grpc() { EMPTY_MESSAGE } else { &[] };
+    for (name, value) in &traced.headers {
+        request = request.header(name, value);
+    }
+    if !traced.headers.iter().any(|(name, _)| name == USER_AGENT.as_str()) {
+        request = request.header(USER_AGENT, mark);
+    }
+    request
+        .body(Full::from(body))
+        .map_err(|error| Reply::Failed(format!("can't send the request: {error}")))
+}
+
+fn grpc_status(headers: &HeaderMap) -> Option<u32> {
+    headers.get("grpc-status")?.to_str().ok()?.parse().ok()
+}
+
+/// Ends an upgraded connection. For a WebSocket, it waits for the server to close its side.
+async fn close(answer: hyper::Response<Incoming>, is_websocket: bool) -> std::io::Result<()> {
+    let mut stream = TokioIo::new(hyper::upgrade::on(answer).await.map_err(std::io::Error::other)?);
+    if is_websocket {
+        stream.write_all(CLOSE_FRAME).await?;
+        tokio::io::copy(&mut stream, &mut tokio::io::sink()).await?;
+    }
+    Ok(())
+}
