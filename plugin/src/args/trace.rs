@@ -28,6 +28,9 @@ Examples:
   # Also send the request through each proxy, and compare the responses with the prediction:
   {name} trace http://shop.example.com/cart --live --all-proxies
 
+  # Send it from this machine to the Gateway's address, through the load balancer and the Service:
+  {name} trace http://shop.example.com/cart --live --via-address
+
   # Make a gRPC call with an empty message, and show its status:
   {name} trace grpc://shop.example.com/shop.v1.Cart/Get --live
 
@@ -76,6 +79,11 @@ pub struct Trace {
     /// Send the request through each proxy of the Gateway (at most eight) instead of one
     #[arg(long, requires = "live")]
     pub all_proxies: bool,
+
+    /// Send the request from this machine to the Gateway's address instead of straight to a proxy, and check that the
+    /// hostname resolves to that address
+    #[arg(long, requires = "live", conflicts_with_all = ["all_proxies", "from"])]
+    pub via_address: bool,
 
     /// The namespace.
     #[command(flatten)]

@@ -1,8 +1,10 @@
 //! Renders the trace of one request: one line per stage, and the final response.
 
 use gateway_shared::reports::report::{Finding, Severity, Verdict};
+use gateway_shared::reports::words::list;
 use gateway_shared::trace::report::{
-    FilterStep, Flag, LiveResult, LoggedRequest, Rating, Response, RouteCandidate, ServedChain, Trace, TracedBackend,
+    FilterStep, Flag, HostResolution, LiveResult, LoggedRequest, Rating, Response, RouteCandidate, ServedChain, Trace,
+    TracedBackend,
 };
 
 use super::style::{Mark, Style, Tone};
@@ -13,6 +15,9 @@ const TEXT: usize = 11;
 
 /// How many non-matching routes are shown when no route matches.
 const NEAREST: usize = 5;
+
+const BYPASSED_SERVICE: &str = "the request went straight to the proxy's pod, and bypassed the load balancer, the \
+                                Service and NetworkPolicies for clients; add --via-address to test them";
 
 /// The trace as text. With `shows_all_routes`, it has every route that was considered.
 pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
@@ -41,6 +46,9 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
         listener_findings: _,
         unknown: _,
         live,
+        bypassed_service,
+        sent_to: _,
+        dns,
         unsent,
         redacted: _,
         source: _,
@@ -54,7 +62,7 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
         style,
     };
 
-    page.line("address", &format!("{} → {}", address(trace), entry_point(trace)));
+    page.line("address", &address_line(trace, style));
     page.lines("controller", controller);
     page.lines("requires", requires.iter().map(|requirement| &requirement.text));
     if let Some(host) = host {
@@ -77,6 +85,10 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
         page.lines("live", live_result_lines(result, trace, style));
         page.lines("differs", &result.differences);
     }
+    if *bypassed_service {
+        page.line("note", BYPASSED_SERVICE);
+    }
+    page.lines("DNS", dns.iter().map(|resolution| dns_line(resolution, style)));
     if let Some(why) = unsent {
         let sign = style.painted_sign(Mark::Unknown);
         page.line("live", &format!("{sign} not sent: {why}"));
@@ -147,8 +159,42 @@ impl Page<'_> {
     }
 }
 
+/// `172.30.0.1:80 → Gateway infra/edge, listener http`, marked if the one doesn't lead to the other.
+fn address_line(trace: &Trace, style: &Style) -> String {
+    let address = address(trace);
+    let entry_point = entry_point(trace);
+    if trace.unreachable_listener().is_some() {
+        let sign = style.painted_sign(Mark::No);
+        return format!("{sign} {address} doesn't lead to {entry_point}");
+    }
+    format!("{address} → {entry_point}")
+}
+
+/// Whether the request's hostname resolves to the Gateway's address.
+fn dns_line(resolution: &HostResolution, style: &Style) -> String {
+    let HostResolution {
+        host,
+        addresses,
+        leads_to_gateway,
+        failure,
+    } = resolution;
+    let addresses = list(addresses.iter().map(ToString::to_string), "and");
+    let warning = style.painted_sign(Mark::Warning);
+    if let Some(why) = failure {
+        format!("{warning} {host} doesn't resolve on this machine: {why}")
+    } else if *leads_to_gateway {
+        let sign = style.painted_sign(Mark::Yes);
+        format!("{sign} {host} resolves to the Gateway's address: {addresses}")
+    } else {
+        format!("{warning} {host} resolves to {addresses}, and not to the Gateway's address")
+    }
+}
+
 /// The address and port that the request goes to.
 fn address(trace: &Trace) -> String {
+    if let Some(address) = &trace.sent_to {
+        return address.clone();
+    }
     let port = trace.request.port;
     match trace.addresses.first() {
         None => format!("port {port}"),
@@ -159,7 +205,7 @@ fn address(trace: &Trace) -> String {
 
 /// The Gateway and listener that accept the request.
 fn entry_point(trace: &Trace) -> String {
-    let is_accepted = trace.host.is_some() || !trace.considered.is_empty();
+    let is_accepted = trace.host.is_some() || !trace.considered.is_empty() || trace.answer.status.is_some();
     match &trace.gateway {
         Some(gateway) if trace.listener.is_empty() => gateway.to_string(),
         Some(gateway) => format!("{gateway}, listener {}", trace.listener),
@@ -515,6 +561,27 @@ mod tests {
                           "notes": ["10.244.0.8:3001, for 40 s at least: 12 attempts failed, none went well"]}],
         }));
         check("trace-all", |style| trace(&ailing, style, true));
+    }
+
+    #[test]
+    fn live_trace_says_that_it_bypassed_the_service_or_where_the_hostname_leads() {
+        let style = Style {
+            color: false,
+            unicode: true,
+            width: 200,
+            table_width: None,
+        };
+        let elsewhere = json!({"host": "shop.example.com", "addresses": ["192.0.2.1"], "leadsToGateway": false});
+        for (more, text) in [
+            (json!({"bypassedService": true}), "add --via-address"),
+            (
+                json!({"dns": elsewhere}),
+                "resolves to 192.0.2.1, and not to the Gateway's address",
+            ),
+        ] {
+            let printed = trace(&trace_with(&more), &style, false);
+            assert!(printed.contains(text), "{printed}");
+        }
     }
 
     #[test]

@@ -13,7 +13,7 @@ use gateway_reports::traffic::findings::rule_findings;
 use gateway_reports::traffic::rule::ServedRule;
 use gateway_translate::engine::assembly::RouteId;
 
-use crate::report::{ExpectedResponse, Trace, TracedBackend};
+use crate::report::{ExpectedResponse, Trace, TracedBackend, keeps_clients_out};
 
 /// `trace` with the cause and the fixes of `finding`.
 pub(crate) fn with_cause(finding: &Finding, trace: Trace) -> Trace {
@@ -101,6 +101,10 @@ pub(crate) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace 
     if context.cluster_read().is_some() {
         return trace;
     }
+    // No request gets as far as another error.
+    if let Some(error) = trace.unreachable_listener().cloned() {
+        return without_connection(&error, trace);
+    }
     if let Some((layer, error)) = first_error(&layers) {
         return with_error(trace, layer, error);
     }
@@ -112,12 +116,17 @@ pub(crate) fn with_verdict(context: &ExplainContext<'_>, trace: Trace) -> Trace 
     trace
 }
 
+/// `trace` for a listener that accepts no connection because of `error`.
+fn without_connection(error: &Finding, mut trace: Trace) -> Trace {
+    trace.answer = ExpectedResponse::without_status("no connection");
+    trace.sent = None;
+    with_cause(error, trace)
+}
+
 /// Makes `error`, which was found in `layer`, the cause, unless the request already fails for another reason.
 fn with_error(mut trace: Trace, layer: LayerName, error: &Finding) -> Trace {
     if error.code == LISTENER_WARMING.code() {
-        trace.answer = ExpectedResponse::without_status("no connection");
-        trace.sent = None;
-        return with_cause(error, trace);
+        return without_connection(error, trace);
     }
 
     // An invalid listener is the reason why there is no route or no connection.
@@ -139,6 +148,7 @@ fn with_error(mut trace: Trace, layer: LayerName, error: &Finding) -> Trace {
 }
 
 /// Adds the findings for a request that was just sent and succeeded. That disproves an error, or reduces it to a warning.
+/// The request didn't pass the Service, so an error there stays.
 pub(crate) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace {
     let (mut trace, layers) = with_findings(context, trace);
     let disproved: Vec<&Finding> = layers
@@ -146,15 +156,21 @@ pub(crate) fn after_success(context: &ExplainContext<'_>, trace: Trace) -> Trace
         .filter(|layer| layer.name == LayerName::Warming)
         .flat_map(|layer| &layer.findings)
         .filter(|finding| finding.severity == Severity::Error || finding.code == NOT_RECOVERED.code())
+        .filter(|finding| !keeps_clients_out(finding))
         .collect();
 
     for findings in [&mut trace.findings, &mut trace.listener_findings] {
         findings.retain(|finding| !disproved.contains(&finding));
         for finding in findings {
-            finding.severity = Severity::Warning;
+            if !keeps_clients_out(finding) {
+                finding.severity = Severity::Warning;
+            }
         }
     }
-    trace
+    match trace.unreachable_listener().cloned() {
+        Some(error) => without_connection(&error, trace),
+        None => trace,
+    }
 }
 
 /// `trace` with its findings, and the layers that decide its verdict: those of the rule, or else of the listener.
@@ -179,8 +195,9 @@ fn with_findings(context: &ExplainContext<'_>, mut trace: Trace) -> (Trace, Vec<
 
     for finding in listener_layers.iter().flat_map(|layer| &layer.findings) {
         // An error of the listener that affects the rule is among the rule's findings.
-        let is_relevant =
-            finding.severity == Severity::Warning || (finding.severity == Severity::Error && rule_layers.is_none());
+        let is_relevant = finding.severity == Severity::Warning
+            || (finding.severity == Severity::Error && rule_layers.is_none())
+            || keeps_clients_out(finding);
         let is_listed = listed.iter().any(|other| other.code == finding.code);
         if is_relevant && !is_listed {
             listed.push(finding);

@@ -356,6 +356,8 @@ fn with_proxy_readiness(infra: &InfraFacts, mut trace: Trace) -> Trace {
         ready,
         behind_service,
         addresses: _,
+        service: _,
+        unapplied: _,
         trouble,
         remedy,
         rollout,

@@ -1,6 +1,9 @@
 //! The result of a trace as data: `-o json` prints it, and the table is rendered from it.
 
+use std::net::IpAddr;
+
 use gateway_evidence::grpc_status;
+use gateway_findings::catalogue::{LISTENER_UNREACHABLE, NO_SERVICE, has_code};
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{API_VERSION, Finding, ReportSource, ReportedObject, Severity, Verdict};
 
@@ -61,12 +64,32 @@ pub struct Trace {
     pub unknown: Option<String>,
     /// The results of really sending it, one per proxy.
     pub live: Vec<LiveResult>,
+    /// Whether it was sent straight to a proxy's pod, so that the load balancer and the Service weren't tested.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub bypassed_service: bool,
+    /// The Gateway's address and port, if the plugin sent it there.
+    pub sent_to: Option<String>,
+    /// What its hostname resolves to on the plugin's machine, if it was sent to the Gateway's address.
+    pub dns: Option<HostResolution>,
     /// Why it wasn't sent, although a live trace was requested.
     pub unsent: Option<String>,
     /// Why the result may be wrong: the redacted values of a support bundle that it depends on, one sentence each.
     pub redacted: Vec<String>,
     /// Set if no agent answered, and the plugin read the cluster itself.
     pub source: Option<ReportSource>,
+}
+
+/// The addresses that a request's hostname has in DNS.
+#[apply(output_struct!)]
+pub struct HostResolution {
+    /// The hostname.
+    pub host: String,
+    /// Its addresses.
+    pub addresses: Vec<IpAddr>,
+    /// Whether one of them is an address of the Gateway.
+    pub leads_to_gateway: bool,
+    /// Why the look-up failed.
+    pub failure: Option<String>,
 }
 
 /// Something that a listener requires of a connection.
@@ -252,7 +275,7 @@ pub struct ServedChain {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[cfg_attr(feature = "schemas", schemars(rename = "Observed"))]
 pub struct LiveResult {
-    /// The proxy.
+    /// The proxy, or the Gateway's address if the request was sent there.
     pub proxy: String,
     /// Its response.
     pub response: Option<Response>,
@@ -330,6 +353,11 @@ pub struct Flag {
     pub object: Option<String>,
 }
 
+/// Whether `finding` says that the Gateway's Service doesn't lead to the listener.
+pub(crate) fn keeps_clients_out(finding: &Finding) -> bool {
+    finding.severity == Severity::Error && has_code(finding, &[NO_SERVICE, LISTENER_UNREACHABLE])
+}
+
 impl Trace {
     /// An empty trace of `request`.
     pub fn new(request: &Request) -> Self {
@@ -358,6 +386,9 @@ impl Trace {
             listener_findings: Vec::new(),
             unknown: None,
             live: Vec::new(),
+            bypassed_service: false,
+            sent_to: None,
+            dns: None,
             unsent: None,
             redacted: Vec::new(),
             source: None,
@@ -404,6 +435,12 @@ impl Trace {
     /// Whether the client gets the intended response: a backend's, or one from Envoy that isn't an error.
     pub fn succeeds(&self) -> bool {
         self.cause.is_none() && self.answer.status.is_none_or(|status| status < 500)
+    }
+
+    /// The error that keeps all clients from the listener, although the proxies may serve it.
+    pub fn unreachable_listener(&self) -> Option<&Finding> {
+        let mut findings = self.findings.iter().chain(&self.listener_findings);
+        findings.find(|finding| keeps_clients_out(finding))
     }
 
     /// Whether the listener requires `kind`, and the request lacks it.

@@ -296,7 +296,7 @@ impl Request {
     }
 
     /// The host it names, without a port.
-    pub(crate) fn host(&self) -> &str {
+    pub fn host(&self) -> &str {
         without_port(&self.authority)
     }
 }

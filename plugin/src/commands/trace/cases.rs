@@ -148,6 +148,11 @@ fn status_differences(expected: u32, trace: &Trace) -> Vec<String> {
     };
 
     let mut differences = Vec::new();
+    if trace.bypassed_service
+        && let Some(error) = trace.unreachable_listener()
+    {
+        differences.push(format!("expected status {expected}, but {}", error.cause));
+    }
     for ActualStatus { code, description } in statuses {
         if code != expected || description.is_empty() {
             differences.push(format!("expected status {expected}, got {description}"));

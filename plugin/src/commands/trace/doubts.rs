@@ -25,8 +25,7 @@ pub(super) fn why_undetermined(context: &ExplainContext<'_>, trace: &Trace) -> O
     let unknowns = &context.sources.unknowns;
     let route = trace.winner().and_then(|winner| winner.object.as_ref());
 
-    let authority = trace.request.authority.to_lowercase();
-    let host = without_port(&authority);
+    let host = &trace.request.host().to_lowercase();
     let is_placeholder = unknowns
         .placeholders
         .iter()
@@ -66,14 +65,6 @@ pub(super) fn why_undetermined(context: &ExplainContext<'_>, trace: &Trace) -> O
         }
     }
     None
-}
-
-/// The host in `authority`. An IPv6 address has colons of its own, between brackets.
-fn without_port(authority: &str) -> &str {
-    match authority.rsplit_once(':') {
-        Some((host, _port)) if !authority.ends_with(']') => host,
-        _ => authority,
-    }
 }
 
 /// Why a policy beside `route` or its Gateway may not fail closed in the cluster, if the request gets that response.
@@ -117,17 +108,4 @@ fn matches(pattern: &str, host: &str) -> bool {
         rest = after;
     }
     true
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn host_of_an_authority_keeps_the_colons_of_an_ipv6_address() {
-        assert_eq!(
-            ["a.b", "a.b:80", "[2001:db8::1]", "[2001:db8::1]:80"].map(without_port),
-            ["a.b", "a.b", "[2001:db8::1]", "[2001:db8::1]"]
-        );
-    }
 }

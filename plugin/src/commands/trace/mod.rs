@@ -1,9 +1,11 @@
 //! `trace`: which Route matches a request, and what responds to it.
 
+mod address;
 mod cases;
 mod doubts;
 mod object_changes;
 
+use std::net::IpAddr;
 use std::path::Path;
 
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
@@ -16,7 +18,7 @@ use gateway_shared::trace::request::Request;
 use self::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::trace::{ClientConnection, Trace};
-use crate::client::{QueryClient, local, report_gaps};
+use crate::client::{AgentLocation, QueryClient, local, report_gaps};
 use crate::exit::{CommandResult, Exit, Failure};
 use crate::input::Reader;
 use crate::render::junit::junit;
@@ -266,7 +268,15 @@ fn trace_request(
     printer: &mut Printer<'_>,
 ) -> CommandResult {
     let mut report = match source {
-        TraceSource::Agent(client) if args.live => client.agent()?.send(request, gateway, tls, args.all_proxies)?,
+        TraceSource::Agent(client) if args.via_address => {
+            let predicted = client.trace(request, gateway)?;
+            address::send(predicted, &tls, args.agent.connection.request_timeout)?
+        }
+        TraceSource::Agent(client) if args.live => {
+            let mut report = client.agent()?.send(request, gateway, tls, args.all_proxies)?;
+            report.bypassed_service = !report.live.is_empty() && has_service(client, &report);
+            report
+        }
         _ => source.trace(request, gateway)?,
     };
     if let TraceSource::Agent(client) = source {
@@ -290,6 +300,16 @@ fn trace_request(
         return Ok(Exit::Undetermined);
     }
     Ok(check_expectation(args, &report, printer))
+}
+
+/// Whether the proxies of `report` are behind a Service. A standalone agent gives a loopback address for its proxies.
+fn has_service(client: &QueryClient<'_>, report: &Report) -> bool {
+    let is_loopback = |address: &String| address.parse().is_ok_and(|address: IpAddr| address.is_loopback());
+    match client.location() {
+        AgentLocation::Cluster { .. } => true,
+        AgentLocation::Address(_) => !report.addresses.iter().all(is_loopback),
+        AgentLocation::Local | AgentLocation::Bundle(_) => false,
+    }
 }
 
 /// Fails if the agent got a response without reporting on the certificate chain, as one that ignores `--cacert` does.

@@ -10,16 +10,18 @@ use gateway_reports::traffic::rule::ServedRule;
 use gateway_translate::decision::RouteKind;
 use gateway_xds::request_log::RequestLogLine;
 
+pub use self::address::AddressFailure;
 pub use self::result::{ProbeResult, ProxyResult, Reply};
-pub use self::target::{LiveProbe, LiveTarget, target};
+pub use self::target::{LiveProbe, LiveTarget, check_sendable, target};
 use crate::filters::owner::kind_of;
 use crate::live::access_log::AccessLogEntry;
 use crate::live::flags::{ResponseFlagOrigin, meaning};
-use crate::report::{Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
+use crate::report::{ExpectedResponse, Flag, LiveResult, LoggedRequest, Rating, Response, Trace};
 
 use crate::{RecentTraffic, cause, trace_one_hop, with_redirects};
 
 pub mod access_log;
+mod address;
 pub(crate) mod flags;
 mod result;
 mod target;
@@ -74,6 +76,51 @@ pub fn with_probe_results(
         }
     }
     with_cause_of_failure(context, with_live_results(context, recent, results), results)
+}
+
+/// Adds the `result` of a request that reached the Gateway's address. No access log entry explains it.
+pub fn with_address_result(mut trace: Trace, result: ProbeResult) -> Trace {
+    let problem = result::problem(&trace, &result);
+    let mut observed = compare_reply(&trace, result, None);
+    if trace.unreachable_listener().is_some()
+        && let Some(response) = &observed.response
+    {
+        let difference = format!("expected no connection, but got {}", response.status);
+        observed.differences.push(difference);
+    }
+
+    if trace.cause.is_none() {
+        if let Some((cause, fix)) = problem {
+            trace.cause = Some(cause);
+            trace.fix = vec![fix.into()];
+        } else if observed.rating(&trace.request) == Rating::Failure {
+            let address = &observed.proxy;
+            trace.cause = Some(match &observed.response {
+                Some(response) => format!("{address} responds with {}", response.status),
+                None => format!("{address} accepts the connection, but doesn't respond"),
+            });
+            let fix = "repeat the trace without --via-address: if that succeeds, the cause is in front of the proxies";
+            trace.fix = vec![fix.into()];
+        }
+    }
+    trace.live = vec![observed];
+    trace
+}
+
+/// Adds that `address`, which is the Gateway's, accepts no connection. An error of the Service stays the cause.
+pub fn with_address_failure(mut trace: Trace, address: &str, failure: &AddressFailure) -> Trace {
+    let is_predicted = !trace.succeeds() && trace.answer.status.is_none();
+    if !is_predicted {
+        trace.answer = ExpectedResponse::without_status("no connection");
+        trace.cause = Some(failure.cause(address));
+        trace.fix = failure.fixes(&trace);
+    }
+    trace.live = vec![LiveResult {
+        proxy: address.to_owned(),
+        failure: Some(failure.describe()),
+        ..LiveResult::default()
+    }];
+    trace
 }
 
 /// The prediction from the configuration alone, without recent traffic, if all `results` agree with it.
@@ -181,6 +228,16 @@ fn finding_from_log(context: &ExplainContext<'_>, trace: &Trace, result: &ProbeR
 
 /// The result of a request in terms of our objects, compared with the prediction `predicted`.
 fn compare_with_prediction(context: &ExplainContext<'_>, predicted: &Trace, probe_result: ProbeResult) -> LiveResult {
+    let mut logged = None;
+    if let Some(Ok(entry)) = &probe_result.log {
+        let response = probe_result.answer.response();
+        logged = Some(summarize_log_entry(context, predicted, entry, response));
+    }
+    compare_reply(predicted, probe_result, logged)
+}
+
+/// Compares a result with the prediction `predicted`. `logged` is the summary of its access log entry.
+fn compare_reply(predicted: &Trace, probe_result: ProbeResult, logged: Option<LoggedRequest>) -> LiveResult {
     let problem = result::problem(predicted, &probe_result).map(|(cause, _)| cause);
     let ProbeResult {
         proxy,
@@ -192,13 +249,10 @@ fn compare_with_prediction(context: &ExplainContext<'_>, predicted: &Trace, prob
         proxy,
         problem,
         chain,
+        log: logged,
+        unlogged: log.and_then(Result::err),
         ..LiveResult::default()
     };
-    match log {
-        Some(Ok(entry)) => observed.log = Some(summarize_log_entry(context, predicted, &entry, answer.response())),
-        Some(Err(why)) => observed.unlogged = Some(why),
-        None => {}
-    }
     match answer {
         Reply::Response(response) => observed.response = Some(response),
         Reply::Reached(how) => observed.connection = Some(how),
@@ -432,6 +486,43 @@ mod tests {
         });
         assert!(!differs(&predicted));
         assert!(!shows_that_rule_works(&redirect, &predicted));
+    }
+
+    /// The trace of a request that a backend is predicted to answer.
+    fn forwarded() -> Trace {
+        let mut predicted = Trace::new(&Request::parse("GET", "h", &[], None).unwrap());
+        predicted.sent = Some(UpstreamRequest {
+            host: None,
+            path: "/".to_owned(),
+        });
+        predicted
+    }
+
+    #[test]
+    fn response_at_the_address_fails_the_trace_only_if_it_is_a_server_error() {
+        for (status, cause) in [(200, None), (404, None), (502, Some("10.0.0.1:80 responds with 502"))] {
+            let result = ProbeResult {
+                proxy: "10.0.0.1:80".to_owned(),
+                answer: Reply::Response(Response {
+                    status,
+                    ..Response::default()
+                }),
+                chain: None,
+                log: None,
+            };
+            assert_eq!(with_address_result(forwarded(), result).cause.as_deref(), cause);
+        }
+    }
+
+    #[test]
+    fn refused_address_is_the_cause_unless_the_trace_predicts_no_connection() {
+        let refused = |trace| with_address_failure(trace, "10.0.0.1:80", &AddressFailure::Refused);
+        assert_eq!(
+            refused(forwarded()).cause.unwrap(),
+            "this machine can't connect to 10.0.0.1:80: connection refused"
+        );
+        let predicted = forwarded().without_answer("no connection", "the Service lacks the port".to_owned());
+        assert_eq!(refused(predicted).cause.unwrap(), "the Service lacks the port");
     }
 
     #[test]

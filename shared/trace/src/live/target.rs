@@ -167,7 +167,10 @@ fn probe_despite_failure(failure: ConnectionFailure, request: &Request) -> Resul
 
 /// Checks that a request can be sent unchanged and that a proxy will parse it as we do, since authorization to send it
 /// is based on its predicted destination.
-fn check_sendable(request: &Request) -> Result<(), String> {
+///
+/// # Errors
+/// A message on why it can't be sent.
+pub fn check_sendable(request: &Request) -> Result<(), String> {
     check_connection(request)?;
     if !request.protocol.is_http() {
         return Ok(());

@@ -1,0 +1,80 @@
+//! A live request to the Gateway's address: why no connection is made, and where the request's hostname leads.
+
+use std::net::IpAddr;
+
+use gateway_findings::fix::Fix;
+
+use crate::report::{HostResolution, Trace};
+
+/// Why the Gateway's address accepts no connection.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AddressFailure {
+    /// The Gateway has no address.
+    Missing,
+    /// The address is a hostname that doesn't resolve, for this reason.
+    Unresolved(String),
+    /// The connection or the datagram is refused.
+    Refused,
+    /// Nothing comes back within this many seconds.
+    TimedOut(u64),
+    /// The operating system reports this other error, such as a missing network route.
+    Other(String),
+}
+
+impl AddressFailure {
+    /// What happened.
+    pub(super) fn describe(&self) -> String {
+        match self {
+            Self::Missing => "the Gateway has no address".to_owned(),
+            Self::Unresolved(why) => format!("the name doesn't resolve: {why}"),
+            Self::Refused => "connection refused".to_owned(),
+            Self::TimedOut(seconds) => format!("no connection within {seconds} s"),
+            Self::Other(why) => why.clone(),
+        }
+    }
+
+    /// The cause of the trace, for a connection to `address`.
+    pub(super) fn cause(&self, address: &str) -> String {
+        if *self == Self::Missing {
+            return self.describe();
+        }
+        format!("this machine can't connect to {address}: {}", self.describe())
+    }
+
+    /// What to check, the likeliest first.
+    pub(super) fn fixes(&self, trace: &Trace) -> Vec<Fix> {
+        let advice = match self {
+            Self::Missing => "check the load balancer of the proxies' Service",
+            Self::Unresolved(_) => "wait for the DNS record of a new load balancer, or check this machine's resolver",
+            Self::Refused => {
+                "check that the load balancer and the proxies' Service have this port; a Service of type NodePort \
+                 uses another one"
+            }
+            Self::TimedOut(_) | Self::Other(_) => {
+                "check the firewalls, NetworkPolicies and load balancer in front of the proxies; a cluster IP or an \
+                 internal load balancer is only reachable from its own network"
+            }
+        };
+        let mut fixes = vec![advice.into()];
+        if let Some(gateway) = &trace.gateway {
+            fixes.push(format!("run `{}`", gateway.explain_command()).into());
+        }
+        fixes
+    }
+}
+
+impl HostResolution {
+    /// Compares the result of the DNS `lookup` of `host` with the IP addresses of the Gateway.
+    pub fn new(host: &str, lookup: Result<Vec<IpAddr>, String>, of_gateway: &[IpAddr]) -> Self {
+        let (addresses, failure) = match lookup {
+            Ok(addresses) => (addresses, None),
+            Err(why) => (Vec::new(), Some(why)),
+        };
+        Self {
+            host: host.to_owned(),
+            leads_to_gateway: addresses.iter().any(|address| of_gateway.contains(address)),
+            addresses,
+            failure,
+        }
+    }
+}
