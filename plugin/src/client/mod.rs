@@ -3,15 +3,18 @@
 mod agent;
 mod backend_pods;
 mod beside;
+mod cert_manager;
 mod direct;
 pub(crate) mod local;
 mod location;
+mod network_policies;
 pub(crate) mod queries;
 
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
 use gateway_shared::reports::report;
+use gateway_shared::reports::status::StatusRow;
 use gateway_shared::reports::words::list;
 use gateway_shared::trace::report::Trace;
 
@@ -22,6 +25,7 @@ use self::direct::DirectClient;
 use self::direct::absence::{AgentAbsence, check_agent_installed};
 pub use self::location::AgentLocation;
 pub(crate) use self::location::local_agent_is_running;
+use self::network_policies::{NetworkPolicyCheck, PolicySources};
 pub use self::queries::Queries;
 use crate::args::connection::ConnectionFlags;
 use crate::args::source::{AgentFlags, FileFlags};
@@ -36,6 +40,7 @@ pub struct QueryClient<'a> {
     location: AgentLocation,
     namespace: String,
     source: QuerySource<'a>,
+    network_policies: NetworkPolicyCheck,
 }
 
 #[derive(Debug)]
@@ -72,6 +77,7 @@ impl<'a> QueryClient<'a> {
                 location,
                 namespace: bundle.metadata.namespace.clone(),
                 source: QuerySource::Bundle(bundle),
+                network_policies: NetworkPolicyCheck::default(),
             });
         }
 
@@ -90,6 +96,7 @@ impl<'a> QueryClient<'a> {
             location,
             namespace,
             source,
+            network_policies: NetworkPolicyCheck::default(),
         })
     }
 
@@ -168,10 +175,13 @@ impl<'a> QueryClient<'a> {
         self
     }
 
-    /// Says on stderr what the queries so far didn't check of other controllers.
+    /// Says on stderr what the queries so far didn't check: objects of other controllers, and NetworkPolicies.
     pub(crate) fn note_other_controllers(&self, printer: &mut Printer<'_>) {
         for what in self.cluster_reader().map(DirectClient::not_checked).unwrap_or_default() {
             printer.note(&format!("not checked: {what}"));
+        }
+        if let Some(why) = self.network_policies.why_incomplete() {
+            printer.note(&format!("not checked: NetworkPolicies, because {why}"));
         }
     }
 
@@ -238,18 +248,55 @@ impl<'a> QueryClient<'a> {
         }
     }
 
-    /// Adds to `reports` why Services have no ready pods, if they are in a cluster.
+    /// Adds to `reports` what only the user may read in a cluster: pods, Certificates and NetworkPolicies.
     pub(crate) fn add_pod_causes(&self, connection: &ConnectionFlags, reports: &mut [report::Report]) {
         if matches!(self.location, AgentLocation::Cluster { .. }) {
             backend_pods::add_to_reports(connection, reports);
+            cert_manager::add_to_reports(connection, reports);
         }
+        self.add_network_policies(connection, reports);
     }
 
     /// Like [`QueryClient::add_pod_causes`], for a trace.
     pub(crate) fn add_pod_causes_to_trace(&self, connection: &ConnectionFlags, trace: &mut Trace) {
         if matches!(self.location, AgentLocation::Cluster { .. }) {
             backend_pods::add_to_trace(connection, trace);
+            cert_manager::add_to_trace(connection, trace);
         }
+        if let Some(sources) = self.policy_sources(connection) {
+            self.network_policies.add_to_trace(&sources, trace);
+        }
+    }
+
+    /// Adds to `reports` the NetworkPolicies that block their traffic. Adding them again changes nothing.
+    pub(crate) fn add_network_policies(&self, connection: &ConnectionFlags, reports: &mut [report::Report]) {
+        if let Some(sources) = self.policy_sources(connection) {
+            self.network_policies.add_to_reports(&sources, reports);
+        }
+    }
+
+    /// Like [`QueryClient::add_network_policies`], for the rows of `status`.
+    pub(crate) fn add_network_policies_to_rows(&self, connection: &ConnectionFlags, rows: &mut [StatusRow]) {
+        if let Some(sources) = self.policy_sources(connection) {
+            self.network_policies.add_to_rows(&sources, rows);
+        }
+    }
+
+    /// What a check of NetworkPolicies reads; `None` outside a cluster.
+    fn policy_sources<'s>(&'s self, connection: &'s ConnectionFlags) -> Option<PolicySources<'s>> {
+        let AgentLocation::Cluster { namespace } = &self.location else {
+            return None;
+        };
+        let agent = match &self.source {
+            QuerySource::Agent(agent) => Some(agent),
+            QuerySource::AgentBesideOthers(both) => Some(&both.agent),
+            QuerySource::Bundle(_) | QuerySource::Cluster(_) => None,
+        };
+        Some(PolicySources {
+            connection,
+            control_plane: namespace,
+            agent,
+        })
     }
 
     /// Makes the next query see the current state.

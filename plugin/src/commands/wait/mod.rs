@@ -48,6 +48,8 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
         return Ok(Exit::Success);
     }
     let query = WaitQuery {
+        client: &client,
+        connection: &args.agent.connection,
         agent: client.agent()?,
         targets: &targets,
         goal: args.goal,
@@ -63,6 +65,7 @@ pub fn run(args: &Wait, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -> C
     match ending {
         Ending::Reached => {
             report_success(&query, &latest, started.elapsed(), step, printer);
+            client.note_other_controllers(printer);
             if let Some(period) = args.observe {
                 return observe_traffic(args, &client, &query, period, started.elapsed(), printer);
             }
@@ -288,11 +291,14 @@ fn explain_unfinished(
         }
     }
     client.add_pod_causes(&args.agent.connection, &mut unfinished);
+    client.note_other_controllers(printer);
     print(&unfinished, args.output, printer)
 }
 
 /// The query that is repeated.
 struct WaitQuery<'a> {
+    client: &'a QueryClient<'a>,
+    connection: &'a ConnectionFlags,
     agent: &'a RunningAgent<'a>,
     targets: &'a [WaitTarget],
     goal: Goal,
@@ -322,7 +328,18 @@ impl WaitQuery<'_> {
     fn poll(&self, check_freshness: bool) -> Result<PollResult, Failure> {
         let questions: Vec<ExplainQuery> = self.targets.iter().map(|target| target.question.clone()).collect();
         let (reports, freshness) = self.agent.reports(&questions, check_freshness)?;
+        let result = self.judge(reports, freshness);
+        if !result.is_done() || !matches!(self.goal, Goal::Serving) {
+            return Ok(result);
+        }
 
+        // NetworkPolicies can only add warnings, so they aren't read while the wait continues for another reason.
+        let mut reports = result.reports;
+        self.client.add_network_policies(self.connection, &mut reports);
+        Ok(self.judge(reports, result.freshness))
+    }
+
+    fn judge(&self, reports: Vec<Report>, freshness: Freshness) -> PollResult {
         let mut progress = Vec::new();
         for (report, target) in reports.iter().zip(self.targets) {
             progress.push(match &freshness {
@@ -330,11 +347,11 @@ impl WaitQuery<'_> {
                 Freshness::Current | Freshness::Unchecked => self.progress_of(report, target),
             });
         }
-        Ok(PollResult {
+        PollResult {
             reports,
             progress,
             freshness,
-        })
+        }
     }
 
     /// The progress of `target`. Requests that fail may have done so before the change, so an observation judges them.
