@@ -14,6 +14,9 @@ use crate::exit::Failure;
 const GROUP: &str = "cert-manager.io";
 const ACME_GROUP: &str = "acme.cert-manager.io";
 
+/// The label of the evidence from cert-manager.
+pub(super) const ISSUANCE: &str = "issuance";
+
 /// The annotation that numbers the requests of a Certificate.
 const REVISION: &str = "cert-manager.io/certificate-revision";
 
@@ -66,7 +69,7 @@ pub(super) async fn issuer_of(cluster: &Cluster, secret: &ObjectKey) -> Result<S
         && let Err(failure) = issuance.add_request(cluster, certificate).await
     {
         let why = format!("not checked further: {}", failure.short_reason());
-        issuance.evidence.push(Fact::new("cert-manager", why));
+        issuance.evidence.push(Fact::new(ISSUANCE, why));
     }
     Ok(SecretIssuer::CertManager(issuance))
 }
@@ -84,7 +87,7 @@ impl Issuance {
             let fix = format!("check that cert-manager runs, and let it issue the certificate again: {renew}");
             issuance
                 .evidence
-                .push(Fact::new("Certificate", format!("{name}: Ready=True")));
+                .push(Fact::new(ISSUANCE, format!("Certificate {name}: Ready=True")));
             issuance.fixes.push(fix.into());
             return issuance;
         }
@@ -158,8 +161,9 @@ impl Issuance {
             .argument(&name)
             .namespace(&object.namespace().unwrap_or_default());
         let fix = format!("correct what the {kind} reports: {command}");
-        self.problem = Some(format!("{kind} {name}: {state}"));
-        self.evidence.push(Fact::new(kind, format!("{name}: {state}")));
+        let problem = format!("{kind} {name}: {state}");
+        self.evidence.push(Fact::new(ISSUANCE, &problem));
+        self.problem = Some(problem);
         self.fixes.insert(0, fix.into());
     }
 }

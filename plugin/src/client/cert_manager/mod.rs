@@ -16,7 +16,7 @@ use gateway_shared::reports::shell::ShellCommand;
 use gateway_shared::trace::report::Trace;
 use serde_json::Value;
 
-use self::issuance::{Issuance, SecretIssuer};
+use self::issuance::{ISSUANCE, Issuance, SecretIssuer};
 use self::similar_secrets::SimilarSecrets;
 use crate::args::connection::ConnectionFlags;
 use crate::cluster::{self, Cluster};
@@ -181,7 +181,7 @@ fn has_fact(finding: &Finding, label: &str) -> bool {
 }
 
 fn not_read(why: &str) -> Fact {
-    Fact::new("cert-manager", format!("not checked: {why}"))
+    Fact::new(ISSUANCE, format!("cert-manager not checked: {why}"))
 }
 
 /// Where `finding` names a Secret with a certificate, if it does.
