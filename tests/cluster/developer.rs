@@ -12,6 +12,8 @@ use crate::kubectl::Kubectl;
 
 /// The developer's namespace.
 const TEAM: &str = "storefront";
+/// The namespace of a developer who meets an agent that is scaled to zero.
+const BYSTANDER: &str = "bystander";
 /// The namespace of the shared Gateway `front`.
 const PLATFORM: &str = "platform";
 
@@ -233,7 +235,7 @@ pub(crate) async fn check_gives_advice_that_fits_the_installation(cluster: Arc<C
             .await
     };
 
-    cluster.create_namespace(TEAM).await?;
+    cluster.create_namespace(BYSTANDER).await?;
     kubectl
         .run(&["delete", "serviceaccount", name, "-n", CONTROL_PLANE])
         .await?;
@@ -243,7 +245,7 @@ pub(crate) async fn check_gives_advice_that_fits_the_installation(cluster: Arc<C
     annotate("argocd.argoproj.io/tracking-id-").await?;
     kubectl.apply(&[&account.to_string()]).await?;
     cluster.scale_agents(replicas).await?;
-    cluster.delete_namespace(TEAM).await?;
+    cluster.delete_namespace(BYSTANDER).await?;
     tested
 }
 
@@ -267,7 +269,7 @@ async fn check_managed_agent(cluster: &Cluster) -> anyhow::Result<()> {
     );
 
     // Neither way to the agent is open: its Service has no endpoints, and the developer may not list its pods.
-    let (developer, _kubeconfig) = namespace_user(cluster, TEAM).await?;
+    let (developer, _kubeconfig) = namespace_user(cluster, BYSTANDER).await?;
     let unreachable = ["you may not list pods", "ask a cluster administrator to run"];
     expect(&developer, "proxies", 3, &unreachable).await?;
     expect(
