@@ -39,13 +39,17 @@ impl<'o> GatewayNetwork<'o> {
         }
     }
 
-    /// The denial if no client at all may connect to the listeners on `port`.
+    /// The denial if no client may connect to the listeners on `port`. A load balancer is for clients outside the cluster.
     pub(super) fn clients(&self, port: i32, transport: Transport) -> Option<Denial> {
         let mapping = self
             .proxies
             .service
             .and_then(|service| service.mapping(port, transport));
-        let any_client = ConnectionEnd::default();
+        let service_type = self.proxies.service.map(|service| service.r#type.as_str());
+        let any_client = ConnectionEnd {
+            is_external: matches!(service_type, Some("LoadBalancer" | "NodePort")),
+            ..ConnectionEnd::default()
+        };
         let mut connections = Vec::new();
         for proxy in &self.proxies.pods {
             connections.push(Connection {
@@ -58,10 +62,12 @@ impl<'o> GatewayNetwork<'o> {
         let policies = self.policies_that_deny_all(PolicyType::Ingress, &connections)?;
 
         let protocol = transport.name();
-        let mut what = format!(
-            "all clients access to {protocol} port {port} of Gateway {}",
-            self.gateway
-        );
+        let clients = if any_client.is_external {
+            "all clients outside the cluster"
+        } else {
+            "all clients"
+        };
+        let mut what = format!("{clients} access to {protocol} port {port} of Gateway {}", self.gateway);
         if let Some(pod_port) = connections.first()?.port
             && pod_port != port
         {

@@ -241,6 +241,7 @@ pub(super) struct DeclaredPort {
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, rename_all = "camelCase")]
 pub(super) struct ServiceSpec {
+    pub(super) r#type: String,
     pub(super) selector: BTreeMap<String, String>,
     pub(super) ports: Vec<PortMapping>,
 }

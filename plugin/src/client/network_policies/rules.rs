@@ -30,6 +30,8 @@ pub(super) struct ConnectionEnd {
     pub(super) ports: Option<Vec<DeclaredPort>>,
     pub(super) node: Option<String>,
     pub(super) host_network: bool,
+    /// Whether it is outside the cluster, so that no selector of pods or namespaces matches it.
+    pub(super) is_external: bool,
 }
 
 /// A connection to a port of a pod, which is not the port of its Service.
@@ -120,6 +122,9 @@ fn may_be_port(allowed: &PolicyPort, connection: &Connection<'_>) -> bool {
 fn may_be_peer(allowed: &PolicyPeer, policy_namespace: &str, peer: &ConnectionEnd) -> bool {
     if let Some(block) = &allowed.ip_block {
         return peer.addresses.is_empty() || peer.addresses.iter().any(|address| may_be_in_block(block, *address));
+    }
+    if peer.is_external {
+        return false;
     }
     let may_be_in_namespace = match &allowed.namespace_selector {
         Some(selector) => peer.namespace_labels.matches(selector) != Some(false),

@@ -193,6 +193,20 @@ async fn clients_are_blocked_only_if_no_rule_admits_any_on_the_port_of_the_pod()
 }
 
 #[tokio::test]
+async fn clients_of_a_load_balancer_are_blocked_if_only_pods_are_admitted() {
+    let mut scene = scene(1);
+    let (_, service) = scene.objects.iter_mut().find(|(kind, _)| *kind == "services").unwrap();
+    service["spec"]["type"] = json!("LoadBalancer");
+    let cases = [
+        ("{ingress: [{ports: [{port: 80}]}, {from: [{podSelector: {}}]}]}", true),
+        ("{ingress: [{from: [{namespaceSelector: {}}]}]}", true),
+        ("{ingress: [{from: [{ipBlock: {cidr: 192.0.2.0/24}}]}]}", false),
+        ("{ingress: [{ports: [{port: 10080}]}]}", false),
+    ];
+    assert_blocks(&scene, "system", CLIENTS, &cases).await;
+}
+
+#[tokio::test]
 async fn backend_is_blocked_unless_an_ingress_rule_admits_the_proxies() {
     let cases = [
         ("{podSelector: {}}", true),
