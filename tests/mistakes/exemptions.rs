@@ -112,6 +112,10 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
         "EGX-6113",
         "only in a cluster; the cluster test `network_policy` covers it",
     ),
+    (
+        "EGX-6114",
+        "only in a cluster; the cluster test `unreachable` covers it",
+    ),
 ];
 
 /// An error if a finding code has no case and no exemption, or both.

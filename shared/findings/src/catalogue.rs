@@ -83,7 +83,7 @@ pub fn has_code(finding: &Finding, types: &[FindingType]) -> bool {
 
 /// Whether the finding with this code may be transient: startup, warming and certificate issuance take time.
 pub fn is_transient(code: &str) -> bool {
-    const TRANSIENT: [FindingType; 21] = [
+    const TRANSIENT: [FindingType; 22] = [
         NO_SUCH_CERTIFICATE,
         LISTENER_NOT_READY,
         NO_READY_ENDPOINTS,
@@ -103,6 +103,7 @@ pub fn is_transient(code: &str) -> bool {
         NO_SERVICE,
         LISTENER_UNREACHABLE,
         LOAD_BALANCER_FAILS,
+        LOAD_BALANCER_PROTOCOL,
         NO_SUCH_OBJECT,
         NOT_IN_SNAPSHOT,
     ];
@@ -564,7 +565,7 @@ catalogue! {
         "Correct the cause that the finding quotes. The agent then creates the Service.";
     LISTENER_UNREACHABLE = 6110, Error, "The Service doesn't lead to the listener",
         "The Service of the proxies lacks the listener's port or protocol, sends it to a port that Envoy doesn't \
-         listen on, or has no ready endpoint. Connections to the Gateway's address fail, although the proxies run.",
+         listen on, or has no ready proxy as its endpoint. Connections to the Gateway's address fail, although the proxies run.",
         "Correct the `envoyService` settings of the EnvoyProxy, or what keeps the agent from updating the Service.";
     LOAD_BALANCER_FAILS = 6111, Warning, "The Service of the proxies has a Warning Event",
         "A controller, usually that of the load balancer, reports that it can't apply the Service. The load balancer \
@@ -578,6 +579,10 @@ catalogue! {
         "NetworkPolicies deny the proxies' connections to the backend's pods, as egress or as ingress. Only reported \
          if you may read them. A cluster enforces them only if its network plugin supports them.",
         "Add a rule that admits the proxy pods to the Service's target port.";
+    LOAD_BALANCER_PROTOCOL = 6114, Warning, "The load balancer and the listener use different protocols",
+        "An annotation of the Service makes the load balancer send a PROXY protocol header that the listener doesn't \
+         expect, or plaintext to a TLS listener. Every connection through that load balancer then fails.",
+        "Remove the annotation, or change the listener: enable `proxyProtocol` in a ClientTrafficPolicy, or use HTTP.";
     NO_SUCH_OBJECT = 9101, Error, "The object doesn't exist",
         "No object with this kind, namespace and name is in the files or known to the agent.",
         "Check the kind, namespace (-n) and name. `status -A` lists the existing objects.";

@@ -219,6 +219,9 @@ pub(crate) async fn listener_that_the_service_does_not_reach_is_broken(cluster: 
 
         scene.apply_gateway(HTTP, "").await?;
         scene.wait_for_traffic(address, true).await?;
+        added_endpoint_slice_is_named(scene).await?;
+        unexpected_proxy_header_is_named(scene).await?;
+
         scene.refuse("services", "UPDATE").await?;
         let listeners = format!("{HTTP}, {{name: added, protocol: HTTP, port: 8080}}");
         scene.apply_gateway(&listeners, "").await?;
@@ -246,6 +249,43 @@ pub(crate) async fn listener_that_the_service_does_not_reach_is_broken(cluster: 
         scene.wait_for_traffic(added, true).await
     })
     .await
+}
+
+async fn added_endpoint_slice_is_named(scene: &Scene<'_>) -> anyhow::Result<()> {
+    let kubectl = &scene.cluster.kubectl;
+    let labels = json!({"kubernetes.io/service-name": scene.service().await?["metadata"]["name"]});
+    let slice = json!({
+        "apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice",
+        "metadata": {"name": "left-over", "namespace": CONTROL_PLANE, "labels": labels},
+        "addressType": "IPv4", "endpoints": [{"addresses": ["192.0.2.7"]}],
+        "ports": [{"name": "http-80", "port": 10080}],
+    });
+    kubectl.apply(&[&slice.to_string()]).await?;
+    let expected = reports("EGX-6110", &["192.0.2.7", "left-over"]);
+    let named = scene.replicas.agree_on("httproute/home", expected).await;
+    kubectl
+        .run(&["delete", "endpointslice/left-over", "-n", CONTROL_PLANE])
+        .await?;
+    named
+}
+
+async fn unexpected_proxy_header_is_named(scene: &Scene<'_>) -> anyhow::Result<()> {
+    let settings = "envoyService: {annotations: {loadbalancer.openstack.org/proxy-protocol: 'true'}}";
+    scene.apply_gateway(HTTP, settings).await?;
+    let expected = reports("EGX-6114", &["loadbalancer.openstack.org/proxy-protocol"]);
+    scene.replicas.agree_on("httproute/home", expected).await?;
+
+    let policy = format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: ClientTrafficPolicy
+metadata: {{name: proxy-protocol, namespace: {}}}
+spec:
+  targetRefs: [{{group: gateway.networking.k8s.io, kind: Gateway, name: edge}}]
+  proxyProtocol: {{optional: true}}",
+        scene.namespace
+    );
+    scene.cluster.kubectl.apply(&[&policy]).await?;
+    scene.replicas.agree_that_it_serves("httproute/home").await
 }
 
 pub(crate) async fn pending_load_balancer_is_a_warning_with_its_event(cluster: Arc<Cluster>) -> anyhow::Result<()> {

@@ -12,7 +12,7 @@ use gateway_shared::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
 use gateway_shared::reports::facts::evidence::MaybeKnown;
-use gateway_shared::reports::facts::service::{ServiceObjects, ServiceState, ready_pods};
+use gateway_shared::reports::facts::service::{ServiceObjects, ServiceState, ready_pods, service_of, slice_selector};
 use k8s_openapi::api::core::v1::{Event, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::{ApiResource, DynamicObject, ListParams};
@@ -47,17 +47,23 @@ pub(super) async fn list(client: &Client, fleets: &BTreeMap<String, Vec<&Arc<str
 }
 
 async fn list_namespace(client: &Client, namespace: &str, keys: &[&Arc<str>]) -> ListedFleets {
-    // EndpointSlices carry the labels of their Service.
     let of_fleets = ListParams::default().labels(&selector(keys));
     let of_services = ListParams::default().fields("involvedObject.kind=Service");
-    let (services, slices, pods, events) = tokio::join!(
-        list_objects(client, namespace, ApiResource::erase::<Service>(&()), &of_fleets),
-        list_objects(client, namespace, ApiResource::erase::<EndpointSlice>(&()), &of_fleets),
+    let (services, pods, events) = tokio::join!(
+        list_services(client, namespace, &of_fleets),
         list_objects(client, namespace, ApiResource::erase::<Pod>(&()), &of_fleets),
         list_objects(client, namespace, ApiResource::erase::<Event>(&()), &of_services),
     );
-    let mut services = services.map(by_owner);
-    let mut slices = slices.map(by_owner);
+    let mut slices = SlicesByService::new();
+    let mut services = match services {
+        Ok((services, listed_slices)) => {
+            for slice in listed_slices {
+                slices.entry(service_of(&slice).to_owned()).or_default().push(slice);
+            }
+            Ok(by_owner(services))
+        }
+        Err(why) => Err(why),
+    };
     let mut pods = pods.map(by_owner);
     // This fails only for a clock that is set before 1970.
     let now = UNIX_EPOCH.elapsed().unwrap_or_default().as_secs().cast_signed();
@@ -65,22 +71,19 @@ async fn list_namespace(client: &Client, namespace: &str, keys: &[&Arc<str>]) ->
     let mut fleets = ListedFleets::new();
     for key in keys {
         let services = take_owned(&mut services, key);
-        let slices = take_owned(&mut slices, key);
+        let slices = take_slices(&mut slices, services.as_deref().unwrap_or_default());
         let pods = take_owned(&mut pods, key);
-        let service = match (&services, &slices) {
-            (Ok(services), Ok(slices)) => MaybeKnown::Is(ServiceState::read(&ServiceObjects {
+        let service = match &services {
+            Ok(services) => MaybeKnown::Is(ServiceState::read(&ServiceObjects {
                 services,
-                slices,
+                slices: &slices,
                 pods: pods.as_deref().unwrap_or_default(),
                 events: events.as_deref().map_err(String::as_str),
                 now,
             })),
-            (Err(why), _) | (_, Err(why)) => MaybeKnown::unknown(why),
+            Err(why) => MaybeKnown::unknown(why),
         };
-        let ready_pods = match &slices {
-            Ok(slices) if !slices.is_empty() => Some(ready_pods(slices)),
-            _ => None,
-        };
+        let ready_pods = (!slices.is_empty()).then(|| ready_pods(&slices));
         let fleet = ListedFleet {
             service,
             ready_pods,
@@ -89,6 +92,34 @@ async fn list_namespace(client: &Client, namespace: &str, keys: &[&Arc<str>]) ->
         fleets.insert(Arc::clone(key), fleet);
     }
     fleets
+}
+
+/// The Services that `params` selects, and their EndpointSlices.
+async fn list_services(
+    client: &Client,
+    namespace: &str,
+    params: &ListParams,
+) -> Result<(Vec<Value>, Vec<Value>), String> {
+    let services = list_objects(client, namespace, ApiResource::erase::<Service>(&()), params).await?;
+    let Some(selector) = slice_selector(&services) else {
+        return Ok((services, Vec::new()));
+    };
+    let params = ListParams::default().labels(&selector);
+    let slices = list_objects(client, namespace, ApiResource::erase::<EndpointSlice>(&()), &params).await?;
+    Ok((services, slices))
+}
+
+type SlicesByService = BTreeMap<String, Vec<Value>>;
+
+/// Takes the EndpointSlices of `services` out of `slices`.
+fn take_slices(slices: &mut SlicesByService, services: &[Value]) -> Vec<Value> {
+    let mut taken = Vec::new();
+    for service in services {
+        if let Some(name) = service.pointer("/metadata/name").and_then(Value::as_str) {
+            taken.extend(slices.remove(name).unwrap_or_default());
+        }
+    }
+    taken
 }
 
 async fn list_objects(

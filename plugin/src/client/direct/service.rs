@@ -1,7 +1,7 @@
 //! Reads the Service in front of a fleet's pods, with the user's permissions.
 
 use gateway_shared::reports::facts::evidence::MaybeKnown;
-use gateway_shared::reports::facts::service::{ServiceObjects, ServiceState};
+use gateway_shared::reports::facts::service::{ServiceObjects, ServiceState, slice_selector};
 use k8s_openapi::api::core::v1::{Event, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Api;
@@ -32,18 +32,22 @@ async fn read_in(
     now: i64,
 ) -> Result<ServiceState, String> {
     for selector in selectors {
-        // EndpointSlices carry the labels of their Service.
         let of_fleet = ListParams::default().labels(selector);
+        let services = list(cluster, namespace, ApiResource::erase::<Service>(&()), &of_fleet).await?;
+        let Some(slice_labels) = slice_selector(&services) else {
+            continue;
+        };
+        let by_service = ListParams::default().labels(&slice_labels);
         let of_services = ListParams::default().fields("involvedObject.kind=Service");
-        let (services, slices, events) = tokio::join!(
-            list(cluster, namespace, ApiResource::erase::<Service>(&()), &of_fleet),
-            list(cluster, namespace, ApiResource::erase::<EndpointSlice>(&()), &of_fleet),
+        let (slices, events) = tokio::join!(
+            list(
+                cluster,
+                namespace,
+                ApiResource::erase::<EndpointSlice>(&()),
+                &by_service
+            ),
             list(cluster, namespace, ApiResource::erase::<Event>(&()), &of_services),
         );
-        let services = services?;
-        if services.is_empty() {
-            continue;
-        }
         return Ok(ServiceState::read(&ServiceObjects {
             services: &services,
             slices: &slices?,

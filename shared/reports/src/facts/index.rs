@@ -21,6 +21,8 @@ use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
 
+const PROXY_PROTOCOL_FILTER: &str = "envoy.filters.listener.proxy_protocol";
+
 /// An index of the references between a table's resources.
 #[derive(Debug, Default)]
 pub(crate) struct XdsIndex {
@@ -40,6 +42,7 @@ pub(crate) struct ListenerSocket {
     pub(crate) port: i64,
     pub(crate) is_udp: bool,
     pub(crate) accepts_ipv6: bool,
+    pub(crate) accepts_proxy_header: bool,
 }
 
 impl ListenerSocket {
@@ -54,6 +57,10 @@ impl ListenerSocket {
             port: (*port).into(),
             is_udp: socket.protocol() == Protocol::Udp,
             accepts_ipv6: socket.address.contains(':') || !listener.additional_addresses.is_empty(),
+            accepts_proxy_header: listener
+                .listener_filters
+                .iter()
+                .any(|filter| filter.name == PROXY_PROTOCOL_FILTER),
         })
     }
 }

@@ -13,6 +13,7 @@ use envoy_types::pb::envoy::config::cluster::v3::cluster::ClusterDiscoveryType;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_evidence::live::{AdminFacts, EndpointCount, InfraFacts, MaybeKnown, ProxyFacts};
 use gateway_evidence::requests::RuleId;
+use gateway_evidence::service::ServiceState;
 use gateway_findings::catalogue::{self, FindingType, has_code};
 use gateway_findings::distribution::Distribution;
 use gateway_findings::report::{Finding, Layer, LayerName, ReportedObject, Severity};
@@ -44,6 +45,8 @@ struct ProxyObservations<'a> {
     healthy_endpoints: BTreeSet<&'a str>,
     /// Where clients reach the proxies.
     addresses: Vec<&'a str>,
+    /// The node ports and source ranges of their Services.
+    access_notes: Vec<String>,
     /// The requests at the object's clusters that haven't ended, without the clusters of several Routes.
     in_flight: u64,
     /// Those that wait for a connection.
@@ -155,6 +158,9 @@ impl<'a> ProxyObservations<'a> {
             if infra.unapplied.is_none() || !self.findings.iter().any(|found| has_code(found, &about_service)) {
                 self.findings.extend(rollout::stuck(context, ir_key, subject));
             }
+            if let Some(MaybeKnown::Is(ServiceState::Present(service))) = &infra.service {
+                self.access_notes.extend(service::access_notes(service));
+            }
             self.addresses.extend(infra.addresses.iter().map(String::as_str));
             self.unread_processes = self.unread_processes.or(infra.unread_processes.as_deref());
         }
@@ -211,6 +217,7 @@ impl<'a> ProxyObservations<'a> {
         if !self.addresses.is_empty() {
             parts.push(format!("at {}", list(&self.addresses, "and")));
         }
+        parts.extend_from_slice(&self.access_notes);
         if provenance.values().any(|generated| !generated.clusters.is_empty()) {
             parts.push(count(self.healthy_endpoints.len(), "healthy endpoint"));
         }

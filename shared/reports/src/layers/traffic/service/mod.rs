@@ -1,5 +1,6 @@
 //! The way from the Gateway's address to its proxies: compares the listeners with the Service that is in the cluster.
 
+mod protocols;
 #[cfg(test)]
 mod tests;
 
@@ -7,11 +8,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use gateway_evidence::live::{InfraFacts, MaybeKnown};
-use gateway_evidence::service::{PortTarget, ProxyService, ProxyServicePort, ServiceState};
+use gateway_evidence::service::{ForeignEndpoint, PortTarget, ProxyService, ProxyServicePort, ServiceState};
 use gateway_findings::catalogue::{LISTENER_UNREACHABLE, LOAD_BALANCER_FAILS, NO_ADDRESS, NO_SERVICE};
 use gateway_findings::fix::Fix;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::list;
 use gateway_ir::infra::{ListenerPort, ProtocolType};
 
 use crate::facts::ExplainContext;
@@ -32,6 +34,7 @@ struct NeededPort {
     /// Whether it is for HTTP/3, without which clients fall back to TCP.
     is_http3: bool,
     accepts_ipv6: bool,
+    has_tls: bool,
 }
 
 /// Why the Service doesn't lead to a listener.
@@ -77,14 +80,45 @@ pub fn findings(
     }
 
     let mut findings = Vec::new();
-    for mismatch in mismatches(service, infra, &needed_ports(context, ir_key, subject, listeners)) {
+    let needed = needed_ports(context, ir_key, subject, listeners);
+    for mismatch in mismatches(service, infra, &needed) {
         findings.push(unreachable(context, ir_key, subject, infra, service, mismatch));
+    }
+    findings.extend(foreign_endpoint(subject, service));
+    let index = context.index(ir_key);
+    for port in needed.iter().filter(|port| port.protocol == "TCP") {
+        findings.extend(protocols::finding(subject, service, &index, port.target, port.has_tls));
     }
     match no_address(ir_key, subject, infra, Some(service)) {
         Some(finding) => findings.push(finding),
         None => findings.extend(warning_event(subject, service)),
     }
     Ok(findings)
+}
+
+/// Where and for whom `service` is open, unless that is the listeners' ports for all clients.
+pub(super) fn access_notes(service: &ProxyService) -> Vec<String> {
+    let mut notes = Vec::new();
+    for port in &service.ports {
+        if let Some(node_port) = port.node_port {
+            notes.push(format!("node port {node_port} for {}/{}", port.port, port.protocol));
+        }
+    }
+    if !service.source_ranges.is_empty() {
+        notes.push(format!("only for clients in {}", list(&service.source_ranges, "or")));
+    }
+    notes
+}
+
+/// The finding for endpoints of `service` that are no proxies. They may forward to one, so it is a warning.
+fn foreign_endpoint(subject: &ReportedObject, service: &ProxyService) -> Option<Finding> {
+    let ForeignEndpoint { address, slice } = service.foreign_endpoints.first()?;
+    let key = &service.key;
+    let cause = format!("Service {key} sends connections to {address}, which is no proxy pod");
+    let mut finding = LISTENER_UNREACHABLE.found(subject.clone(), cause);
+    finding.severity = Severity::Warning;
+    let fix = "delete that EndpointSlice if it was added by hand, or else correct the Service's selector";
+    Some(finding.fact("EndpointSlice", slice).fix(fix))
 }
 
 fn absent_service(ir_key: &str, subject: &ReportedObject, infra: &InfraFacts) -> Finding {
@@ -130,6 +164,7 @@ fn needed_ports(
                 target: socket.port,
                 is_http3: false,
                 accepts_ipv6: socket.accepts_ipv6,
+                has_tls: false,
             });
         }
         needed.extend(of_socket);
@@ -166,6 +201,7 @@ fn ports_for(socket: &ListenerSocket, port: &ListenerPort, has_http3: bool) -> V
         target: socket.port,
         is_http3: false,
         accepts_ipv6: socket.accepts_ipv6,
+        has_tls: matches!(protocol, ProtocolType::Https | ProtocolType::Tls),
     };
     let mut ports = vec![needed];
     if has_http3 {
@@ -218,6 +254,7 @@ fn port_mismatch(service: &ProxyService, needed: &NeededPort) -> Option<ServiceM
         target,
         is_http3: _,
         accepts_ipv6: _,
+        has_tls: _,
     } = *needed;
     let key = &service.key;
     let of_protocol = || service.ports.iter().filter(|found| found.protocol == protocol);
@@ -253,6 +290,8 @@ fn wrong_target(found: &ProxyServicePort, needed: i64) -> Option<String> {
     let ProxyServicePort {
         port,
         protocol,
+        node_port: _,
+        tls_annotation: _,
         target,
         error,
     } = found;

@@ -60,15 +60,15 @@ fn findings_with(service: MaybeKnown<ServiceState>) -> Result<Vec<(Severity, Str
 fn findings_after(pointer: &str, value: Value) -> Vec<(Severity, String)> {
     let mut objects = json!({
         "service": {
-            "metadata": {"namespace": "system", "name": "edge"},
+            "metadata": {"namespace": "system", "name": "edge", "annotations": {}},
             "spec": {"type": "LoadBalancer", "ipFamilies": ["IPv4"], "ports": [
                 {"port": 80, "targetPort": 10080, "protocol": "TCP"},
                 {"port": 80, "targetPort": 10080, "protocol": "UDP"},
             ]},
             "status": {"loadBalancer": {"ingress": [{"ip": "192.0.2.1", "ports": []}]}},
         },
-        "slice": {"metadata": {"labels": {"kubernetes.io/service-name": "edge"}}, "endpoints": [{}]},
-        "pod": {"spec": {"containers": [{"name": "firewall", "ports": [{"containerPort": 8080}]}]}},
+        "slice": {"metadata": {"labels": {"kubernetes.io/service-name": "edge"}}, "endpoints": [{"addresses": ["10.0.0.1"]}]},
+        "pod": {"status": {"podIPs": [{"ip": "10.0.0.1"}]}, "spec": {"containers": [{"name": "firewall", "ports": [{"containerPort": 8080}]}]}},
     });
     *objects.pointer_mut(pointer).unwrap() = value;
     let state = ServiceState::read(&ServiceObjects {
@@ -115,6 +115,21 @@ fn service_that_misses_a_listener_is_an_error_with_its_cause() {
 fn listener_at_another_service_port_is_a_warning() {
     let found = findings_after("/service/spec/ports/0/port", json!(8000));
     assert!(matches!(&found[..], [(Severity::Warning, text)] if text.contains("only at port 8000")));
+}
+
+#[test]
+fn ready_endpoint_that_is_no_proxy_is_a_warning() {
+    let endpoints = json!([{"addresses": ["10.0.0.1"]}, {"addresses": ["10.0.0.9"]}]);
+    let found = findings_after("/slice/endpoints", endpoints);
+    assert!(matches!(&found[..], [(Severity::Warning, text)] if text.contains("10.0.0.9, which is no proxy")));
+}
+
+#[test]
+fn proxy_header_that_the_listener_does_not_expect_is_a_warning_and_plaintext_for_http_is_not() {
+    let annotated = |name: &str| findings_after("/service/metadata/annotations", json!({name: "*"}));
+    let found = annotated("service.beta.kubernetes.io/aws-load-balancer-proxy-protocol");
+    assert!(matches!(&found[..], [(Severity::Warning, text)] if text.starts_with("EGX-6114")));
+    assert_eq!(annotated("service.beta.kubernetes.io/aws-load-balancer-ssl-cert"), []);
 }
 
 #[test]

@@ -1,5 +1,7 @@
 //! The Service in front of a fleet, read from the cluster's objects: its ports, endpoints, load balancer and Events.
 
+mod annotations;
+
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -18,6 +20,9 @@ const ENDPOINT_CONTROLLERS: [&str; 2] = ["endpoint-controller", "endpoint-slice-
 
 /// The Normal Event that Kubernetes' service controller emits before each attempt, so it shows no success.
 const ATTEMPT_REASON: &str = "EnsuringLoadBalancer";
+
+/// For more Services than this, all EndpointSlices of their namespace are listed.
+const MAX_NAMES_IN_SELECTOR: usize = 50;
 
 /// Whether a fleet has a Service.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,12 +44,27 @@ pub struct ProxyService {
     pub ports: Vec<ProxyServicePort>,
     /// Whether it lists a ready endpoint.
     pub has_ready_endpoint: bool,
+    /// Its ready endpoints that are no proxy pods.
+    pub foreign_endpoints: Vec<ForeignEndpoint>,
+    /// The only client addresses that its load balancer admits; empty for all.
+    pub source_ranges: Vec<String>,
+    /// The annotation with which its load balancer sends a PROXY protocol header.
+    pub proxy_header_annotation: Option<&'static str>,
     /// Whether it sends traffic only to the pods' IPv6 addresses.
     pub is_ipv6_only: bool,
     /// Whether it has the type LoadBalancer, and its status has no ingress.
     pub awaits_load_balancer: bool,
     /// Its latest Warning Event that no success has followed, or why the Events are unknown.
     pub warning: Result<Option<ServiceWarning>, String>,
+}
+
+/// A ready endpoint of a [`ProxyService`] that is no proxy pod.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ForeignEndpoint {
+    /// Its address.
+    pub address: String,
+    /// The name of its EndpointSlice.
+    pub slice: String,
 }
 
 /// One port of a [`ProxyService`].
@@ -54,6 +74,10 @@ pub struct ProxyServicePort {
     pub port: i64,
     /// Its protocol, as Kubernetes names it.
     pub protocol: String,
+    /// The port of the nodes that clients connect to instead, if the Service has the type NodePort.
+    pub node_port: Option<i64>,
+    /// The annotation with which the load balancer terminates TLS at this port, and forwards plaintext.
+    pub tls_annotation: Option<&'static str>,
     /// Where it leads.
     pub target: PortTarget,
     /// The error that the load balancer reports for it.
@@ -93,7 +117,7 @@ impl fmt::Display for ServiceWarning {
 pub struct ServiceObjects<'o> {
     /// The Services with the fleet's labels. There are two while one replaces the other.
     pub services: &'o [Value],
-    /// The EndpointSlices with the fleet's labels.
+    /// The EndpointSlices that [`slice_selector`] selects for them.
     pub slices: &'o [Value],
     /// The pods with the fleet's labels.
     pub pods: &'o [Value],
@@ -128,6 +152,11 @@ impl ProxyService {
         let key = key_of(service);
         let ingress = items_at(service, "/status/loadBalancer/ingress");
 
+        let is_node_port = text_at(service, "/spec/type") == "NodePort";
+        let own_slices: Vec<&Value> = slices.iter().filter(|slice| service_of(slice) == &*key.name).collect();
+        let mut endpoints = own_slices.iter().flat_map(|slice| items_at(slice, "/endpoints"));
+        let ranges = items_at(service, "/spec/loadBalancerSourceRanges").iter();
+
         let mut ports = Vec::new();
         for port in items_at(service, "/spec/ports") {
             if let Some(number) = port.get("port").and_then(Value::as_i64) {
@@ -135,6 +164,12 @@ impl ProxyService {
                 ports.push(ProxyServicePort {
                     port: number,
                     protocol: protocol.to_owned(),
+                    node_port: if is_node_port {
+                        port.get("nodePort").and_then(Value::as_i64)
+                    } else {
+                        None
+                    },
+                    tls_annotation: annotations::tls_termination(service, text_at(port, "/name"), number),
                     target: target_of(port, number, pods),
                     error: load_balancer_error(ingress, number, protocol),
                 });
@@ -143,7 +178,10 @@ impl ProxyService {
 
         Self {
             ports,
-            has_ready_endpoint: has_ready_endpoint(&key.name, slices),
+            has_ready_endpoint: endpoints.any(is_ready),
+            foreign_endpoints: foreign_endpoints(&own_slices, pods),
+            source_ranges: ranges.filter_map(Value::as_str).map(str::to_owned).collect(),
+            proxy_header_annotation: annotations::proxy_header(service),
             is_ipv6_only: matches!(items_at(service, "/spec/ipFamilies"), [family] if family == "IPv6"),
             awaits_load_balancer: text_at(service, "/spec/type") == "LoadBalancer" && ingress.is_empty(),
             warning: match events {
@@ -202,16 +240,53 @@ fn load_balancer_error(ingress: &[Value], number: i64, protocol: &str) -> Option
     None
 }
 
-fn has_ready_endpoint(service: &str, slices: &[Value]) -> bool {
+/// The label selector for the EndpointSlices of `services`; `None` without any. It includes those that someone else has
+/// added to a Service.
+pub fn slice_selector(services: &[Value]) -> Option<String> {
+    let names: Vec<&str> = services
+        .iter()
+        .map(|service| text_at(service, "/metadata/name"))
+        .collect();
+    match names.len() {
+        0 => None,
+        1..=MAX_NAMES_IN_SELECTOR => Some(format!("{SERVICE_NAME_LABEL} in ({})", names.join(","))),
+        _ => Some(SERVICE_NAME_LABEL.to_owned()),
+    }
+}
+
+/// The name of the Service that `slice` belongs to.
+pub fn service_of(slice: &Value) -> &str {
+    let labels = slice.pointer("/metadata/labels");
+    let name = labels.and_then(|labels| labels.get(SERVICE_NAME_LABEL)?.as_str());
+    name.unwrap_or_default()
+}
+
+/// The ready endpoints of `slices` that are none of the `pods`. Without pods, those may be unknown.
+fn foreign_endpoints(slices: &[&Value], pods: &[Value]) -> Vec<ForeignEndpoint> {
+    let mut foreign = Vec::new();
+    if pods.is_empty() {
+        return foreign;
+    }
+    let mut pod_addresses = BTreeSet::new();
+    for pod in pods {
+        pod_addresses.extend(
+            items_at(pod, "/status/podIPs")
+                .iter()
+                .map(|entry| text_at(entry, "/ip")),
+        );
+    }
     for slice in slices {
-        let owner = slice
-            .pointer("/metadata/labels")
-            .and_then(|labels| labels.get(SERVICE_NAME_LABEL));
-        if owner.is_some_and(|owner| owner == service) && items_at(slice, "/endpoints").iter().any(is_ready) {
-            return true;
+        for endpoint in items_at(slice, "/endpoints") {
+            let address = text_at(endpoint, "/addresses/0");
+            if is_ready(endpoint) && !pod_addresses.contains(address) {
+                foreign.push(ForeignEndpoint {
+                    address: address.to_owned(),
+                    slice: text_at(slice, "/metadata/name").to_owned(),
+                });
+            }
         }
     }
-    false
+    foreign
 }
 
 /// The names of the pods that get traffic through `slices`.
