@@ -161,9 +161,9 @@ fn tls_error<'e>(error: &'e (dyn Error + 'static)) -> Option<&'e rustls::Error> 
 }
 
 fn is_unexpected_eof(error: &(dyn Error + 'static)) -> bool {
-    error
-        .downcast_ref::<io::Error>()
-        .is_some_and(|error| error.kind() == io::ErrorKind::UnexpectedEof)
+    let io_error = error.downcast_ref::<io::Error>();
+    io_error.is_some_and(|error| error.kind() == io::ErrorKind::UnexpectedEof)
+        || error.source().is_some_and(is_unexpected_eof)
 }
 
 /// The innermost cause of `error`, since the wrapping errors don't help to fix it.

@@ -107,6 +107,8 @@ fn hide_gateway(trace: &mut Trace) {
     trace.fleet.clear();
     trace.listener.clear();
     trace.addresses.clear();
+    trace.node_port = None;
+    trace.source_ranges.clear();
     replace_if_set(
         &mut trace.unknown,
         "details require permission to get the Route or the Gateway",

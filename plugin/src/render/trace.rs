@@ -27,6 +27,8 @@ pub fn trace(trace: &Trace, style: &Style, shows_all_routes: bool) -> String {
         request,
         fleet: _,
         addresses: _,
+        node_port: _,
+        source_ranges: _,
         gateway: _,
         controller,
         listener: _,
@@ -186,7 +188,8 @@ fn dns_line(resolution: &HostResolution, style: &Style) -> String {
         let sign = style.painted_sign(Mark::Yes);
         format!("{sign} {host} resolves to the Gateway's address: {addresses}")
     } else {
-        format!("{warning} {host} resolves to {addresses}, and not to the Gateway's address")
+        let fix = "correct the DNS record, unless a CDN is in front";
+        format!("{warning} {host} resolves to {addresses}, and not to the Gateway's address; {fix}")
     }
 }
 

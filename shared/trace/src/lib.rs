@@ -35,7 +35,8 @@ use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, Virtu
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_evidence::live::InfraFacts;
+use gateway_evidence::live::{InfraFacts, MaybeKnown};
+use gateway_evidence::service::ServiceState;
 use gateway_findings::fix::Fix;
 use gateway_findings::shell::ShellCommand;
 use gateway_findings::words::{count, list};
@@ -230,7 +231,21 @@ fn trace_without_listener(listening: Vec<String>, trace: Trace) -> Trace {
 }
 
 /// `trace`, arriving at `entry`.
-fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, trace: Trace) -> Trace {
+fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, mut trace: Trace) -> Trace {
+    if let Some(infra) = context.infra(&entry.ir_key)
+        && let Some(MaybeKnown::Is(ServiceState::Present(service))) = &infra.service
+    {
+        let request = &trace.request;
+        let protocol = if request.protocol == request::Protocol::Udp {
+            "UDP"
+        } else {
+            "TCP"
+        };
+        let mut ports = service.ports.iter();
+        let port = ports.find(|port| port.port == i64::from(request.port) && port.protocol == protocol);
+        trace.node_port = port.and_then(|port| port.node_port);
+        trace.source_ranges.clone_from(&service.source_ranges);
+    }
     Trace {
         fleet: entry.ir_key.to_string(),
         addresses: context

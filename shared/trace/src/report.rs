@@ -26,6 +26,10 @@ pub struct Trace {
     pub addresses: Vec<String>,
     /// The Gateway it arrives at.
     pub gateway: Option<ReportedObject>,
+    /// The port that clients use instead of the listener's, if the Gateway's Service has the type NodePort.
+    pub node_port: Option<i64>,
+    /// The only client addresses that the Gateway's load balancer admits; empty for all.
+    pub source_ranges: Vec<String>,
     /// The controller of that Gateway, if it is another one. The trace then follows Gateway API alone.
     pub controller: Option<String>,
     /// The Gateway's listener, by name.
@@ -367,6 +371,8 @@ impl Trace {
             request: request.clone(),
             fleet: String::new(),
             addresses: Vec::new(),
+            node_port: None,
+            source_ranges: Vec::new(),
             gateway: None,
             controller: None,
             listener: String::new(),

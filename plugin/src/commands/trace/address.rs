@@ -44,7 +44,8 @@ pub(super) fn send(mut predicted: Trace, tls: &ClientTls, request_timeout: Durat
         request_timeout.min(MAX_TIMEOUT)
     };
     let client = ProbeClient::new(&request, tls, limit).map_err(|why| Failure::new(Exit::BadInput, why))?;
-    let port = u16::try_from(request.port).map_err(|_| Failure::usage("the URL has no valid port"))?;
+    let port = predicted.node_port.unwrap_or_else(|| request.port.into());
+    let port = u16::try_from(port).map_err(|_| Failure::usage("the URL has no valid port"))?;
 
     if let Err(why) = check_sendable(&request) {
         predicted.unsent = Some(why);
@@ -303,6 +304,14 @@ mod tests {
         let trace = sent(predicted(elsewhere.local_addr().unwrap().port(), &["127.0.0.2"]));
         assert!(trace.cause.unwrap().ends_with("connection refused"));
         assert!(!trace.dns.unwrap().leads_to_gateway);
+    }
+
+    #[test]
+    fn node_port_is_used_instead_of_the_port_of_the_url() {
+        let node = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut trace = predicted(80, &["127.0.0.1"]);
+        trace.node_port = Some(node.local_addr().unwrap().port().into());
+        assert_eq!(sent(trace).sent_to.unwrap(), node.local_addr().unwrap().to_string());
     }
 
     #[test]

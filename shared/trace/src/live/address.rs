@@ -3,8 +3,9 @@
 use std::net::IpAddr;
 
 use gateway_findings::fix::Fix;
+use gateway_findings::words::list;
 
-use crate::report::{HostResolution, Trace};
+use crate::report::{HostResolution, RequirementKind, Trace};
 
 /// Why the Gateway's address accepts no connection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,21 +47,35 @@ impl AddressFailure {
         let advice = match self {
             Self::Missing => "check the load balancer of the proxies' Service",
             Self::Unresolved(_) => "wait for the DNS record of a new load balancer, or check this machine's resolver",
-            Self::Refused => {
-                "check that the load balancer and the proxies' Service have this port; a Service of type NodePort \
-                 uses another one"
-            }
+            Self::Refused => "check that the load balancer and the proxies' Service have this port",
             Self::TimedOut(_) | Self::Other(_) => {
                 "check the firewalls, NetworkPolicies and load balancer in front of the proxies; a cluster IP or an \
                  internal load balancer is only reachable from its own network"
             }
         };
-        let mut fixes = vec![advice.into()];
+        let mut fixes = Vec::new();
+        if !trace.source_ranges.is_empty() && matches!(self, Self::Refused | Self::TimedOut(_)) {
+            let ranges = list(&trace.source_ranges, "or");
+            fixes.push(
+                format!("connect from {ranges}: the Service's `loadBalancerSourceRanges` admit no other client").into(),
+            );
+        }
+        fixes.push(advice.into());
         if let Some(gateway) = &trace.gateway {
             fixes.push(format!("run `{}`", gateway.explain_command()).into());
         }
         fixes
     }
+}
+
+/// What to check if the address accepts the connection, and the request of `trace` gets no response.
+pub(super) fn fix_for_silence(trace: &Trace) -> Option<Fix> {
+    let mut requirements = trace.requires.iter();
+    if requirements.any(|requirement| requirement.kind == RequirementKind::ProxyHeader) {
+        return Some("check that the load balancer sends the PROXY protocol header that the listener requires".into());
+    }
+    let of_tls = "check that the load balancer passes TLS through, and adds no PROXY protocol header";
+    trace.request.secure.then(|| of_tls.into())
 }
 
 impl HostResolution {

@@ -2,6 +2,7 @@
 
 use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_evidence::login_failure::NOT_REDIRECTED;
+use gateway_findings::catalogue::LISTENER_UNREACHABLE;
 use gateway_findings::report::{Finding, ReportedObject, Severity};
 use gateway_reports::facts::ExplainContext;
 use gateway_reports::facts::provenance::source_object;
@@ -100,7 +101,14 @@ pub fn with_address_result(mut trace: Trace, result: ProbeResult) -> Trace {
                 None => format!("{address} accepts the connection, but doesn't respond"),
             });
             let fix = "repeat the trace without --via-address: if that succeeds, the cause is in front of the proxies";
-            trace.fix = vec![fix.into()];
+            if observed.response.is_none() {
+                trace.fix = Vec::from_iter(address::fix_for_silence(&trace));
+            }
+            trace.fix.push(fix.into());
+        } else if trace.answer.status.is_none() && observed.response.as_ref().is_some_and(|got| got.status == 400) {
+            let why = "the 400 may be Envoy's own, as when a load balancer adds a PROXY protocol header that the \
+                       listener doesn't expect; repeat the trace without --via-address, and compare";
+            trace.unknown.get_or_insert_with(|| why.to_owned());
         }
     }
     trace.live = vec![observed];
@@ -114,6 +122,15 @@ pub fn with_address_failure(mut trace: Trace, address: &str, failure: &AddressFa
         trace.answer = ExpectedResponse::without_status("no connection");
         trace.cause = Some(failure.cause(address));
         trace.fix = failure.fixes(&trace);
+
+        let mut findings = trace.findings.iter().chain(&trace.listener_findings);
+        if let Some(warning) = findings
+            .find(|finding| finding.code == LISTENER_UNREACHABLE.code())
+            .cloned()
+        {
+            trace.cause = Some(format!("{}: {}", failure.cause(address), warning.cause));
+            trace.fix.splice(..0, warning.fix);
+        }
     }
     trace.live = vec![LiveResult {
         proxy: address.to_owned(),
@@ -512,6 +529,28 @@ mod tests {
             };
             assert_eq!(with_address_result(forwarded(), result).cause.as_deref(), cause);
         }
+    }
+
+    #[test]
+    fn bad_request_at_the_address_is_unknown_because_envoy_may_have_sent_it() {
+        let result = ProbeResult {
+            proxy: "10.0.0.1:80".to_owned(),
+            answer: Reply::Response(Response {
+                status: 400,
+                ..Response::default()
+            }),
+            chain: None,
+            log: None,
+        };
+        assert_eq!(with_address_result(forwarded(), result).rating(), Rating::Unknown);
+    }
+
+    #[test]
+    fn timeout_at_the_address_names_the_source_ranges_first() {
+        let mut trace = forwarded();
+        trace.source_ranges = vec!["10.99.0.0/16".to_owned()];
+        let failed = with_address_failure(trace, "10.0.0.1:80", &AddressFailure::TimedOut(1));
+        assert!(serde_json::to_string(&failed.fix[0]).unwrap().contains("10.99.0.0/16"));
     }
 
     #[test]
