@@ -28,11 +28,8 @@ pub async fn redact(mut trace: Trace, requester: &Requester) -> Result<Trace, St
     redact_considered_routes(&mut trace, requester).await?;
     redact_filter_policies(&mut trace, requester).await?;
 
-    // If no Gateway has the port, there is no fix, and the cause lists the Gateways of all namespaces.
-    let has_no_listener = trace.gateway.is_none() && trace.fix.is_empty();
-    if has_no_listener && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
-        let cause = format!("no matching Gateway listens on port {}", trace.request.port);
-        replace_if_set(&mut trace.cause, &cause);
+    if trace.gateway.is_none() && !requester.may(&RbacPermission::list(ExplainKind::Gateway, "")).await? {
+        hide_other_gateways(&mut trace);
     }
 
     let sees_winner = trace.winner().is_some_and(|route| route.object.is_some());
@@ -85,6 +82,19 @@ async fn redact_filter_policies(trace: &mut Trace, requester: &Requester) -> Res
         }
     }
     Ok(())
+}
+
+/// Rewords the trace of a request that reaches no listener. Its cause and fix name Gateways of any namespace.
+fn hide_other_gateways(trace: &mut Trace) {
+    let port = trace.request.port;
+    // There is a fix only if a Gateway has the port.
+    if trace.fix.is_empty() {
+        replace_if_set(&mut trace.cause, &format!("no matching Gateway listens on port {port}"));
+    } else {
+        let cause = format!("a Gateway has port {port}, but can't be served as written");
+        replace_if_set(&mut trace.cause, &cause);
+        trace.fix = vec!["run `kubectl gateway status`, or ask the owner of your Route's Gateway".into()];
+    }
 }
 
 /// Removes the findings of the listener. If one is an error, the cause and the fixes may quote it, so they go too.
@@ -391,12 +401,15 @@ mod tests {
         let mut unknown_port = unknown_host.clone();
         unknown_port.gateway = None;
         unknown_port.cause = Some("no Gateway listens on port 80: bank/vault on 443".to_owned());
+        let mut unserved = unknown_port.clone();
+        unserved.cause = Some("Gateway bank/vault has port 80 but can't be served as written".to_owned());
+        unserved.fix = vec!["kubectl gateway explain gateway/vault -n bank".into()];
 
-        for trace in [unknown_host, unknown_port] {
+        for trace in [unknown_host, unknown_port, unserved] {
             let all = redact(trace.clone(), &Requester::allowed_if(|_| true)).await.unwrap();
             assert_eq!(all.cause, trace.cause);
             let none = redact(trace, &Requester::with_permissions(&[])).await.unwrap();
-            assert!(!none.cause.unwrap().contains("vault"));
+            assert!(!serde_json::to_string(&none).unwrap().contains("vault"));
         }
     }
 }
