@@ -169,7 +169,7 @@ async fn refusal_by_a_hidden_gateway_is_found(cluster: &Cluster, developer: &Kub
     let analyze = Expected {
         command: "analyze - --against cluster",
         code: 1,
-        texts: &["EGX-1204"],
+        texts: &texts,
     };
     analyze.wait_for(developer, &refused).await?;
     developer.apply(&[&refused]).await?;

@@ -22,9 +22,9 @@ fn is_out_of_reach(context: &ExplainContext<'_>, subject: &ReportedObject, kind:
     namespace != subject.namespace && !may_list
 }
 
-/// Adds whom to ask to a `finding` about `subject`, if the caller can't be expected to apply its first fix.
+/// Adds whom to ask to the first fix of a `finding` about `subject`, if the caller can't be expected to apply it.
 pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, finding: &mut Finding) {
-    let Some(first) = finding.fix.first() else {
+    let Some(first) = finding.fix.first_mut() else {
         return;
     };
     let (kind, namespace) = match &first.action {
@@ -36,12 +36,12 @@ pub fn add_whom_to_ask(context: &ExplainContext<'_>, subject: &ReportedObject, f
         return;
     }
 
-    let advice = if namespace.is_empty() {
-        "ask a cluster administrator to do this, if you may not".to_owned()
+    let owner = if namespace.is_empty() {
+        "a cluster administrator".to_owned()
     } else {
-        format!("ask the owner of namespace {namespace} to do this, if you may not")
+        format!("the owner of namespace {namespace}")
     };
-    finding.fix.push(advice.into());
+    first.text = format!("{}; if you may not, ask {owner}", first.text);
 }
 
 fn text_at<'v>(manifest: &'v Value, pointer: &str) -> &'v str {
