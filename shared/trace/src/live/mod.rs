@@ -101,8 +101,9 @@ pub fn with_address_result(mut trace: Trace, result: ProbeResult) -> Trace {
                 None => format!("{address} accepts the connection, but doesn't respond"),
             });
             let fix = "repeat the trace without --via-address: if that succeeds, the cause is in front of the proxies";
+            trace.fix.clear();
             if observed.response.is_none() {
-                trace.fix = Vec::from_iter(address::fix_for_silence(&trace));
+                trace.fix.extend(address::fix_for_silence(&trace));
             }
             trace.fix.push(fix.into());
         } else if trace.answer.status.is_none() && observed.response.as_ref().is_some_and(|got| got.status == 400) {
