@@ -232,7 +232,8 @@ fn trace_without_listener(listening: Vec<String>, trace: Trace) -> Trace {
 
 /// `trace`, arriving at `entry`.
 fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, mut trace: Trace) -> Trace {
-    if let Some(infra) = context.infra(&entry.ir_key)
+    let infra = context.infra(&entry.ir_key);
+    if let Some(infra) = infra
         && let Some(MaybeKnown::Is(ServiceState::Present(service))) = &infra.service
     {
         let request = &trace.request;
@@ -248,10 +249,7 @@ fn with_entry_point(context: &ExplainContext<'_>, entry: &EntryPoint, mut trace:
     }
     Trace {
         fleet: entry.ir_key.to_string(),
-        addresses: context
-            .infra(&entry.ir_key)
-            .map(|infra| infra.addresses.clone())
-            .unwrap_or_default(),
+        addresses: infra.map(|infra| infra.addresses.clone()).unwrap_or_default(),
         gateway: Some(context.subject("Gateway", &entry.gateway)),
         listener: entry.listener.clone(),
         ..trace
