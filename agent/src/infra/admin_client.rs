@@ -7,8 +7,7 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use bytes::Bytes;
-use gateway_shared::inspect::admin::responses::{is_empty_dump, stat_value};
-use gateway_shared::inspect::admin::stats::gauge_path;
+use gateway_shared::inspect::admin::responses::is_empty_dump;
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
@@ -169,16 +168,6 @@ impl AdminClient {
     /// When there is no answer in time.
     pub async fn ready(&self) -> Result<bool, AdminError> {
         Ok(self.get("/ready").await?.0 == StatusCode::OK)
-    }
-
-    /// The value of one gauge, if Envoy has set it.
-    ///
-    /// # Errors
-    /// When there is no answer in time.
-    pub async fn gauge(&self, name: &str) -> Result<Option<u64>, AdminError> {
-        let (_, body) = self.get(&gauge_path(name)).await?;
-        let text = String::from_utf8_lossy(&body);
-        Ok(text.lines().find_map(|line| stat_value(line, name)))
     }
 
     async fn request(&self, method: Method, path: &str) -> Result<(StatusCode, Bytes), AdminError> {

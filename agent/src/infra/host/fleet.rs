@@ -6,8 +6,9 @@ use std::path::PathBuf;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
+use super::drain::hand_over_ports;
 use super::instance::{self, InstanceStatus};
 use super::launch::{InstanceDir, Launch};
 use crate::program::tasks::spawn;
@@ -17,11 +18,11 @@ use crate::program::waiting::send_if_changed;
 pub type FleetStatus = BTreeMap<String, InstanceStatus>;
 
 /// Reconciles a fleet with `desired` until that is `None` or its sender is dropped; returns when no Envoy is left. The
-/// `first` instance may already be running, and is leased even if a different one is desired by now.
+/// `first` instances may already be running, and are leased even if a different one is desired by now.
 pub(super) async fn run(
     state_dir: PathBuf,
     guard_program: PathBuf,
-    first: Launch,
+    first: Vec<Launch>,
     mut desired: watch::Receiver<Option<Launch>>,
     status: watch::Sender<FleetStatus>,
 ) {
@@ -33,7 +34,9 @@ pub(super) async fn run(
         tasks: JoinSet::new(),
         changes,
     };
-    instances.start(first);
+    for launch in first {
+        instances.start(launch);
+    }
 
     let mut has_sender = true;
     loop {
@@ -46,7 +49,7 @@ pub(super) async fn run(
         if let Some(launch) = wanted {
             instances.start(launch);
         }
-        instances.drain_outdated(wanted_digest.as_ref());
+        instances.drain_outdated(wanted_digest.as_ref()).await;
 
         send_if_changed(&status, instances.status());
         if wanted_digest.is_none() && instances.running.is_empty() {
@@ -78,6 +81,7 @@ struct Instances {
 
 /// The channels to and from one instance's task.
 struct RunningInstance {
+    dir: InstanceDir,
     stop: CancellationToken,
     status: watch::Receiver<InstanceStatus>,
 }
@@ -93,13 +97,14 @@ impl Instances {
 
         let stop = CancellationToken::new();
         let (status_sender, status) = watch::channel(InstanceStatus::default());
+        let dir = InstanceDir::new(&self.state_dir, &launch.ir_key, &digest);
         let running = RunningInstance {
+            dir: dir.clone(),
             stop: stop.clone(),
             status: status.clone(),
         };
         self.running.insert(digest.clone(), running);
 
-        let dir = InstanceDir::new(&self.state_dir, &launch.ir_key, &digest);
         let guard_program = self.guard_program.clone();
         self.tasks.spawn(async move {
             instance::run(guard_program, dir, launch, status_sender, stop).await;
@@ -109,24 +114,50 @@ impl Instances {
     }
 
     /// Drains all instances but the wanted one. They keep running until that one is ready.
-    fn drain_outdated(&self, wanted_digest: Option<&String>) {
-        if let Some(digest) = wanted_digest
-            && !self.is_ready(digest)
-        {
-            return;
-        }
+    async fn drain_outdated(&self, wanted_digest: Option<&String>) {
+        let mut outdated = Vec::new();
         for (digest, instance) in &self.running {
             if Some(digest) != wanted_digest && !instance.stop.is_cancelled() {
-                info!(instance = %digest, "draining an outdated Envoy process");
-                instance.stop.cancel();
+                outdated.push((digest, instance));
             }
+        }
+        if outdated.is_empty() {
+            return;
+        }
+
+        if let Some(digest) = wanted_digest {
+            let Some(successor) = self.ready_process(digest) else {
+                return;
+            };
+            let mut admins = Vec::new();
+            for (_, instance) in &outdated {
+                // An Envoy without an admin interface has no ports yet.
+                let Some(admin) = instance.status.borrow().state.admin.clone() else {
+                    continue;
+                };
+                match std::fs::write(instance.dir.replaced(), "") {
+                    Ok(()) => admins.push(admin),
+                    Err(error) => {
+                        warn!(%error, "can't mark an Envoy process as replaced; it keeps its ports until it stops")
+                    }
+                }
+            }
+            hand_over_ports(admins, successor).await;
+        }
+        for (digest, instance) in outdated {
+            info!(instance = %digest, "draining an outdated Envoy process");
+            instance.stop.cancel();
         }
     }
 
-    fn is_ready(&self, digest: &str) -> bool {
-        self.running
-            .get(digest)
-            .is_some_and(|instance| instance.status.borrow().ready)
+    /// The process of an instance that is ready and isn't stopping.
+    fn ready_process(&self, digest: &str) -> Option<u32> {
+        let instance = self.running.get(digest)?;
+        let status = instance.status.borrow();
+        status
+            .state
+            .pid
+            .filter(|_| status.ready && !instance.stop.is_cancelled())
     }
 
     fn status(&self) -> FleetStatus {

@@ -20,10 +20,11 @@ use tokio::process::Child;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::{broadcast, mpsc, watch};
 
+use super::drain::drain;
 use super::guard_protocol::{EnvoyState, GuardCommand, GuardEvent, Phase, receive, send};
 use super::launch::{InstanceDir, Launch};
 use super::log_file::LogFile;
-use crate::infra::admin_client::{AdminAddress, AdminClient, pause_after_query};
+use crate::infra::admin_client::AdminAddress;
 use crate::program::tasks::spawn;
 use crate::program::waiting::{Backoff, sleep_until};
 
@@ -33,8 +34,6 @@ const LINES_KEPT: usize = 1024;
 const EXITS_KEPT: usize = 100;
 /// How long Envoy has to end after SIGTERM.
 const TERM_TIMEOUT: Duration = Duration::from_secs(5);
-/// How often a draining Envoy's connection count is polled.
-const DRAIN_POLL: Duration = Duration::from_millis(100);
 
 /// Runs the guard of the instance in `directory` until its Envoy has been stopped for good.
 ///
@@ -293,7 +292,7 @@ impl Guard {
             let limit = Duration::from_millis(self.launch.drain_timeout_ms);
             tokio::select! {
                 _ = child.wait() => return,
-                () = drain(AdminClient::new(address, Duration::from_secs(2)), limit) => {}
+                () = drain(address, limit) => {}
             }
         }
         send_sigterm(child);
@@ -344,26 +343,6 @@ impl StopReasons {
                 () = sleep_until(abandoned_at) => return StopReason::Abandoned,
             }
         }
-    }
-}
-
-/// Starts draining Envoy and waits until it has no connections, for at most `limit`.
-async fn drain(admin: AdminClient, limit: Duration) {
-    let started = Instant::now();
-    for path in ["/healthcheck/fail", "/drain_listeners?graceful&skip_exit"] {
-        // An Envoy that doesn't respond can't be drained.
-        if admin.post(path).await.is_err() {
-            return;
-        }
-    }
-    while started.elapsed() < limit {
-        let asked = Instant::now();
-        // After a failed request the count is unknown, so the drain continues. The caller notices if Envoy exits.
-        if let Ok(None | Some(0)) = admin.gauge("server.total_connections").await {
-            return;
-        }
-        let pause = pause_after_query(asked.elapsed()).max(DRAIN_POLL);
-        tokio::time::sleep(pause.min(limit.saturating_sub(started.elapsed()))).await;
     }
 }
 
@@ -508,45 +487,4 @@ pub fn exec_envoy(guard: u32, program: &Path, arguments: &[std::ffi::OsString]) 
     }
     let error = std::process::Command::new(program).args(arguments).exec();
     anyhow::anyhow!("can't run {}: {error}", program.display())
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::io::AsyncWriteExt as _;
-    use tokio::net::TcpListener;
-
-    use super::*;
-    use crate::program::test_waiting::completed;
-
-    /// Reads one request and responds with `body`. Without one, it closes the connection instead.
-    async fn respond(listener: &TcpListener, body: Option<&str>) {
-        let (stream, _) = listener.accept().await.unwrap();
-        let (read, mut write) = stream.into_split();
-        let mut lines = BufReader::new(read).lines();
-        while !lines.next_line().await.unwrap().unwrap().is_empty() {}
-        if let Some(body) = body {
-            let response = format!("HTTP/1.1 200 OK\r\ncontent-length: {}\r\n\r\n{body}", body.len());
-            write.write_all(response.as_bytes()).await.unwrap();
-        }
-    }
-
-    #[tokio::test]
-    async fn drain_continues_after_a_failed_request_for_the_connection_count() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = AdminAddress::Port(listener.local_addr().unwrap());
-        let long = Duration::from_mins(10);
-        let envoy = async {
-            for body in [
-                Some("OK\n"),
-                Some("OK\n"),
-                None,
-                Some("server.total_connections: 1\n"),
-                Some("server.total_connections: 0\n"),
-            ] {
-                respond(&listener, body).await;
-            }
-        };
-        let exchange = async { tokio::join!(drain(AdminClient::new(address, long), long), envoy) };
-        completed("a drain that lasts until no connection is open", exchange).await;
-    }
 }

@@ -4,6 +4,7 @@ use std::fs::File;
 use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::unix::process::CommandExt as _;
 use std::path::{Path, PathBuf};
+use std::pin::pin;
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
@@ -14,6 +15,7 @@ use tokio::time::{Interval, MissedTickBehavior};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, info, warn};
 
+use super::drain::drain_replaced;
 use super::envoy_log::EnvoyLog;
 use super::guard_protocol::{EnvoyState, GuardCommand, GuardConnection, GuardEvent, Phase};
 use super::launch::{InstanceDir, Launch};
@@ -55,6 +57,10 @@ pub(super) async fn run(
         match adopt_or_start(&guard_program, &dir, &launch).await {
             Ok(lease) => {
                 backoff.reset();
+                // An earlier agent ended in the middle of a replacement.
+                if dir.replaced().exists() {
+                    stop.cancel();
+                }
                 hold(lease, &dir, &launch, &status, &stop).await;
                 if !stop.is_cancelled() {
                     warn!(ir_key = %launch.ir_key, "Envoy's guard process exited; starting a new one");
@@ -94,6 +100,8 @@ async fn adopt_or_start(guard_program: &Path, dir: &InstanceDir, launch: &Launch
 /// Creates the instance's directory, and writes the launch file atomically.
 fn write_launch_file(dir: &InstanceDir, launch: &Launch) -> anyhow::Result<()> {
     std::fs::create_dir_all(dir.path()).with_context(|| format!("can't create {}", dir.path().display()))?;
+    // The file exists only if a replaced Envoy has ended here without an agent.
+    drop(std::fs::remove_file(dir.replaced()));
     let unfinished = dir.launch().with_extension("new");
     std::fs::write(&unfinished, serde_json::to_vec_pretty(launch)?)
         .and_then(|()| std::fs::rename(&unfinished, dir.launch()))
@@ -142,7 +150,8 @@ async fn connect_to_new_guard(guard: &mut Child, dir: &InstanceDir) -> anyhow::R
     }
 }
 
-/// Holds the lease until the guard exits. Sends it the stop command once `stop` is cancelled.
+/// Holds the lease until the guard exits. Sends it the stop command once `stop` is cancelled, and a replaced Envoy
+/// has drained.
 async fn hold(
     mut lease: GuardConnection,
     dir: &InstanceDir,
@@ -157,13 +166,23 @@ async fn hold(
     let stop_timeout = Duration::from_millis(launch.drain_timeout_ms) + Duration::from_secs(15);
     // Set when the stop command is sent.
     let mut kill_at = None;
+    let mut stopping = pin!(until_stop(dir, launch, status, stop));
+    // Whether Envoy has had its drain time, and the guard need not wait again.
+    let mut is_drained = false;
     loop {
         tokio::select! {
             event = lease.next() => match event {
-                Some(event) => handle_event(ir_key, event, &mut log, status),
+                Some(event) => {
+                    handle_event(ir_key, event, &mut log, status);
+                    if is_drained && status.borrow().state.phase == Phase::Draining {
+                        is_drained = false;
+                        quit_envoy(status).await;
+                    }
+                }
                 None => return record_guard_exit(status),
             },
-            () = stop.cancelled(), if kill_at.is_none() => {
+            has_drained = &mut stopping, if kill_at.is_none() => {
+                is_drained = has_drained;
                 kill_at = Some(Instant::now() + stop_timeout);
                 if lease.send(GuardCommand::Stop).await.is_err() {
                     // The guard has exited.
@@ -176,8 +195,8 @@ async fn hold(
                 drop(kill_guard(dir));
                 return;
             }
-            _ = readiness_checks.tick(), if kill_at.is_none() => {
-                let ready = is_envoy_ready(status).await;
+            _ = readiness_checks.tick(), if !stop.is_cancelled() => {
+                let ready = is_envoy_ready(status).await && !stop.is_cancelled();
                 if ready && !status.borrow().ready {
                     info!(ir_key = %launch.ir_key, "Envoy is ready");
                     readiness_checks = ticks_every(Duration::from_secs(2));
@@ -187,6 +206,45 @@ async fn hold(
                 status.send_if_modified(|status| std::mem::replace(&mut status.ready, ready) != ready);
             }
         }
+    }
+}
+
+/// Waits for `stop`, and then drains Envoy if it has been replaced. Returns whether it did.
+///
+/// The guard's drain is for an Envoy without a replacement. Also, a guard may be of an earlier release.
+async fn until_stop(
+    dir: &InstanceDir,
+    launch: &Launch,
+    status: &watch::Sender<InstanceStatus>,
+    stop: &CancellationToken,
+) -> bool {
+    stop.cancelled().await;
+    if !dir.replaced().exists() {
+        return false;
+    }
+    status.send_modify(|status| status.ready = false);
+
+    // An adopted guard has yet to report its state. Neither wait can fail, since `status` is the sender.
+    let mut changes = status.subscribe();
+    drop(changes.wait_for(|status| status.state != EnvoyState::default()).await);
+    let Some(admin) = status.borrow().state.admin.clone() else {
+        return false;
+    };
+    tokio::select! {
+        () = drain_replaced(admin, Duration::from_millis(launch.drain_timeout_ms)) => true,
+        _ = changes.wait_for(|status| status.state.phase != Phase::Running) => false,
+    }
+}
+
+/// Makes Envoy exit. If that fails, its guard stops it.
+async fn quit_envoy(status: &watch::Sender<InstanceStatus>) {
+    let admin = status.borrow().state.admin.clone();
+    if let Some(address) = admin {
+        drop(
+            AdminClient::new(address, Duration::from_secs(1))
+                .post("/quitquitquit")
+                .await,
+        );
     }
 }
 

@@ -102,6 +102,11 @@ impl InstanceDir {
         self.0.join("admin-address")
     }
 
+    /// Exists once Envoy has handed its ports over. It can't open them again, which a later agent has to know.
+    pub(super) fn replaced(&self) -> PathBuf {
+        self.0.join("replaced")
+    }
+
     /// Locked by the guard as long as it lives; holds its process id.
     pub fn lock(&self) -> PathBuf {
         self.0.join("guard.lock")

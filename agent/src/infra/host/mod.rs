@@ -3,6 +3,7 @@
 //! Each Envoy is the child of a [`guard`], a separate process that survives when the agent is killed. An agent that
 //! starts on the same state directory adopts the running Envoys; if none starts, the guard drains its Envoy and exits.
 
+mod drain;
 pub mod envoy_binary;
 mod envoy_log;
 mod fleet;
@@ -14,6 +15,7 @@ mod log_file;
 pub mod plan;
 pub mod ports;
 pub mod proxy;
+mod steering;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, TryLockError};
@@ -314,6 +316,7 @@ impl HostReconciler {
     /// Adopts the Envoys of an earlier agent unchanged, unless they are certainly no longer desired: without a lease
     /// their guards would stop them.
     fn adopt_running(&mut self, desired: &DesiredFleets) {
+        let mut running: BTreeMap<String, Vec<Launch>> = BTreeMap::new();
         for dir in InstanceDir::list(&self.config.state_dir) {
             if !has_guard(&dir) {
                 continue;
@@ -326,9 +329,13 @@ impl HostReconciler {
                 }
             };
             if desired.may_include(&launch.ir_key) {
-                let ir_key = launch.ir_key.clone();
-                self.set_desired(&ir_key, launch);
+                let launches = running.entry(launch.ir_key.clone()).or_default();
+                let position = if dir.replaced().exists() { 0 } else { launches.len() };
+                launches.insert(position, launch);
             }
+        }
+        for (ir_key, launches) in running {
+            self.start_fleet(&ir_key, launches);
         }
     }
 
@@ -340,13 +347,18 @@ impl HostReconciler {
             send_if_changed(&fleet.desired, Some(launch));
             return;
         }
-        let (desired, desired_seen) = watch::channel(Some(launch.clone()));
+        self.start_fleet(ir_key, vec![launch]);
+    }
+
+    /// Starts the task of a fleet with an instance for each of the `launches`. The last one is the desired one.
+    fn start_fleet(&mut self, ir_key: &str, launches: Vec<Launch>) {
+        let (desired, desired_seen) = watch::channel(launches.last().cloned());
         let (sender, status) = watch::channel(FleetStatus::new());
         let state_dir = self.config.state_dir.clone();
         let program = self.config.guard_program.clone();
         let key = ir_key.to_owned();
         self.tasks.spawn(async move {
-            fleet::run(state_dir, program, launch, desired_seen, sender).await;
+            fleet::run(state_dir, program, launches, desired_seen, sender).await;
             key
         });
         spawn(fleet::forward_changes(status.clone(), self.changes.clone()));
@@ -364,8 +376,6 @@ impl HostReconciler {
 }
 
 /// Stops Envoys that an earlier agent left behind and that belong to no fleet of `keep`.
-///
-/// Envoys of a fleet in `keep` with an outdated launch are stopped too, by their guards, since no agent leases them.
 async fn stop_strays(state_dir: &Path, keep: &BTreeSet<String>) {
     for dir in InstanceDir::list(state_dir) {
         // An Envoy with an unreadable launch file was not adopted, so it is a stray.
