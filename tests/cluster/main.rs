@@ -203,6 +203,11 @@ fn tests() -> Vec<Test> {
         )
         .long()
         .local_only(),
+        cluster_test!(
+            "sources_down",
+            replicas::externals::rollout_keeps_oidc_and_wasm_routes_whose_source_is_down
+        )
+        .long(),
         cluster_test!("agent_killed", outage::killing_the_agent_repeatedly_fails_no_request).long(),
         cluster_test!("leader_killed", outage::second_replica_takes_over_when_leader_is_killed),
         cluster_test!("api_server_stopped", outage::api_server_outage_fails_no_request)

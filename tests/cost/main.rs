@@ -125,6 +125,7 @@ fn start(server: &ApiServer, received: &Arc<AtomicUsize>) -> LatestTranslation {
     let questions = ExternalChannels {
         wanted: watch::Sender::default(),
         answers: fixed(),
+        restoring: fixed(),
         servers: fixed(),
         older_proxies: fixed(),
     };

@@ -19,6 +19,7 @@ macro_rules! test_on_both_envoys {
     };
 }
 
+mod atomic_changes;
 mod authentication;
 mod authorizer_headers;
 mod backend_filters;
@@ -40,6 +41,7 @@ mod extension_code;
 mod extension_server;
 mod extensions;
 mod fail_closed;
+mod failed_calls;
 mod file_permissions;
 mod gateway_api;
 mod geo_ip;
@@ -74,6 +76,7 @@ mod quarantine;
 mod reconnect;
 mod registry;
 mod remote_infrastructure;
+mod replacement;
 mod reported_bugs;
 mod restart;
 mod route_filters;

@@ -6,13 +6,19 @@ use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
+use anyhow::Context as _;
+use bytes::Bytes;
 use futures::future::join_all;
 use gateway_shared::api::kubernetes::endpoint_slice::SERVICE_NAME_LABEL;
+use gateway_shared::config::MODULE_PORT;
 use gateway_shared::install::API_PORT;
 use gateway_shared::proto::v1::agent_client::AgentClient;
-use gateway_shared::proto::v1::{ConnectedRequest, ConnectedResponse};
+use gateway_shared::proto::v1::inspect_client::InspectClient;
+use gateway_shared::proto::v1::{ConnectedRequest, ConnectedResponse, RepresentationRequest};
 use gateway_shared::reports::facts::evidence::ProxyFacts;
 use gateway_shared::reports::facts::requests::{RequestScope, RuleId, RuleRequests};
+use http_body_util::Empty;
+use hyper::body::Incoming;
 use hyper_util::rt::TokioIo;
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::ListParams;
@@ -20,24 +26,32 @@ use kube::{Api, Client};
 use serde::{Deserialize, Serialize};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
+use tokio_rustls::client::TlsStream;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tonic::Request;
 use tonic::transport::{Channel, Endpoint};
+use tonic::{Code, Request};
 
 use super::pods::is_ready;
 use crate::access::authentication::SERVICE_ACCOUNT_TOKEN_PATH;
 use crate::certificates::generate::SERVICE;
 use crate::program::errors::error_text;
+use crate::program::tasks::spawn;
 use crate::rate_limit::configuration::RateLimitRuleId;
 use crate::rate_limit::connections::RateLimitServices;
 use crate::request_log::replica_history::ReplicaHistory;
 use crate::request_log::roster::{Departures, ReplicaRoster};
-use crate::tls::client::{Trust, authorities, client};
+use crate::tls::client::{ClientIdentity, Trust, authorities, client};
 use crate::tls::server_config::TlsFiles;
 use crate::translation::journal::milliseconds;
 
 /// The timeout for another agent. It is short because a user is waiting.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The timeout for a connection to another agent.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// The timeout for another agent's IR, and for the response headers of its module server.
+const TRANSFER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// How long the responses are cached.
 const CACHE_TTL: Duration = Duration::from_secs(1);
@@ -190,9 +204,9 @@ impl PeerResponses {
 
 /// Another agent.
 #[derive(Debug, PartialEq, Eq)]
-struct Replica {
+pub(crate) struct Replica {
     /// The name of its pod, or else its address.
-    name: String,
+    pub(crate) name: String,
     address: String,
 }
 
@@ -321,7 +335,8 @@ impl Peers {
         merged
     }
 
-    async fn replicas(&self) -> Result<Vec<Replica>, String> {
+    /// The other agents that are ready.
+    pub(crate) async fn replicas(&self) -> Result<Vec<Replica>, String> {
         let slices: Api<EndpointSlice> = Api::namespaced(self.client.clone(), &self.namespace);
         let params = ListParams::default().labels(&format!("{SERVICE_NAME_LABEL}={SERVICE}"));
         match tokio::time::timeout(QUERY_TIMEOUT, slices.list(&params)).await {
@@ -352,29 +367,52 @@ impl Peers {
     /// Calls `Connected` on `replica`, with our service account's token.
     async fn connected(&self, replica: &Replica, request: &ConnectedRequest) -> anyhow::Result<PeerResponses> {
         let channel = self.open_channel(&replica.address).await?;
-
-        let mut request = Request::new(request.clone());
-        let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await?;
-        request
-            .metadata_mut()
-            .insert("authorization", format!("Bearer {}", token.trim()).parse()?);
-
+        let request = with_token(request.clone()).await?;
         let mut agent = AgentClient::new(channel).max_decoding_message_size(64 << 20);
         let response = agent.connected(request).await?;
         PeerResponses::decode(&replica.name, response.into_inner())
     }
 
-    /// A gRPC channel to the agent at `address`, whose certificate has to be from our CA.
+    /// The IR of `replica` as JSON. It is `None` for agents that may not read the Secrets of all namespaces.
+    pub(crate) async fn representation(&self, replica: &Replica) -> anyhow::Result<Option<Vec<u8>>> {
+        let channel = self.open_channel(&replica.address).await?;
+        let request = with_token(RepresentationRequest::default()).await?;
+        let mut agent = InspectClient::new(channel).max_decoding_message_size(256 << 20);
+        let response = tokio::time::timeout(TRANSFER_TIMEOUT, agent.representation(request)).await;
+        match response.context("no response to the query for its IR")? {
+            Ok(response) => Ok(Some(response.into_inner().representation)),
+            Err(status) if status.code() == Code::PermissionDenied => Ok(None),
+            Err(status) => Err(status.into()),
+        }
+    }
+
+    /// Sends a GET for `path` to the Wasm module server of `replica`, with our own certificate.
+    pub(crate) async fn get_from_module_server(
+        &self,
+        replica: &Replica,
+        path: &str,
+    ) -> anyhow::Result<hyper::Response<Incoming>> {
+        let files = TlsFiles::read(&self.certificates)?;
+        let identity = ClientIdentity {
+            certificate: &files.certificate,
+            key: &files.key,
+        };
+        let tls = connect((&replica.address, MODULE_PORT), &files, Some(identity), &[]).await?;
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(tls)).await?;
+        // It ends with the response, which also gets its errors.
+        spawn(connection);
+
+        let request = hyper::Request::get(path)
+            .header("host", SERVICE)
+            .body(Empty::<Bytes>::new())?;
+        let response = tokio::time::timeout(TRANSFER_TIMEOUT, sender.send_request(request)).await;
+        Ok(response.context("no response from its Wasm module server")??)
+    }
+
+    /// A gRPC channel to the agent at `address`.
     async fn open_channel(&self, address: &str) -> anyhow::Result<Channel> {
         let files = TlsFiles::read(&self.certificates)?;
-        let trusted = authorities(&files.authorities).map_err(anyhow::Error::msg)?;
-        let config = client(Trust::Authorities(trusted), None, &[b"h2"]).map_err(anyhow::Error::msg)?;
-
-        let tcp = TcpStream::connect((address, API_PORT)).await?;
-        tcp.set_nodelay(true)?;
-        let tls = TlsConnector::from(Arc::new(config))
-            .connect(ServerName::try_from(SERVICE)?, tcp)
-            .await?;
+        let tls = connect((address, API_PORT), &files, None, &[b"h2"]).await?;
 
         // The channel gets this one stream, and can't reconnect.
         let mut stream = Some(TokioIo::new(tls));
@@ -388,6 +426,35 @@ impl Peers {
             .connect_with_connector(connector)
             .await?)
     }
+}
+
+/// Connects to another agent, whose certificate has to be from the CA in `files`.
+async fn connect(
+    (address, port): (&str, u16),
+    files: &TlsFiles,
+    identity: Option<ClientIdentity<'_>>,
+    protocols: &[&[u8]],
+) -> anyhow::Result<TlsStream<TcpStream>> {
+    let trusted = authorities(&files.authorities).map_err(anyhow::Error::msg)?;
+    let config = client(Trust::Authorities(trusted), identity, protocols).map_err(anyhow::Error::msg)?;
+    let name = ServerName::try_from(SERVICE)?;
+    let connecting = async {
+        let tcp = TcpStream::connect((address, port)).await?;
+        tcp.set_nodelay(true)?;
+        TlsConnector::from(Arc::new(config)).connect(name, tcp).await
+    };
+    let tls = tokio::time::timeout(CONNECT_TIMEOUT, connecting).await;
+    Ok(tls.with_context(|| format!("no connection to port {port}"))??)
+}
+
+/// A request with our service account's token.
+async fn with_token<T>(message: T) -> anyhow::Result<Request<T>> {
+    let token = tokio::fs::read_to_string(SERVICE_ACCOUNT_TOKEN_PATH).await?;
+    let mut request = Request::new(message);
+    request
+        .metadata_mut()
+        .insert("authorization", format!("Bearer {}", token.trim()).parse()?);
+    Ok(request)
 }
 
 /// The ready replicas, except for `own_pod`. A dual-stack Service lists each of them twice.

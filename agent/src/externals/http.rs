@@ -27,6 +27,8 @@ use crate::tls::client::{Trust, authorities, client, root_cause};
 const AGENT_NAME: &str = concat!("gateway-agent/", env!("CARGO_PKG_VERSION"));
 /// The maximum number of redirects for one request.
 const MAX_REDIRECTS: usize = 10;
+/// How long a server may send nothing. A request that hangs would delay the retry.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The most that is read of a document, in bytes.
 const DOCUMENT_LIMIT: usize = 1024 * 1024;
 
@@ -101,7 +103,7 @@ impl FetchClient {
             } else {
                 AllowedAddresses::Anywhere
             };
-            let response = self.send(&uri, &headers, &[by_host, by_scheme]).await?;
+            let response = unless_idle(self.send(&uri, &headers, &[by_host, by_scheme])).await??;
             if !response.status().is_redirection() {
                 return Ok(response);
             }
@@ -180,6 +182,12 @@ impl FetchClient {
         }
         Ok(response)
     }
+}
+
+/// Waits for something from a server.
+async fn unless_idle<T>(receiving: impl Future<Output = T>) -> Result<T, FetchError> {
+    let received = tokio::time::timeout(IDLE_TIMEOUT, receiving).await;
+    received.map_err(|_| FetchError::Transient(format!("no response within {} s", IDLE_TIMEOUT.as_secs())))
 }
 
 /// Checks a name that a proxy will resolve. A name that only the proxy can resolve is taken as public.
@@ -265,7 +273,7 @@ fn retry_after(headers: &HeaderMap) -> Option<Duration> {
 
 /// Reads a small response body into memory, up to the size limit.
 pub(super) async fn document(response: Response<Incoming>) -> Result<Bytes, FetchError> {
-    let body = Limited::new(response.into_body(), DOCUMENT_LIMIT).collect().await;
+    let body = unless_idle(Limited::new(response.into_body(), DOCUMENT_LIMIT).collect()).await?;
     body.map(|body| body.to_bytes())
         .map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))
 }
@@ -283,7 +291,7 @@ pub(super) async fn save(response: Response<Incoming>, file: std::fs::File, limi
     }
     let mut digest = Context::new(&SHA256);
     let mut length = 0_u64;
-    while let Some(frame) = body.frame().await {
+    while let Some(frame) = unless_idle(body.frame()).await? {
         let frame = frame.map_err(|error| FetchError::Transient(format!("can't read the response: {error}")))?;
         let Some(data) = frame.data_ref() else { continue };
         length = length.saturating_add(data.len().try_into().unwrap_or(u64::MAX));

@@ -1,12 +1,15 @@
 //! Fetches the external data that translation requests but may not fetch itself: OIDC discovery documents and Wasm
-//! modules. The results are input to the next translation. The last good result is kept while its source is down.
+//! modules. The results are input to the next translation. The last good result is kept while its source is down,
+//! and a request without one gets that of another agent ([`last_good`]).
 
 mod allowed_addresses;
 mod archive;
 mod credentials;
 pub mod discovery;
+mod fetchers;
 mod http;
 pub mod images;
+pub mod last_good;
 pub mod metrics;
 pub mod modules;
 mod proxy;
@@ -20,6 +23,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
+use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
 use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult};
 use tokio::sync::watch;
@@ -28,11 +32,16 @@ use tracing::{info, warn};
 
 use self::metrics::ExternalsMetrics;
 use crate::program::waiting::{Backoff, changed, sleep_until, with_jitter};
+use crate::translation::first_wait::RestoringKinds;
 
 /// The initial backoff after a failed fetch.
 const INITIAL_BACKOFF: Duration = Duration::from_secs(1);
 /// The maximum backoff.
 const MAX_BACKOFF: Duration = Duration::from_mins(5);
+/// The maximum backoff while there is no good result, and so routes are closed.
+const MAX_CLOSED_BACKOFF: Duration = Duration::from_secs(4);
+/// After a rejection, that maximum is at least this many times the attempt's duration, which may be a whole download.
+const PAUSE_PER_REJECTION_TIME: u32 = 20;
 /// The longest `Retry-After` that is honored.
 const LONGEST_RETRY_AFTER: Duration = Duration::from_hours(1);
 /// How long until a good result is refreshed.
@@ -88,6 +97,29 @@ impl fmt::Display for FetchError {
     }
 }
 
+/// Gets the results of one kind of request.
+trait Fetcher<Q: FetchRequest>: Send + Sync {
+    /// Fetches the result from its source.
+    fn fetch(&self, request: Arc<Q>) -> BoxFuture<'_, Result<Q::Found, FetchError>>;
+    /// Looks for the last good result of another agent.
+    fn restore(&self, request: Arc<Q>) -> BoxFuture<'_, Option<Q::Found>>;
+}
+
+/// What translation gets.
+#[derive(Clone, Default)]
+struct FetchOutputs {
+    answers: watch::Sender<Arc<Externals>>,
+    restoring: watch::Sender<RestoringKinds>,
+}
+
+/// The state of the search for another agent's result. It runs beside the fetch, so that neither delays the other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RestoreState {
+    Due,
+    InFlight,
+    Idle,
+}
+
 /// The state of one request.
 #[derive(Debug)]
 struct FetchState<T> {
@@ -98,6 +130,11 @@ struct FetchState<T> {
     backoff: Backoff,
     /// When to fetch next; `None` while a fetch is in flight.
     due: Option<Instant>,
+    /// When the last fetch started.
+    started: Instant,
+    restore: RestoreState,
+    /// Whether a restore has ended, with a result or without one.
+    has_searched: bool,
 }
 
 impl<T> FetchState<T> {
@@ -110,6 +147,9 @@ impl<T> FetchState<T> {
             failures: 0,
             backoff: Backoff::new(INITIAL_BACKOFF, MAX_BACKOFF),
             due: Some(now),
+            started: now,
+            restore: RestoreState::Due,
+            has_searched: false,
         }
     }
 
@@ -130,12 +170,6 @@ impl<T> FetchState<T> {
     fn record_failure(&mut self, failure: &FetchError, now: Instant) {
         self.failures = self.failures.saturating_add(1);
 
-        let mut delay = with_jitter(self.backoff.next_delay());
-        if let FetchError::Throttled(_, retry_after) = *failure {
-            delay = delay.max(retry_after.min(LONGEST_RETRY_AFTER));
-        }
-        self.due = Some(now + delay);
-
         // A request's own good result stays. An inherited one only bridges a few transient failures.
         let may_recover = !matches!(failure, FetchError::Permanent(_)) && self.failures < INHERITED_FAILURE_LIMIT;
         let keeps_result = self.is_good() && (!self.is_inherited || may_recover);
@@ -143,57 +177,131 @@ impl<T> FetchState<T> {
             self.is_inherited = false;
             self.answer = Some(Err(failure.to_string().into()));
         }
+
+        self.due = Some(now + self.retry_delay(failure, now));
+        // Another replica may reach the source.
+        if self.restore == RestoreState::Idle {
+            self.restore = RestoreState::Due;
+        }
+    }
+
+    fn retry_delay(&mut self, failure: &FetchError, now: Instant) -> Duration {
+        let limit = if self.is_good() {
+            MAX_BACKOFF
+        } else if matches!(failure, FetchError::Permanent(_)) {
+            let took = now.saturating_duration_since(self.started);
+            MAX_CLOSED_BACKOFF.max(took.saturating_mul(PAUSE_PER_REJECTION_TIME))
+        } else {
+            MAX_CLOSED_BACKOFF
+        };
+        let delay = with_jitter(self.backoff.next_delay().min(limit));
+        match failure {
+            FetchError::Throttled(_, retry_after) => delay.max(LONGEST_RETRY_AFTER.min(*retry_after)),
+            FetchError::Transient(_) | FetchError::Permanent(_) => delay,
+        }
+    }
+
+    /// Records the result of a restore, and returns whether it is used. A fetched result takes precedence.
+    fn record_restore(&mut self, found: Option<T>) -> bool {
+        self.restore = RestoreState::Idle;
+        self.has_searched = true;
+        let Some(found) = found.filter(|_| !self.has_own_result()) else {
+            return false;
+        };
+        self.is_inherited = false;
+        self.answer = Some(Ok(Arc::new(found)));
+        true
     }
 
     const fn is_good(&self) -> bool {
         matches!(self.answer, Some(Ok(_)))
     }
+
+    const fn has_own_result(&self) -> bool {
+        self.is_good() && !self.is_inherited
+    }
+
+    /// Whether it is still unknown if there is a good result. Until then, a failed fetch isn't published.
+    const fn awaits_restore(&self) -> bool {
+        !self.has_searched && !self.is_good()
+    }
 }
 
-/// Fetches what translation requests, using `fetch`, until `stop`.
-pub async fn run<Q: FetchRequest, F: Future<Output = Result<Q::Found, FetchError>> + Send>(
+/// Gets what translation requests from `fetcher`, until `stop`.
+async fn run<Q: FetchRequest>(
     mut wanted: watch::Receiver<Arc<FetchRequests>>,
-    answers: watch::Sender<Arc<Externals>>,
-    fetch: impl Fn(Arc<Q>) -> F + Send,
+    outputs: FetchOutputs,
+    fetcher: impl Fetcher<Q>,
     metrics: ExternalsMetrics,
     stop: CancellationToken,
 ) {
     let mut known: BTreeMap<Arc<Q>, FetchState<Q::Found>> = BTreeMap::new();
-    let mut in_flight = FuturesUnordered::new();
+    let mut fetches = FuturesUnordered::new();
+    let mut restores = FuturesUnordered::new();
     loop {
         let now = Instant::now();
         sync_requests(&mut known, Q::requests_in(&wanted.borrow_and_update()), now);
-        for (request, state) in &mut known {
-            if in_flight.len() < Q::MAX_CONCURRENT && state.due.is_some_and(|due| due <= now) {
-                state.due = None;
-                let result = fetch(Arc::clone(request));
-                let request = Arc::clone(request);
-                in_flight.push(async move { (request, result.await) });
-            }
+        while fetches.len() < Q::MAX_CONCURRENT
+            && let Some(request) = next_fetch(&mut known, now)
+        {
+            let result = fetcher.fetch(Arc::clone(&request));
+            fetches.push(async move { (request, result.await) });
+        }
+        while restores.len() < Q::MAX_CONCURRENT
+            && let Some(request) = next_restore(&mut known)
+        {
+            let found = fetcher.restore(Arc::clone(&request));
+            restores.push(async move { (request, found.await) });
         }
 
-        publish(&known, &answers);
+        publish(&known, &outputs);
         metrics.failing(Q::KIND, known.values().filter(|state| state.failures > 0).count());
 
         // At the concurrency limit, the next fetch starts when another one completes.
-        let next_due = if in_flight.len() < Q::MAX_CONCURRENT {
+        let next_due = if fetches.len() < Q::MAX_CONCURRENT {
             known.values().filter_map(|state| state.due).min()
         } else {
             None
         };
+        // A result is dropped if its request is no longer wanted.
         tokio::select! {
             () = stop.cancelled() => return,
             () = changed(&mut wanted) => {}
             () = sleep_until(next_due) => {}
-            Some((request, result)) = in_flight.next() => {
+            Some((request, result)) = fetches.next() => {
                 metrics.requests(Q::KIND, result.is_ok());
-                // The result is dropped if the request is no longer wanted.
                 if let Some(state) = known.get_mut(&request) {
                     record_and_log::<Q>(&request, result, state);
                 }
             }
+            Some((request, found)) = restores.next() => {
+                if known.get_mut(&request).is_some_and(|state| state.record_restore(found)) {
+                    info!(kind = Q::KIND, url = request.url(), "restored an external dependency of a policy");
+                }
+            }
         }
     }
+}
+
+/// Marks the fetch that has been due longest as in flight, so that failing sources can't starve another one.
+fn next_fetch<Q, T>(known: &mut BTreeMap<Arc<Q>, FetchState<T>>, now: Instant) -> Option<Arc<Q>> {
+    let due = known
+        .iter_mut()
+        .filter(|(_, state)| state.due.is_some_and(|due| due <= now));
+    let (request, state) = due.min_by_key(|(_, state)| state.due)?;
+    state.due = None;
+    state.started = now;
+    Some(Arc::clone(request))
+}
+
+/// Marks a restore that is due as in flight. First attempts come first.
+fn next_restore<Q, T>(known: &mut BTreeMap<Arc<Q>, FetchState<T>>) -> Option<Arc<Q>> {
+    let due = known
+        .iter_mut()
+        .filter(|(_, state)| state.restore == RestoreState::Due && !state.has_own_result());
+    let (request, state) = due.min_by_key(|(_, state)| state.has_searched)?;
+    state.restore = RestoreState::InFlight;
+    Some(Arc::clone(request))
 }
 
 /// Syncs `known` with `wanted`: drops obsolete requests and adds new ones.
@@ -224,14 +332,16 @@ fn inherited_result<Q: FetchRequest>(
     state.answer.clone()
 }
 
-/// Records the result of a fetch. It logs every failure, but a success only if there was no good result before.
+/// Records the result of a fetch. It logs a success only if there was no good result before, and the same failure of a
+/// closed request less and less often.
 fn record_and_log<Q: FetchRequest>(
     request: &Q,
     result: Result<Q::Found, FetchError>,
     state: &mut FetchState<Q::Found>,
 ) {
     let error = result.as_ref().err().map(ToString::to_string);
-    let was_good = state.is_good() && !state.is_inherited;
+    let was_good = state.has_own_result();
+    let previous = state.answer.clone();
     state.record(result, Instant::now());
 
     let kind = Q::KIND;
@@ -243,11 +353,18 @@ fn record_and_log<Q: FetchRequest>(
         return;
     };
 
+    let is_repeated = !state.is_good() && state.answer == previous;
+    if is_repeated && !state.failures.is_power_of_two() {
+        return;
+    }
+
     let wait = state
         .due
         .map_or(0, |due| due.saturating_duration_since(Instant::now()).as_secs());
     let meanwhile = if state.is_good() {
         "still using the last successful response"
+    } else if state.awaits_restore() {
+        "looking for the last successful response"
     } else {
         "policies that need it fail closed, unless they are set to fail open"
     };
@@ -261,14 +378,16 @@ fn record_and_log<Q: FetchRequest>(
 }
 
 /// Publishes the current results, if they have changed.
-fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, answers: &watch::Sender<Arc<Externals>>) {
+fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, outputs: &FetchOutputs) {
     let mut newer = BTreeMap::new();
     for (request, state) in known {
-        if let Some(result) = &state.answer {
+        if let Some(result) = &state.answer
+            && !state.awaits_restore()
+        {
             newer.insert(Arc::clone(request), result.clone());
         }
     }
-    answers.send_if_modified(|current| {
+    outputs.answers.send_if_modified(|current| {
         let mut next = Externals::clone(current);
         let results = Q::results_in(&mut next);
         let differs = *results != newer;
@@ -277,6 +396,16 @@ fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, answ
             *current = Arc::new(next);
         }
         differs
+    });
+
+    // This comes second: translation must not see the end of a restore before its result.
+    let is_restoring = known.values().any(FetchState::awaits_restore);
+    outputs.restoring.send_if_modified(|kinds| {
+        if is_restoring {
+            kinds.insert(Q::KIND)
+        } else {
+            kinds.remove(Q::KIND)
+        }
     });
 }
 
@@ -333,6 +462,35 @@ mod tests {
         assert!(asked(&[transient_error(), transient_error()]));
         assert!(!asked(&[transient_error(), transient_error(), transient_error()]));
         assert!(!asked(&[FetchError::Permanent("403".to_owned())]));
+    }
+
+    #[test]
+    fn request_without_a_result_is_retried_within_seconds_unless_its_rejection_took_long() {
+        let start = Instant::now();
+        let wait_after = |failure: FetchError, seconds| {
+            let now = start + Duration::from_secs(seconds);
+            let mut state = FetchState::<()>::new(None, start);
+            for _ in 0..20 {
+                state.record(Err(failure.clone()), now);
+            }
+            (state.due.unwrap() - now).as_secs()
+        };
+        assert!(wait_after(transient_error(), 5) < 5);
+        assert!(wait_after(FetchError::Permanent("404".to_owned()), 0) < 5);
+        assert!(wait_after(FetchError::Permanent("checksum".to_owned()), 5) > 60);
+    }
+
+    #[test]
+    fn restored_result_replaces_a_failure_but_never_a_fetched_result() {
+        let now = Instant::now();
+        let mut state = FetchState::new(None, now);
+        state.record(Err(transient_error()), now);
+        assert!(state.awaits_restore() && state.record_restore(Some(1)));
+        state.record(Err(FetchError::Permanent("404".to_owned())), now);
+        assert_eq!(state.answer, Some(Ok(Arc::new(1))));
+        state.record(Ok(2), now);
+        state.record_restore(Some(1));
+        assert_eq!(state.answer, Some(Ok(Arc::new(2))));
     }
 
     #[test]

@@ -7,20 +7,19 @@ use std::time::Duration;
 use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult, WasmModule};
 use gateway_shared::resources::fetch_requests::{ModuleSource, OCI_SCHEME, RegistryCredentials};
 use hyper::{HeaderMap, Uri};
-use ring::digest::{Context, SHA256};
 use tempfile::NamedTempFile;
 
 use super::allowed_addresses::FetchLimits;
 use super::archive::{self, ArchiveMember};
-use super::http::{CustomCas, FetchClient, expect_ok, hexadecimal, save};
+use super::http::{CustomCas, FetchClient, expect_ok, save};
 use super::metrics::ExternalsMetrics;
-use super::store::{CachedModule, ModuleStore};
+use super::store::{CachedModule, ModuleStore, fingerprint_of};
 use super::{FetchError, FetchRequest, images};
 
 /// The timeout of one fetch, as in Envoy Gateway.
 const DOWNLOAD_TIMEOUT: Duration = Duration::from_mins(5);
 /// The maximum size of a module in bytes, as in Envoy Gateway. It also applies to the archive that holds one.
-const SIZE_LIMIT: u64 = 256 * 1024 * 1024;
+pub(super) const SIZE_LIMIT: u64 = 256 * 1024 * 1024;
 
 impl FetchRequest for ModuleSource {
     type Found = WasmModule;
@@ -59,16 +58,12 @@ impl ModuleFetcher {
         let key = fingerprint(source);
         let cached = self.store.find(&key);
         self.metrics.looked_up(cached.is_some());
-        let CachedModule { sha256, image_sha256 } = match cached {
-            Some(cached) => cached,
-            None => self.download_into_cache(source, &key).await?,
-        };
-        Ok(WasmModule {
-            url: None,
-            sha256,
-            image_sha256,
-            is_checked: true,
-        })
+        if let Some(cached) = cached {
+            return Ok(cached.into());
+        }
+        // This marks a copy as used, so that it isn't evicted while the source is down.
+        self.store.find_last_good(&key);
+        Ok(self.download_into_cache(source, &key).await?.into())
     }
 
     /// Downloads the module within the timeout, and records it in the index under `key`.
@@ -216,7 +211,7 @@ fn checksum_mismatch(found: &str) -> FetchError {
 }
 
 /// The cache key of a source. Extensions that request the same module with the same credentials share it.
-fn fingerprint(source: &ModuleSource) -> String {
+pub(super) fn fingerprint(source: &ModuleSource) -> String {
     let ModuleSource {
         extension: _,
         url,
@@ -233,12 +228,5 @@ fn fingerprint(source: &ModuleSource) -> String {
         login.unwrap_or_default(),
         revision.as_deref().unwrap_or_default().as_bytes(),
     ];
-
-    // Each part follows its length, so that different parts can't add up to the same bytes.
-    let mut digest = Context::new(&SHA256);
-    for part in parts {
-        digest.update(&part.len().to_be_bytes());
-        digest.update(part);
-    }
-    hexadecimal(digest.finish().as_ref())
+    fingerprint_of(&parts)
 }

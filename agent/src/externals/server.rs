@@ -1,5 +1,7 @@
 //! Serves Wasm modules to proxies: over mutual TLS in a cluster, in plaintext to Envoys on this host. A module is
 //! addressed by its checksum, which is known only to clients that have the module or are configured to run it.
+//!
+//! Other replicas look a checksum up by the fingerprint of the module's source, which covers its credentials.
 
 use std::path::PathBuf;
 
@@ -35,7 +37,10 @@ pub(super) fn serve(
     tasks: &Tasks,
     stop: &CancellationToken,
 ) -> Result<(), TlsFilesError> {
-    let router = Router::new().route("/{file}", get(module)).with_state(store);
+    let router = Router::new()
+        .route("/{file}", get(module))
+        .route("/sources/{key}", get(module_of_source))
+        .with_state(store);
     let ended = stop.clone().cancelled_owned();
     let Some(certificates) = certificates else {
         tasks.spawn_essential(SERVER, async move {
@@ -68,10 +73,23 @@ async fn open_with_length(path: PathBuf) -> std::io::Result<(tokio::fs::File, u6
     Ok((file, length))
 }
 
+fn is_sha256(text: &str) -> bool {
+    text.len() == 64 && text.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+/// Responds with 204 if there is no module, because 404 is what an earlier release responds with.
+async fn module_of_source(State(store): State<ModuleStore>, Path(key): Path<String>) -> Response {
+    if is_sha256(&key)
+        && let Some(module) = store.find_last_good(&key)
+        && let Ok(json) = serde_json::to_vec(&module)
+    {
+        return ([(header::CONTENT_TYPE, "application/json")], json).into_response();
+    }
+    StatusCode::NO_CONTENT.into_response()
+}
+
 async fn module(State(store): State<ModuleStore>, Path(file): Path<String>) -> Response {
-    let sha256 = file
-        .strip_suffix(".wasm")
-        .filter(|name| name.len() == 64 && name.bytes().all(|byte| byte.is_ascii_hexdigit()));
+    let sha256 = file.strip_suffix(".wasm").filter(|name| is_sha256(name));
     let Some(sha256) = sha256 else {
         return StatusCode::NOT_FOUND.into_response();
     };

@@ -7,20 +7,25 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use gateway_shared::config::MODULE_PORT;
 use gateway_shared::resources::externals::{Externals, FetchRequests};
-use gateway_shared::resources::fetch_requests::{Issuer, ModuleSource};
 use gateway_shared::values::http_proxy::HttpProxies;
 use tokio::net::TcpListener;
-use tokio::sync::watch;
+use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 
 use super::allowed_addresses::{AllowedAddresses, FetchLimits};
+use super::fetchers::{OidcFetcher, WasmFetcher};
+use super::last_good::restorer::{RestoreSources, Restorer};
 use super::metrics::ExternalsMetrics;
 use super::modules::ModuleFetcher;
 use super::store::ModuleStore;
-use super::{FetchError, discovery, run, server};
+use super::{FetchError, FetchOutputs, run, server};
 use crate::metrics::Metrics;
 use crate::program::sockets;
 use crate::program::tasks::Tasks;
+use crate::translation::first_wait::RestoringKinds;
+
+/// How many results of OIDC discovery can wait to be saved.
+const SAVE_QUEUE: usize = 1024;
 
 /// The settings for fetching external data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -101,23 +106,30 @@ pub fn start(
     settings: &ExternalsSettings,
     (listener, certificates): (TcpListener, Option<PathBuf>),
     wanted: &watch::Receiver<Arc<FetchRequests>>,
+    last_good: RestoreSources,
     metrics: &Metrics,
     tasks: &Tasks,
     stop: &CancellationToken,
-) -> anyhow::Result<watch::Receiver<Arc<Externals>>> {
+) -> anyhow::Result<(watch::Receiver<Arc<Externals>>, watch::Receiver<RestoringKinds>)> {
     let metrics = metrics.with_registry(ExternalsMetrics::new);
     let limits = settings.fetch_limits();
-    let (sender, answers) = watch::channel(Arc::default());
+    let outputs = FetchOutputs::default();
+    let receivers = (outputs.answers.subscribe(), outputs.restoring.subscribe());
 
-    let discovery_limits = limits.clone();
-    let discover = move |issuer: Arc<Issuer>| {
-        let limits = discovery_limits.clone();
-        async move { discovery::discover(&issuer, &limits).await }
+    let (to_save, discovered) = mpsc::channel(SAVE_QUEUE);
+    let saving = last_good.discovery.clone().keep_current(discovered, wanted.clone());
+    tasks.spawn_endless("OIDC discovery store", saving);
+    let restorer = Arc::new(Restorer::new(last_good));
+
+    let fetcher = OidcFetcher {
+        limits: limits.clone(),
+        restorer: Arc::clone(&restorer),
+        to_save,
     };
-    let discovering = run(wanted.clone(), sender.clone(), discover, metrics.clone(), stop.clone());
+    let discovering = run(wanted.clone(), outputs.clone(), fetcher, metrics.clone(), stop.clone());
     tasks.spawn_essential("OIDC discovery", discovering);
 
-    let fetcher = match settings.open_module_store() {
+    let modules = match settings.open_module_store() {
         Ok(store) => {
             metrics.modules(store.count());
             server::serve(store.clone(), listener, certificates, tasks, stop)?;
@@ -132,19 +144,10 @@ pub fn start(
             "the agent has no directory for Wasm modules: {error:#}"
         ))),
     };
-    let fetcher = Arc::new(fetcher);
-    let fetch = move |source: Arc<ModuleSource>| {
-        let fetcher = Arc::clone(&fetcher);
-        async move {
-            match &*fetcher {
-                Ok(fetcher) => fetcher.fetch(&source).await,
-                Err(failure) => Err(failure.clone()),
-            }
-        }
-    };
+    let fetcher = WasmFetcher { modules, restorer };
     tasks.spawn_essential(
         "Wasm module downloader",
-        run(wanted.clone(), sender, fetch, metrics, stop.clone()),
+        run(wanted.clone(), outputs, fetcher, metrics, stop.clone()),
     );
-    Ok(answers)
+    Ok(receivers)
 }

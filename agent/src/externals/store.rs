@@ -7,6 +7,7 @@ use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime};
 
+use gateway_shared::resources::externals::WasmModule;
 use ring::digest::{Context, SHA256};
 use serde::{Deserialize, Serialize};
 use tempfile::NamedTempFile;
@@ -39,6 +40,17 @@ pub(super) struct CachedModule {
     pub(super) sha256: String,
     /// The SHA-256 of the image it came from.
     pub(super) image_sha256: Option<String>,
+}
+
+impl From<CachedModule> for WasmModule {
+    fn from(CachedModule { sha256, image_sha256 }: CachedModule) -> Self {
+        Self {
+            url: None,
+            sha256,
+            image_sha256,
+            is_checked: true,
+        }
+    }
 }
 
 /// A module's file. The least recently used one sorts first.
@@ -81,6 +93,19 @@ impl ModuleStore {
             let _ = file.set_modified(SystemTime::now());
         }
         Some(cached)
+    }
+
+    /// The module that this agent has downloaded for `key`, or else the one that it has copied from another replica.
+    pub(super) fn find_last_good(&self, key: &str) -> Option<CachedModule> {
+        self.find(key).or_else(|| self.find(&copy_key(key)))
+    }
+
+    /// Records that `cached` is another replica's module for `key`. It is used until this agent has downloaded its own.
+    ///
+    /// # Errors
+    /// When it can't be written.
+    pub(super) fn index_copy(&self, key: &str, cached: &CachedModule) -> anyhow::Result<()> {
+        self.index(&copy_key(key), cached)
     }
 
     /// Records in the index that `cached` is the module for `key`.
@@ -173,6 +198,21 @@ impl ModuleStore {
             self.capacity >> 20
         )))
     }
+}
+
+fn copy_key(key: &str) -> String {
+    format!("copy-{key}")
+}
+
+/// A key for a request that consists of `parts`.
+pub(super) fn fingerprint_of(parts: &[&[u8]]) -> String {
+    // Each part follows its length, so that different parts can't add up to the same bytes.
+    let mut digest = Context::new(&SHA256);
+    for part in parts {
+        digest.update(&part.len().to_be_bytes());
+        digest.update(part);
+    }
+    hexadecimal(digest.finish().as_ref())
 }
 
 /// Whether more than `age` has passed since `time`. A time in the future isn't old.

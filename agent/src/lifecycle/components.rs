@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use gateway_shared::api::envoy_gateway::RuntimeFlag;
 use gateway_shared::config::{Config, SecretKey};
 use gateway_shared::names::{HOST_API_SOCKET, HOST_XDS_SOCKET};
-use kube::Client;
+use kube::{Api, Client};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
@@ -27,6 +27,8 @@ use crate::evidence::peers::Peers;
 use crate::evidence::pods::ProxyPods;
 use crate::evidence::rate_limits::RateLimitStatus;
 use crate::evidence::write_time::WriteTimeSource;
+use crate::externals::last_good::discovery_store::DiscoveryStore;
+use crate::externals::last_good::restorer::RestoreSources;
 use crate::infra::host::Host;
 use crate::infra::host::ports::PortOwners;
 use crate::infra::remote;
@@ -527,7 +529,7 @@ impl<'s> Components<'s> {
     ) -> anyhow::Result<()> {
         let objects = self.start_provider(cluster);
         translation::metrics::register(&self.metrics, objects.clone(), &self.latest);
-        let externals = self.start_external_inputs(modules, peers)?;
+        let externals = self.start_external_inputs(modules, peers, objects.clone())?;
         let quarantine = self.start_quarantine();
 
         let config = Arc::clone(&self.config);
@@ -538,7 +540,12 @@ impl<'s> Components<'s> {
 
     /// Starts the sources of what a translation needs besides objects: OIDC documents and Wasm modules, the responses
     /// of extension servers, and the versions of older proxies.
-    fn start_external_inputs(&self, modules: TcpListener, peers: Option<Peers>) -> anyhow::Result<ExternalChannels> {
+    fn start_external_inputs(
+        &self,
+        modules: TcpListener,
+        peers: Option<Peers>,
+        objects: watch::Receiver<Option<Arc<LoadedObjects>>>,
+    ) -> anyhow::Result<ExternalChannels> {
         let Self {
             settings,
             latest,
@@ -549,7 +556,21 @@ impl<'s> Components<'s> {
 
         let (wanted_sender, wanted) = watch::channel(Arc::default());
         let module_server = (modules, settings.certificates.clone());
-        let answers = externals::start::start(&settings.externals, module_server, &wanted, &self.metrics, tasks, stop)?;
+        let last_good = RestoreSources {
+            discovery: self.discovery_store(),
+            peers: peers.clone(),
+            objects,
+            latest: latest.clone(),
+        };
+        let (answers, restoring) = externals::start::start(
+            &settings.externals,
+            module_server,
+            &wanted,
+            last_good,
+            &self.metrics,
+            tasks,
+            stop,
+        )?;
 
         let (hook_sender, servers) = watch::channel(Arc::default());
         let hook_calls = extension_servers::run(
@@ -569,6 +590,7 @@ impl<'s> Components<'s> {
         Ok(ExternalChannels {
             wanted: wanted_sender,
             answers,
+            restoring,
             servers,
             older_proxies,
         })
@@ -619,6 +641,17 @@ impl<'s> Components<'s> {
             tasks,
             stop.clone(),
         )
+    }
+
+    /// Where the results of OIDC discovery are persisted for the next agent.
+    fn discovery_store(&self) -> DiscoveryStore {
+        if let Some(client) = self.client.clone() {
+            return DiscoveryStore::Cluster(Box::new(Api::namespaced(client, &self.config.controller_namespace)));
+        }
+        match self.settings.externals.modules.as_deref().and_then(Path::parent) {
+            Some(state_dir) => DiscoveryStore::Folder(state_dir.to_owned()),
+            None => DiscoveryStore::Nowhere,
+        }
     }
 
     /// Where objects that proxies rejected are persisted for the next agent.

@@ -25,6 +25,7 @@ use crate::provider::LoadedObjects;
 use crate::rate_limit::publisher::RateLimitPublisher;
 use crate::telemetry::trace::{Span, Trace};
 use crate::translation::changes::Transition;
+use crate::translation::first_wait::{FirstWait, RECHECK_INTERVAL, RestoringKinds};
 use crate::translation::journal::Journal;
 use crate::translation::quarantine::{NackVerdict, Quarantine};
 use crate::translation::quarantine_store::QuarantineChannels;
@@ -35,6 +36,7 @@ use crate::xds::metrics::XdsMetrics;
 pub mod attribution;
 mod authentication;
 pub mod changes;
+pub mod first_wait;
 pub mod journal;
 pub(super) mod metrics;
 pub mod quarantine;
@@ -44,10 +46,6 @@ pub mod unprotected;
 
 /// The longest time between translations, in case the system clock is changed.
 const MAX_INTERVAL: Duration = Duration::from_mins(10);
-
-/// How long the first translation waits for external data. Until then proxies keep their configuration from another
-/// agent, instead of losing every route whose policy needs a look-up first.
-const FIRST_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The longest cooldown after a translation.
 const MAX_COOLDOWN: Duration = Duration::from_millis(100);
@@ -123,6 +121,8 @@ pub struct ExternalChannels {
     pub wanted: watch::Sender<Arc<FetchRequests>>,
     /// The results of those fetches.
     pub answers: watch::Receiver<Arc<Externals>>,
+    /// Whether the results of other agents are being restored.
+    pub restoring: watch::Receiver<RestoringKinds>,
     /// What extension servers answered.
     pub servers: watch::Receiver<Arc<HookResponses>>,
     /// The versions of the connected proxies.
@@ -130,16 +130,21 @@ pub struct ExternalChannels {
 }
 
 impl ExternalChannels {
-    /// Requests everything in `wanted`. Returns whether `answers` still lacks any of it.
-    fn request(&self, wanted: &FetchRequests, answers: &Externals) -> bool {
+    /// Requests everything in `wanted`. Returns whether that differs from the last request.
+    fn request(&self, wanted: &FetchRequests) -> bool {
         self.wanted.send_if_modified(|asked| {
             let differs = **asked != *wanted;
             if differs {
                 *asked = Arc::new(wanted.clone());
             }
             differs
-        });
-        !answers.missing_urls(wanted).is_empty()
+        })
+    }
+
+    /// Whether results are being restored, or have arrived since the translation read them.
+    fn are_results_arriving(&self) -> bool {
+        let is_restoring = !self.restoring.borrow().is_empty();
+        is_restoring || self.answers.has_changed().unwrap_or(false)
     }
 }
 
@@ -168,7 +173,7 @@ pub async fn run(
         outputs,
         retained: RetainedProxies::default(),
         quarantine: Quarantine::default(),
-        first_fetch_deadline: Instant::now() + FIRST_FETCH_TIMEOUT,
+        first_wait: FirstWait::default(),
     };
     translator.restore_quarantine();
 
@@ -238,8 +243,7 @@ struct Translator {
     outputs: TranslationOutputs,
     retained: RetainedProxies,
     quarantine: Quarantine,
-    /// Until when the first translation waits for external data.
-    first_fetch_deadline: Instant,
+    first_wait: FirstWait,
 }
 
 impl Translator {
@@ -276,10 +280,13 @@ impl Translator {
             }
         }
 
-        let lacks_external_data = self.external.request(&outcome.translation.wanted, &answers);
-        if lacks_external_data && let Some(remaining) = self.remaining_first_wait() {
+        let wanted = &outcome.translation.wanted;
+        if self.external.request(wanted) {
+            self.first_wait.record_requests(Instant::now());
+        }
+        if !answers.missing_urls(wanted).is_empty() && self.waits_for_external_data() {
             debug!("the first translation is waiting for OIDC discovery, Wasm downloads or extension servers");
-            return Schedule::unpublished(remaining);
+            return Schedule::unpublished(RECHECK_INTERVAL);
         }
 
         let valid_for = valid_for(&outcome.translation, now);
@@ -346,11 +353,13 @@ impl Translator {
         }
     }
 
-    /// How much longer a translation may wait for external data. Only the first one waits.
-    fn remaining_first_wait(&self) -> Option<Duration> {
-        let remaining = self.first_fetch_deadline.saturating_duration_since(Instant::now());
+    /// Whether a translation that lacks external data waits for it. Only the first one does.
+    fn waits_for_external_data(&self) -> bool {
         let is_first = self.outputs.latest.borrow().is_none();
-        (is_first && !remaining.is_zero()).then_some(remaining)
+        is_first
+            && self
+                .first_wait
+                .continues(self.external.are_results_arriving(), Instant::now())
     }
 }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
 use gateway_shared::install::{AUTHORITY_CONFIG_MAP, InstallKind, REFUSED_CONFIG_MAP, SECRETS};
+use gateway_shared::names::DISCOVERY_CONFIG_MAP;
 
 use super::backup;
 use super::objects::{GATEWAY_API_EXPERIMENTAL, Key, LEASE};
@@ -194,6 +195,7 @@ pub fn generated_objects(namespace: &str) -> Vec<Key> {
     keys.push(key(InstallKind::Secret, backup::NAME));
     keys.push(key(InstallKind::ConfigMap, AUTHORITY_CONFIG_MAP));
     keys.push(key(InstallKind::ConfigMap, REFUSED_CONFIG_MAP));
+    keys.push(key(InstallKind::ConfigMap, DISCOVERY_CONFIG_MAP));
     keys.push(key(InstallKind::Lease, LEASE));
     keys
 }

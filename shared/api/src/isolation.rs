@@ -10,9 +10,9 @@ use serde_json::Value;
 use crate::diagnostic::{Diagnostic, FieldPath};
 use crate::envoy_proxy::provider::EnvoyProxyKubernetesProvider;
 use crate::names::{
-    AUTHORITY_CONFIG_MAP, CERTGEN_SUFFIX, CONFIG_MAP, CONTROL_PLANE, CONTROL_PLANE_LABEL, FLEET_APP, OIDC_HMAC_SECRET,
-    OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, RATE_LIMIT, RATE_LIMIT_CONFIG_MAP,
-    RATE_LIMIT_SECRET, REFUSED_CONFIG_MAP, TAKE_OVER_BACKUP,
+    AUTHORITY_CONFIG_MAP, CERTGEN_SUFFIX, CONFIG_MAP, CONTROL_PLANE, CONTROL_PLANE_LABEL, DISCOVERY_CONFIG_MAP,
+    FLEET_APP, OIDC_HMAC_SECRET, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, RATE_LIMIT,
+    RATE_LIMIT_CONFIG_MAP, RATE_LIMIT_SECRET, REFUSED_CONFIG_MAP, TAKE_OVER_BACKUP,
 };
 
 /// The condition reason of every error found here.
@@ -22,11 +22,12 @@ const REASON: &str = "InvalidParameters";
 const SECRETS: [&str; 4] = [CONTROL_PLANE, OIDC_HMAC_SECRET, RATE_LIMIT_SECRET, TAKE_OVER_BACKUP];
 /// Helm stores each release, with its values, in a Secret whose name begins with this.
 const HELM_RELEASE: &str = "sh.helm.release.";
-const CONFIG_MAPS: [&str; 5] = [
+const CONFIG_MAPS: [&str; 6] = [
     CONTROL_PLANE,
     CONFIG_MAP,
     AUTHORITY_CONFIG_MAP,
     REFUSED_CONFIG_MAP,
+    DISCOVERY_CONFIG_MAP,
     RATE_LIMIT_CONFIG_MAP,
 ];
 /// The names of the control plane's Deployments, Services and ServiceAccounts.

@@ -10,6 +10,8 @@ pub const CONTROL_PLANE_LABEL: (&str, &str) = ("control-plane", CONTROL_PLANE);
 pub const CONFIG_MAP: &str = "envoy-gateway-config";
 /// The ConfigMap in which certgen publishes the CA certificate that clients verify the agent with.
 pub const AUTHORITY_CONFIG_MAP: &str = "envoy-gateway-ca";
+/// The ConfigMap in which agents keep the last good results of OIDC discovery.
+pub const DISCOVERY_CONFIG_MAP: &str = "envoy-gateway-discovery";
 /// The ConfigMap in which agents share which objects the proxies rejected.
 pub const REFUSED_CONFIG_MAP: &str = "envoy-gateway-refused";
 /// The Secret with the objects that a take-over replaced. It is a Secret because environment variables may be

@@ -170,7 +170,12 @@ fn envoy_proxy_that_names_control_plane_objects_is_rejected() {
         (&SECRET_REFERENCES, &secrets),
         (
             &CONFIG_MAP_REFERENCES,
-            &["envoy-gateway-config", "envoy-gateway-ca", "envoy-gateway-refused"],
+            &[
+                "envoy-gateway-config",
+                "envoy-gateway-ca",
+                "envoy-gateway-refused",
+                "envoy-gateway-discovery",
+            ],
         ),
         (
             &ACCOUNT_REFERENCES,

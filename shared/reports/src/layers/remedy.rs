@@ -1,12 +1,16 @@
 //! Fixes for a field's fault: the diagnostic's own remedy, one inferred from the object, or else advice to correct the
 //! named field.
 
+use std::sync::Arc;
+
 use gateway_api::diagnostic::{Diagnostic, Origin, Remedy};
 use gateway_api::http_route_filter::HttpRouteFilterResource;
 use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_findings::catalogue::NOT_ASKED;
 use gateway_findings::fix::{self, Fix, candidates};
 use gateway_findings::report::ReportedObject;
+use gateway_resources::externals::FetchResult;
+use gateway_resources::fetch_requests::image_url;
 use serde_json::{Value, json};
 
 use crate::facts::{ExplainContext, reference_at, value_at};
@@ -86,6 +90,11 @@ pub(super) fn create_grant(from: GrantSide<'_>, from_namespace: &str, to: GrantS
 
 fn non_empty_string<'v>(object: &'v Value, field: &str) -> Option<&'v str> {
     object.get(field)?.as_str().filter(|text| !text.is_empty())
+}
+
+/// Whether one of the `results` is a failure for `url`.
+fn has_failed<'r, T: 'r>(url: &str, mut results: impl Iterator<Item = (&'r Arc<str>, &'r FetchResult<T>)>) -> bool {
+    results.any(|(source, result)| **source == *url && result.is_err())
 }
 
 /// Where a fault is.
@@ -169,6 +178,13 @@ impl<'a> FaultSite<'a> {
     }
 
     fn inferred_fixes(&self, reason: &str) -> Vec<Fix> {
+        if let Some(url) = self.failed_source() {
+            let Self { path, subject, .. } = self;
+            return vec![
+                format!("make sure that {url} is up, and that the agent can reach it; the agent keeps retrying").into(),
+                format!("if the source works for other clients, compare its URL and the other settings with `{path}` of {subject}").into(),
+            ];
+        }
         if let Some(fix) = self.without_mirrors(reason).or_else(|| self.rewritten_host()) {
             return vec![fix];
         }
@@ -178,6 +194,26 @@ impl<'a> FaultSite<'a> {
         } else {
             filters
         }
+    }
+
+    /// The URL in the field, if the field is an OIDC issuer or a Wasm source that the agent has failed to fetch.
+    fn failed_source(&self) -> Option<String> {
+        let externals = self.context.outcome.resources.externals();
+        let value = value_at(&self.manifest, &self.path)?;
+        if self.path.ends_with(".oidc.provider.issuer") {
+            let url = value.as_str()?;
+            let fetched = externals.issuers.iter().map(|(issuer, result)| (&issuer.url, result));
+            return has_failed(url, fetched.chain(&externals.oidc)).then(|| url.to_owned());
+        }
+
+        let written = non_empty_string(value, "url")?;
+        let url = match self.path.rsplit_once(".code.")? {
+            (_, "http") => written.to_owned(),
+            (_, "image") => image_url(written),
+            _ => return None,
+        };
+        let fetched = externals.modules.iter().map(|(source, result)| (&source.url, result));
+        has_failed(&url, fetched.chain(&externals.wasm)).then_some(url)
     }
 
     /// Fixes for an authorization rule that names a JWT provider which its policy doesn't have.
