@@ -110,6 +110,15 @@ feature-pairs-all: .venv/feature-pairs ## Check that all pairs of features work 
 	  --agent "$(or $(BINARIES),$(TARGET)/debug)/gateway-agent" --envoy "$$envoy" --envoy "$$oldest" \
 	  --proxy-profile $(or $(PROXY_PROFILE),Compatible) $(FEATURE_PAIRS)
 
+.PHONY: edits edits-sample
+edits: .venv/feature-pairs ## Check that one version handles each request, in 1,000 edits under traffic ([EDITS="--seed 2 --upgrade-from DIR"] [BINARIES=DIR])
+	$(if $(BINARIES),,cargo build --locked --bin gateway-agent)
+	@envoy=$$(hack/get-envoy.sh) && oldest=$$(hack/get-envoy.sh oldest) && PYTHONPATH=tests/feature-pairs $(PYTHON) tests/edits/run_edits.py \
+	  --binaries "$(or $(BINARIES),$(TARGET)/debug)" --envoy "$$envoy" --envoy "$$oldest" $(EDITS)
+
+edits-sample: ## Run 60 of those edits, over both profiles and both Envoy versions
+	@$(MAKE) --no-print-directory edits EDITS="--count 60 --per-round 15 --jobs 4 --rate 80 $(EDITS)"
+
 envoy-accepts: corpus ## Check that both Envoy versions accept the xDS of the golden cases and their mutations (PEER_SOURCE=DIR or CORPUS=DIR [ACCEPTS="--only tls --mutants 1000 --seed 2"])
 	@hack/get-envoy.sh >/dev/null && hack/get-envoy.sh oldest >/dev/null && cargo build --quiet --locked --bin gateway-tools
 	@$(MAKE) --no-print-directory --jobs 2 --output-sync default-envoy-accepts oldest-envoy-accepts
@@ -165,7 +174,7 @@ conformance: ## Run the Gateway API conformance suite ([PROFILES=…] [TESTS=…
 UNLINTED := .ci/run tests/cluster-tools/conformance/run.sh $(addprefix hack/,cluster.sh get-envoy.sh \
 	get-ratelimit.sh image.sh release.py size.py static-agent.sh test-cluster.sh test-krew.sh)
 SCRIPTS := $(filter-out $(UNLINTED),$(wildcard .ci/* hack/* hack/*/* tests/cluster-tools/* tests/cluster-tools/*/*))
-LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
+LINT_PYTHON := tests/chaos tests/cluster-tools/cluster tests/cluster-tools/bench tests/cluster-tools/bench-table tests/migration tests/edits tests/feature-pairs tests/ingress-nginx tests/golden tests/fuzz/seeds.py $(filter %.py,$(SCRIPTS))
 LINT_SHELL := $(wildcard tests/fuzz/*.sh) $(filter %.sh,$(SCRIPTS))
 
 .venv/linters: hack/lint-requirements.txt

@@ -21,7 +21,7 @@ make_as_root() {
 case ${1:-} in
   lint) make lint crds schemas protos ;;
   test)
-    make test values feature-pairs ingress-nginx VALUES="--count 200"
+    make test values feature-pairs edits-sample ingress-nginx VALUES="--count 200"
     make_as_root test-root ;;
   packaging) make test-krew test-release ;;
   platforms) make check-platforms test-arm64 ;;

@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import json
+import signal
 import time
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -92,20 +93,39 @@ async def _connect(folder: Path, process: asyncio.subprocess.Process) -> Stream:
     raise LoadError(f"the agent did not start: {(folder / 'agent.log').read_text()[-500:]}")
 
 
+class Agent:
+    """Serves the manifests in `folder`/objects. It can start again with the same state directory."""
+
+    def __init__(self, envoy: Path, folder: Path, profile: Profile, flags: list[str]) -> None:
+        (folder / "envoy-gateway.yaml").write_text(json.dumps(_configuration(folder, profile), indent=2))
+        self._folder = folder
+        self._flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", *flags]
+        self._flags += [f"--envoy-binary={envoy}", "--admin-address=127.0.0.1:0", "--metrics-address=127.0.0.1:0"]
+        self._process: asyncio.subprocess.Process | None = None
+        self._stream: Stream | None = None
+
+    async def start(self, binary: Path) -> Api:
+        """Returns when the API accepts a connection."""
+        with (self._folder / "agent.log").open("a") as log:
+            self._process = await asyncio.create_subprocess_exec(binary, *self._flags, stdout=log, stderr=log)
+        self._stream = await _connect(self._folder, self._process)
+        return Api(self._stream)
+
+    async def stop(self, how: signal.Signals = signal.SIGTERM) -> None:
+        """Envoy outlives SIGKILL."""
+        if self._stream:
+            self._stream.close()
+        if self._process:
+            with contextlib.suppress(ProcessLookupError):
+                self._process.send_signal(how)
+            await self._process.wait()
+
+
 @contextlib.asynccontextmanager
-async def running(agent: Path, envoy: Path, folder: Path, profile: Profile) -> AsyncIterator[Api]:
-    """Serves the manifests in `folder`/objects."""
-    (folder / "envoy-gateway.yaml").write_text(json.dumps(_configuration(folder, profile), indent=2))
-    flags = [f"--config={folder}/envoy-gateway.yaml", f"--state-dir={folder}/state", f"--envoy-binary={envoy}"]
-    flags += [f"--{name}-address=127.0.0.1:0" for name in ("admin", "metrics", "wasm")]
-    with (folder / "agent.log").open("w") as log:
-        process = await asyncio.create_subprocess_exec(
-            agent, *flags, "--drain-timeout=0", "--orphan-grace=1", stdout=log, stderr=log
-        )
+async def running(binary: Path, envoy: Path, folder: Path, profile: Profile) -> AsyncIterator[Api]:
+    """Runs an agent whose Envoy does not drain."""
+    agent = Agent(envoy, folder, profile, ["--wasm-address=127.0.0.1:0", "--drain-timeout=0", "--orphan-grace=1"])
     try:
-        with contextlib.closing(await _connect(folder, process)) as stream:
-            yield Api(stream)
+        yield await agent.start(binary)
     finally:
-        with contextlib.suppress(ProcessLookupError):
-            process.terminate()
-        await process.wait()
+        await agent.stop()

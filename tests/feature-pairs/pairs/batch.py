@@ -57,7 +57,7 @@ class Result:
 
 
 @contextlib.contextmanager
-def _ports(count: int) -> Iterator[int]:
+def free_ports(count: int) -> Iterator[int]:
     """The first of `count` free ports. A socket on the port before it keeps other batches out of the block."""
     for first in PORT_BLOCKS:
         with socket.socket() as claim:
@@ -175,7 +175,7 @@ def run(settings: Settings, cases: list[Case]) -> dict[Case, Result]:
 
     If Envoy rejects the batch, its parts run again until the causes are known.
     """
-    with tempfile.TemporaryDirectory(prefix="pairs-") as folder, _ports(MOCK_PORTS + len(cases)) as first_port:
+    with tempfile.TemporaryDirectory(prefix="pairs-") as folder, free_ports(MOCK_PORTS + len(cases)) as first_port:
         results = asyncio.run(_Batch(settings, cases, first_port).run(Path(folder)))
     rest = [case for case in cases if case not in results]
     for part in filter(None, [rest] if results else [rest[::2], rest[1::2]]):

@@ -109,7 +109,8 @@ class Client:
         }
         return dict((await self.send(kept | callback, "login")).get("cookies", {}))
 
-    async def _exchange(self, request: Json, key: str) -> tuple[Message, Json]:
+    def message(self, request: Json, key: str) -> Message:
+        """The request as it is sent."""
         pseudo = {
             ":method": request.get("method", "GET"),
             ":scheme": "https" if request.get("tls") else "http",
@@ -118,6 +119,10 @@ class Client:
         }
         message = Message([*pseudo.items(), *headers(request), ("x-probe", key)], _body(request))
         message.trailers, message.version = list(request.get("trailers", {}).items()), request.get("version", "1.1")
+        return message
+
+    async def _exchange(self, request: Json, key: str) -> tuple[Message, Json]:
+        message = self.message(request, key)
         if request.get("quic"):
             configuration = QuicConfiguration(alpn_protocols=["h3"], server_name=self.host)
             configuration.verify_mode = ssl.CERT_NONE
@@ -125,13 +130,14 @@ class Client:
                 configuration.load_cert_chain(self.certificates / f"{certificate}.pem")
             return await http3.exchange(self.port, configuration, message), {}
         with contextlib.closing(Stream(*await asyncio.open_connection("127.0.0.1", self.port))) as stream:
-            connection = await self._open(stream, request)
+            connection = await self.handshake(stream, request)
             if message.version != "2":
                 return await http1.exchange(stream, message), connection
             client = http2.Client(stream)
             return await client.exchange(message), connection | {"maxStreams": client.max_streams}
 
-    async def _open(self, stream: Stream, request: Json) -> Json:
+    async def handshake(self, stream: Stream, request: Json) -> Json:
+        """Sends the PROXY header and starts TLS, if the request needs these. Returns what was negotiated."""
         if request.get("proxy"):
             stream.write(f"PROXY TCP4 {PROXIED_CLIENT} 127.0.0.1 40000 {self.port}\r\n".encode())
         if request.get("tls"):

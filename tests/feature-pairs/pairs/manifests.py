@@ -13,6 +13,7 @@ CLUSTER_SCOPED = ("GatewayClass", "Namespace")
 VERSIONS = {
     **dict.fromkeys(("GatewayClass", "Gateway", "HTTPRoute", "GRPCRoute", "BackendTLSPolicy"), f"{GATEWAY_API}/v1"),
     **dict.fromkeys(("Secret", "ConfigMap", "Service", "Namespace"), "v1"),
+    "TCPRoute": f"{GATEWAY_API}/v1",
     "EndpointSlice": "discovery.k8s.io/v1",
 }
 
@@ -22,7 +23,7 @@ def site_variables(gateway: str, port: int, site: Site) -> Variables:
     return {"GATEWAY": gateway, "ID": gateway + site.letter, "PORT": port, "HOST": f"{site.letter}.example.com"}
 
 
-def _complete(short: Json) -> Json:
+def complete(short: Json) -> Json:
     """An object that was written with `name` and `labels` in the place of `apiVersion` and `metadata`."""
     metadata = {key: short[key] for key in ("name", "labels") if key in short}
     return {
@@ -37,7 +38,8 @@ def _policy(kind: str, spec: Json, target: Json) -> Json:
     return {"kind": kind, "name": "$ID", "spec": spec if targeted else spec | {"targetRefs": [target]}}
 
 
-def _extension_ref(name: str) -> Json:
+def extension_ref(name: str) -> Json:
+    """The filter that refers to an HTTPRouteFilter."""
     return {"type": "ExtensionRef", "extensionRef": {"group": ENVOY_GATEWAY, "kind": "HTTPRouteFilter", "name": name}}
 
 
@@ -47,7 +49,7 @@ def _site_objects(site: Site) -> Iterator[Json]:
     backend = {"group": ENVOY_GATEWAY, "kind": "Backend", "name": "$ID"}
     for index, spec in enumerate(sample.get("HTTPRouteFilter", [])):
         yield {"kind": "HTTPRouteFilter", "name": f"$ID-{index}", "spec": spec}
-        rule["filters"] = [*rule.get("filters", []), _extension_ref(f"$ID-{index}")]
+        rule["filters"] = [*rule.get("filters", []), extension_ref(f"$ID-{index}")]
     if not sample.get("withoutBackend"):
         rule["backendRefs"] = [backend | sample.get("backendRef", {}), *rule.get("backendRefs", [])]
     parent = {"name": "$GATEWAY", "sectionName": site.letter}
@@ -81,9 +83,9 @@ def of_case(case: Case, gateway: str, port: int, variables: Variables) -> list[J
     for site in sites:
         known = {**variables, **site_variables(gateway, port, site)}
         objects += [substitute(short, known) for short in _site_objects(site)]
-    return [_complete(short) for short in objects]
+    return [complete(short) for short in objects]
 
 
 def shared(variables: Variables) -> list[Json]:
     """The objects that all cases refer to."""
-    return [_complete(short) for short in substitute(features.read("common/objects.yaml"), variables)["objects"]]
+    return [complete(short) for short in substitute(features.read("common/objects.yaml"), variables)["objects"]]

@@ -25,7 +25,8 @@ PROXY_V2 = b"\r\n\r\n"
 class Servers:
     """A probe's requests have its key in `x-probe`. Health checks have the name of their Backend as their key."""
 
-    def __init__(self, certificates: Path) -> None:
+    def __init__(self, certificates: Path, backends: tuple[str, ...] = BACKENDS, service_seconds: float = 0) -> None:
+        self._backends, self._service_seconds = backends, service_seconds
         self.variables: dict[str, str | int] = {}
         self.replies: dict[str, dict[str, Any]] = {}
         self.received: defaultdict[str, list[dict[str, Any]]] = defaultdict(list)
@@ -43,7 +44,7 @@ class Servers:
     async def running(self, folder: Path, first_port: int) -> AsyncIterator[None]:
         """Serves on consecutive ports. `helper` also serves on a Unix socket in `folder`."""
         with contextlib.ExitStack() as stack:
-            for port, name in enumerate(BACKENDS + SERVICES, first_port):
+            for port, name in enumerate(self._backends + SERVICES, first_port):
                 accept = functools.partial(self._accept, name)
                 stack.callback((await asyncio.start_server(accept, "127.0.0.1", port, backlog=1024)).close)
                 udp = socket.socket(type=socket.SOCK_DGRAM)
@@ -84,6 +85,7 @@ class Servers:
 
     async def _respond(self, server: str, connection: dict[str, Any], request: Message) -> Message:
         if server in SERVICES:
+            await asyncio.sleep(self._service_seconds)
             return services.respond(server, request)
         path, key = request.get(":path"), request.get("x-probe")
         if path.startswith("/health/"):
@@ -99,7 +101,7 @@ class Servers:
         )
         if path == "/grpc.health.v1.Health/Check":
             return services.grpc_response(protobuf.integer(1, 1))
-        attempt = sum(seen["server"] != "mirror" for seen in self.received[key])
+        attempt = sum(not seen["server"].startswith("mirror") for seen in self.received[key])
         script = self.replies.get(key, {})
         if server != script.get("server", server) or attempt > script.get("times", attempt):
             script = {}

@@ -24,6 +24,7 @@ class _Peer:
         self.h2.initiate_connection()
         self.h2.decoder.max_header_list_size = 1 << 20
         self.messages: dict[int, Message] = {}
+        self.last_accepted: int | None = None
         self._unsent: dict[int, tuple[bytes, Message]] = {}
 
     def flush(self) -> None:
@@ -48,8 +49,11 @@ class _Peer:
         if not self.h2.config.client_side:
             return await self.stream.some()
         frame = await self.stream.exactly(9 + int.from_bytes(await self.stream.peek(3), "big"))
+        if frame[3] != GOAWAY:
+            return frame
         # h2 refuses the responses that follow a graceful GOAWAY.
-        return b"" if frame[3] == GOAWAY else frame
+        self.last_accepted = int.from_bytes(frame[9:13], "big")
+        return b""
 
     async def receive(self) -> list[events.Event]:
         """Adds the next frames to `messages`, and returns their events."""
@@ -82,6 +86,17 @@ class Client:
     def max_streams(self) -> int:
         """The server's limit of concurrent streams."""
         return self._peer.h2.remote_settings.max_concurrent_streams
+
+    @property
+    def going_away(self) -> bool:
+        """Whether the server has sent GOAWAY."""
+        return self._peer.last_accepted is not None
+
+    @property
+    def refused(self) -> bool:
+        """Whether a GOAWAY says that the server did not process the latest request."""
+        last = self._peer.last_accepted
+        return last is not None and last < self._peer.h2.highest_outbound_stream_id
 
     async def exchange(self, request: Message) -> Message:
         """Sends a request and reads its response."""

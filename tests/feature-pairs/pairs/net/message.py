@@ -17,7 +17,7 @@ class Message:
 
     def get(self, name: str) -> str:
         """The values of a header joined by commas, or an empty string."""
-        return joined(self.headers).get(name, "")
+        return ",".join([value for key, value in self.headers if key.lower() == name])
 
 
 Handler = Callable[[Message], Awaitable[Message]]

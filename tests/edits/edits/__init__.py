@@ -1,0 +1,1 @@
+"""Checks that each request is handled wholly by one version of the configuration."""

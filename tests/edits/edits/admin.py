@@ -1,0 +1,34 @@
+"""Reads the admin interface of a standalone agent's Envoy."""
+
+import asyncio
+import contextlib
+from pathlib import Path
+from urllib.parse import quote
+
+from pairs.agent import LoadError
+from pairs.net import http1
+from pairs.net.message import Message
+from pairs.net.stream import Stream
+
+
+async def _lines(folder: Path, path: str) -> list[str]:
+    """While an Envoy is replaced, the newer one responds."""
+    sockets = list(folder.glob("state/fleets/*/*/admin.sock"))
+    if not sockets:
+        raise LoadError("Envoy has no admin socket")
+    newest = max(sockets, key=lambda socket: socket.stat().st_mtime)
+    with contextlib.closing(Stream(*await asyncio.open_unix_connection(newest))) as stream:
+        reply = await http1.exchange(stream, Message([(":method", "GET"), (":authority", "envoy"), (":path", path)]))
+    return reply.body.decode().splitlines()
+
+
+async def total(folder: Path, pattern: str) -> int:
+    """The sum of the statistics whose whole names match."""
+    lines = await _lines(folder, f"/stats?usedonly&filter={quote(f'^({pattern})$')}")
+    return sum(int(line.rpartition(": ")[2]) for line in lines)
+
+
+async def shared_clusters(folder: Path) -> int:
+    """The number of clusters that are named after a backend."""
+    names = {line.partition("::")[0] for line in await _lines(folder, "/clusters")}
+    return sum(name.startswith(("backend/", "service/")) for name in names)

@@ -1,0 +1,101 @@
+"""Edits from one feature sample to another."""
+
+import functools
+import random
+import re
+
+from edits.edit import GATEWAY, Place, Probe, Version
+from pairs import features, manifests, probes
+from pairs.cases import Case, Layout
+from pairs.data import Json, substitute
+from pairs.features import Feature, Step
+
+# Their responses depend on other requests, so the responses at rest predict nothing.
+STATEFUL = {"admission-control", "circuit-breaker", "health-check-passive", "rate-limit"}
+SHORT_DURATION = re.compile(r"\ds|\d+ms")
+
+
+@functools.cache
+def _usable() -> list[Feature]:
+    """All edits of a round share the Gateway, so none can set its fields."""
+    return [each for each in features.load().values() if each.name not in STATEFUL and "Gateway" not in each.sample]
+
+
+def _cases(chance: random.Random) -> list[Case]:
+    """A feature alone, and the same without its fields, or another feature, or both."""
+    first = chance.choice(_usable())
+    other = chance.choice(
+        [each for each in _usable() if each is not first and each.needs.get("tls") == first.needs.get("tls")]
+    )
+    partners = [
+        Case((first.name,), Layout.CONTROL),
+        Case((other.name,), Layout.ALONE),
+        Case((first.name, other.name), Layout.TOGETHER),
+    ]
+    partner = chance.choice([case for case in partners if not case.conflicts()])
+    return chance.sample([Case((first.name,), Layout.ALONE), partner], 2)
+
+
+def _is_quick(step: Step, request: Json) -> bool:
+    slow = any(request.get(key) for key in ("quic", "withheld", "bodyRepeat", "padding"))
+    return not slow and "seconds" not in step.reply and step.reply.get("repeat", 0) <= 100
+
+
+def _probes(cases: list[Case], place: Place, chance: random.Random) -> list[Probe]:
+    found: list[Probe] = []
+    for case in cases:
+        [site] = case.sites()
+        variables = {**place.variables, **manifests.site_variables(place.name, place.port, site)}
+        own = [
+            (each.request, each.step.reply) for each in probes.of_site(site)[0] if _is_quick(each.step, each.request)
+        ]
+        for request, reply in own or [(site.needs | site.features[0].needs, {})]:
+            if (probe := Probe(substitute(request, variables), reply)) not in found:
+                found.append(probe)
+    return [Probe({"version": chance.choice(["1.1", "2"])} | each.request, each.reply) for each in found]
+
+
+def _attach(item: Json, place: Place) -> None:
+    """Points the references to the sample's own Gateway at the listener of the edit."""
+    spec = item.get("spec", {})
+    for reference in [*spec.get("parentRefs", []), *spec.get("targetRefs", []), spec.get("targetRef", {})]:
+        if reference.get("name") == place.name:
+            reference.update(name=GATEWAY, sectionName=place.name)
+
+
+def _steady(value: object) -> None:
+    """Lengthens the timeouts that a busy machine exceeds, and lowers the weights that hide a backend at rest."""
+    if isinstance(value, list):
+        for item in value:
+            _steady(item)
+    elif isinstance(value, dict):
+        for name, item in value.items():
+            if name.lower().endswith(("timeout", "request")) and SHORT_DURATION.fullmatch(str(item)):
+                value[name] = "30s"
+            elif name == "weight":
+                value[name] = min(item, 1)
+            else:
+                _steady(item)
+
+
+def _version(case: Case, place: Place, probe_count: int) -> Version:
+    gateway, *objects = manifests.of_case(case, place.name, place.port, place.variables)
+    for item in objects:
+        _attach(item, place)
+        _steady(item)
+    [site] = case.sites()
+    endpoints = len(site.sample.get("Backend", {}).get("endpoints", [])) or 1
+    spread = endpoints + len(site.sample.get("rule", {}).get("backendRefs", []))
+    errors = [each.answers for each in site.features if each.answers]
+    # Two features can exclude each other, and an older Envoy can lack one.
+    if case.layout is Layout.TOGETHER or any(each.since for each in site.features):
+        errors.append(500)
+    listener = gateway["spec"]["listeners"][0] | {"name": place.name}
+    return Version(listener, objects, [spread] * probe_count, tuple(errors), str(case))
+
+
+def generate(chance: random.Random, place: Place) -> tuple[list[Version], list[Probe]]:
+    """Two versions, and the probes of both."""
+    cases = _cases(chance)
+    found = _probes(cases, place, chance)
+    return [_version(case, place, len(found)) for case in cases], found
