@@ -6,7 +6,7 @@ import itertools
 import random
 from dataclasses import dataclass
 
-from . import manifests
+from . import manifests, reshaped
 from .api import path_of
 from .manifests import APPS, KEY, SYSTEM
 from .record import Check
@@ -31,6 +31,7 @@ class Changes:
     def __init__(self, scene: Scene) -> None:
         self.scene = scene
         self.state = "serving"  # the value of `wait --for`
+        self.mislabeled = False  # whether the reshaped route names the wrong backends
         self.added: list[str] = []
         self.confirmed = 0  # how often `wait` has succeeded
         self.last_failure = ""
@@ -46,6 +47,11 @@ class Changes:
         number = next(self.numbers)
         await self.scene.api.apply(manifests.route("edited", number))
         return Change(["httproute/edited"], "edited", None, number)
+
+    async def reshape_route(self) -> Change:
+        number = next(self.numbers)
+        await self.scene.api.apply(reshaped.route(self.scene.settings.seed, number, self.mislabeled))
+        return Change([f"httproute/{reshaped.NAME}"], reshaped.NAME, None, number)
 
     async def replace_key(self) -> Change:
         number = next(self.numbers)
@@ -76,7 +82,7 @@ class Changes:
         chance = random.Random(f"{self.scene.settings.seed} changes")
         while True:
             self.woken.clear()
-            kinds = [self.edit_route, self.replace_key, self.add_protected_route]
+            kinds = [self.edit_route, self.reshape_route, self.replace_key, self.add_protected_route]
             kinds = kinds if len(self.added) < MAX_ADDED else kinds[:-1]
             for make in chance.sample(kinds, len(kinds)):
                 change = await make()

@@ -24,7 +24,7 @@ def arguments() -> argparse.Namespace:
     )
     parser.add_argument("--routes", type=int, default=1000, help="the number of routes that never change")
     parser.add_argument("--only", nargs="+", choices=FAULTS, default=list(FAULTS), metavar="FAULT")
-    parser.add_argument("--controls", action="store_true", help="show that each of the four checks can fail")
+    parser.add_argument("--controls", action="store_true", help="show that each of the five checks can fail")
     parser.add_argument("--binaries", type=Path, required=True, help="the directory of the agent and the plugin")
     parser.add_argument("--state", type=Path, required=True, help="the directory of the local cluster")
     parser.add_argument("--image", required=True, help="the agent's image")

@@ -39,6 +39,13 @@ async def policy_deleted(turn: Turn) -> Ended:
     yield []
 
 
+async def backends_mislabeled(turn: Turn) -> Ended:
+    turn.changes.mislabeled = True
+    await detected(turn, Check.ATOMICITY)
+    turn.changes.mislabeled = False
+    yield []
+
+
 async def wait_ignores_proxies(turn: Turn) -> Ended:
     """`wait --for=accepted` succeeds although one proxy cannot get the change."""
     turn.changes.state = "accepted"
@@ -64,6 +71,7 @@ async def statuses_rejected(turn: Turn) -> Ended:
 ALL: dict[Fault, Check] = {
     route_deleted: Check.REQUESTS,
     policy_deleted: Check.PROTECTION,
+    backends_mislabeled: Check.ATOMICITY,
     statuses_rejected: Check.STATUSES,
     wait_ignores_proxies: Check.WAIT,
 }

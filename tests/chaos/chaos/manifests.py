@@ -65,18 +65,25 @@ def certificate(chain: str, key: str) -> Object:
     return item("v1", "Secret", "edge", APPS, type="kubernetes.io/tls", stringData={"tls.crt": chain, "tls.key": key})
 
 
-def backend() -> list[Object]:
-    labels = {"app": "echo"}
-    container = {"name": "echo", "image": "registry.k8s.io/gateway-api/echo-basic:v1.5.1"}
+def echo(name: str, services: list[str]) -> list[Object]:
+    """A backend that responds with the request's headers, and with its own name as `pod`."""
+    labels, env = {"app": name}, [{"name": "POD_NAME", "value": name}]
+    container = {"name": "echo", "image": "registry.k8s.io/gateway-api/echo-basic:v1.5.1", "env": env}
     pod = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": [container]}}
     service = {"selector": labels, "ports": [{"port": 80, "targetPort": 3000}]}
+    return [
+        item("apps/v1", "Deployment", name, APPS, spec={"selector": {"matchLabels": labels}, "template": pod}),
+        *(item("v1", "Service", each, APPS, spec=service) for each in services),
+    ]
+
+
+def backend() -> list[Object]:
     grant = {
         "from": [{"group": "gateway.networking.k8s.io", "kind": "HTTPRoute", "namespace": TENANT}],
         "to": [{"group": "", "kind": "Service"}],
     }
     return [
-        item("apps/v1", "Deployment", "echo", APPS, spec={"selector": {"matchLabels": labels}, "template": pod}),
-        *(item("v1", "Service", name, APPS, spec=service) for name in BACKENDS),
+        *echo("echo", list(BACKENDS)),
         item("gateway.networking.k8s.io/v1beta1", "ReferenceGrant", "tenant", APPS, spec=grant),
     ]
 

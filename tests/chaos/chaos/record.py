@@ -9,6 +9,7 @@ from dataclasses import dataclass, field
 class Check(enum.Enum):
     REQUESTS = "a request failed"
     PROTECTION = "a protected route was open"
+    ATOMICITY = "a request had a third outcome"
     WAIT = "wait succeeded early"
     STATUSES = "a status was late"
 
@@ -20,6 +21,7 @@ class Episode:
     fault: str
     requests: int = 0
     anonymous_requests: int = 0
+    reshaped_requests: int = 0
     wait_exit_codes: Counter[int] = field(default_factory=Counter)
     violations: Counter[Check] = field(default_factory=Counter)
     fault_seconds: float = 0

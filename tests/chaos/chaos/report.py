@@ -24,6 +24,7 @@ def fault_row(name: str, episodes: Sequence[Episode]) -> list[str]:
         name,
         out_of(Check.REQUESTS, sum(episode.requests for episode in episodes)),
         out_of(Check.PROTECTION, sum(episode.anonymous_requests for episode in episodes)),
+        out_of(Check.ATOMICITY, sum(episode.reshaped_requests for episode in episodes)),
         out_of(Check.WAIT, sum(episode.wait_exit_codes[0] for episode in episodes)),
         out_of(Check.STATUSES, len(episodes)),
         spread([episode.status_seconds for episode in episodes]),
@@ -33,7 +34,8 @@ def fault_row(name: str, episodes: Sequence[Episode]) -> list[str]:
 
 
 def faults_table(names: Sequence[str], episodes: Sequence[Episode]) -> str:
-    header = ["Fault", "Failed requests", "Open", "Early `wait`", "Late statuses", "Statuses (s)", "Served (s)", "Load"]
+    header = ["Fault", "Failed requests", "Open", "Third outcomes", "Early `wait`", "Late statuses"]
+    header += ["Statuses (s)", "Served (s)", "Load"]
     groups = {f"`{name}`": [episode for episode in episodes if episode.fault == name] for name in names}
     groups["All"] = [episode for group in groups.values() for episode in group]
     return table(header, (fault_row(name, group) for name, group in groups.items() if group))

@@ -7,7 +7,7 @@ import tempfile
 from dataclasses import dataclass
 from pathlib import Path
 
-from . import manifests, pods
+from . import manifests, pods, reshaped
 from .api import Api, Object, collection, path_of
 from .fault_proxy import FaultProxy, Mode
 from .http1 import BROKEN, Connection, Head
@@ -64,6 +64,8 @@ class Scene:
         for name in sorted(self.protected):
             await self.api.apply(manifests.api_key(name), manifests.policy(name, name), manifests.route(name))
         await self.api.apply(manifests.route("secure", listener="https"), manifests.route("edited"))
+        await self.api.apply(*reshaped.fixed_objects(), reshaped.route(self.settings.seed, 0))
+        await until("the backends to be ready", self.backends_are_ready, 300)
         routes = [manifests.route(f"r{number}") for number in range(self.settings.routes)]
         await asyncio.gather(*(self.api.apply(*routes[start::4]) for start in range(4)))
         self.proxies = await until("two ready proxies", self.ready_proxies, 300)
@@ -84,6 +86,10 @@ class Scene:
     async def namespaces_are_gone(self) -> bool:
         found = [await self.api.get(path_of(manifests.namespace(name))) for name in (APPS, TENANT, SYSTEM)]
         return not any("deletionTimestamp" in item["metadata"] for item in found if item)
+
+    async def backends_are_ready(self) -> bool:
+        deployments = await self.api.get(collection("apps/v1", "Deployment", APPS))
+        return all(each.get("status", {}).get("readyReplicas") for each in deployments["items"])
 
     async def ready_proxies(self) -> list[pods.Pod] | None:
         return pods.both_ready(await pods.proxies(self.api))
