@@ -47,6 +47,7 @@ pub(super) mod extensions {
 pub(super) mod security {
     pub(super) mod api_key_auth;
     pub(crate) mod authorization;
+    mod authorizer_call;
     pub(super) mod basic_auth;
     mod client_headers;
     pub(super) mod cors;

@@ -5,7 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use gateway_ir::destination::RouteDestination;
+
 use crate::http_filters::kind;
+use crate::http_filters::security::authorizer_call::{CONTENT_TYPE, content_type_format, is_router_header};
 use crate::message::pb::core::data_source::Specifier;
 use crate::message::pb::core::substitution_format_string::Format;
 use crate::message::pb::core::{DataSource, HeaderValue, SubstitutionFormatString};
@@ -14,6 +17,7 @@ use crate::message::pb::extensions::filters::http::ext_authz::v3::{Authorization
 use crate::message::pb::extensions::filters::http::header_mutation::v3::{HeaderMutation as Filter, Mutations};
 use crate::message::pb::extensions::filters::http::set_filter_state::v3::Config as SetFilterState;
 use crate::message::pb::hcm::HttpFilter;
+use crate::message::pb::matcher::ListStringMatcher;
 use crate::message::pb::mutation_rules::{HeaderMutation, header_mutation};
 use crate::message::string_match::header_names;
 
@@ -28,12 +32,16 @@ const REQUIRED: [&str; 7] = [
     "x-forwarded-proto",
 ];
 
-/// The headers that an HTTP authorization service sets for the backend.
+/// The headers that an authorization service gets, and that an HTTP service sets for the backend.
 pub(super) struct AuthorizerHeaders<'a> {
     /// The kind of the filter that calls the service.
     kind: &'static str,
     /// The name of that filter within its kind.
     name: &'a str,
+    /// Headers that Envoy copies from the request to the call.
+    copied: Vec<String>,
+    /// The format string for the content type, if an HTTP service gets that header.
+    content_type: Option<String>,
     /// Headers that are removed, and then get every value of the service's response.
     removed: Vec<String>,
     /// Those of `removed` that the service must still get. Their values wait in the filter state.
@@ -44,7 +52,24 @@ pub(super) struct AuthorizerHeaders<'a> {
 
 impl<'a> AuthorizerHeaders<'a> {
     /// `to_service` are the request headers that the service gets, and `to_backend` those that it sets.
-    pub(super) fn new(kind: &'static str, name: &'a str, to_service: &[String], to_backend: &[String]) -> Self {
+    /// `http_service` is `None` for a gRPC service, which gets the headers as data.
+    pub(super) fn new(
+        kind: &'static str,
+        name: &'a str,
+        http_service: Option<&RouteDestination>,
+        to_service: &[String],
+        to_backend: &[String],
+    ) -> Self {
+        let mut copied = to_service.to_vec();
+        let mut content_type = None;
+        if let Some(service) = http_service {
+            let is_content_type = |header: &String| header.eq_ignore_ascii_case(CONTENT_TYPE);
+            copied.retain(|header| !is_router_header(header) && !is_content_type(header));
+            if to_service.iter().any(is_content_type) {
+                content_type = Some(content_type_format(service));
+            }
+        }
+
         let listed: BTreeSet<String> = to_backend.iter().map(|header| header.to_ascii_lowercase()).collect();
         let (removed, overwritten): (Vec<_>, Vec<_>) = listed.into_iter().partition(|header| is_removable(header));
         // Envoy always sends `authorization` to the service.
@@ -53,12 +78,14 @@ impl<'a> AuthorizerHeaders<'a> {
         // A format string can't quote these characters.
         let saved = removed
             .iter()
-            .filter(|header| is_sent(header) && !header.contains(['%', '\'']))
+            .filter(|header| is_sent(header) && !is_router_header(header) && !header.contains(['%', '\'']))
             .cloned()
             .collect();
         Self {
             kind,
             name,
+            copied,
+            content_type,
             removed,
             saved,
             overwritten,
@@ -91,18 +118,33 @@ impl<'a> AuthorizerHeaders<'a> {
         filters
     }
 
-    /// Adds the saved headers to the call.
+    /// Matches the headers that Envoy copies to the call.
+    pub(super) fn allowed(&self) -> Option<ListStringMatcher> {
+        header_names(&self.copied)
+    }
+
+    /// Adds the saved headers and the content type to the call.
     pub(super) fn request(&self) -> Option<AuthorizationRequest> {
-        if self.saved.is_empty() {
-            return None;
-        }
         let restored = self.saved.iter().map(|header| HeaderValue {
             key: header.clone(),
             value: format!("%FILTER_STATE({}:PLAIN)%", self.state_key(header)),
             ..HeaderValue::default()
         });
+        let mut headers_to_add: Vec<_> = restored.collect();
+        if let Some(format) = &self.content_type
+            && !self.saved.iter().any(|header| header == CONTENT_TYPE)
+        {
+            headers_to_add.push(HeaderValue {
+                key: CONTENT_TYPE.to_owned(),
+                value: format.clone(),
+                ..HeaderValue::default()
+            });
+        }
+        if headers_to_add.is_empty() {
+            return None;
+        }
         Some(AuthorizationRequest {
-            headers_to_add: restored.collect(),
+            headers_to_add,
             ..AuthorizationRequest::default()
         })
     }
@@ -134,7 +176,10 @@ impl<'a> AuthorizerHeaders<'a> {
 
     /// CEL joins repeated values with commas, as Envoy does for the service.
     fn saved_value(&self, header: &str) -> FilterStateValue {
-        let text = Specifier::InlineString(format!("%CEL(request.headers['{header}'])%"));
+        let text = Specifier::InlineString(match &self.content_type {
+            Some(format) if header == CONTENT_TYPE => format.clone(),
+            _ => format!("%CEL(request.headers['{header}'])%"),
+        });
         let format = SubstitutionFormatString {
             format: Some(Format::TextFormatSource(DataSource {
                 specifier: Some(text),

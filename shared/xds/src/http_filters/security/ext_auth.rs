@@ -22,7 +22,6 @@ use crate::message::pb::hcm::HttpFilter;
 use crate::message::pb::route::Route;
 use crate::message::pb::types::{HttpStatus, StatusCode};
 use crate::message::pb::wkt;
-use crate::message::string_match::header_names;
 use crate::message::values::{cluster_grpc_service, duration};
 use crate::problem::BuildError;
 
@@ -82,7 +81,14 @@ fn authorizer_headers(source: &ExtAuth) -> AuthorizerHeaders<'_> {
         .as_ref()
         .map(|http| http.headers_to_backend.as_slice())
         .unwrap_or_default();
-    AuthorizerHeaders::new(KIND.name, &source.name, &source.headers_to_ext_auth, to_backend)
+    let http_service = source.http.as_ref().map(|http| &http.destination);
+    AuthorizerHeaders::new(
+        KIND.name,
+        &source.name,
+        http_service,
+        &source.headers_to_ext_auth,
+        to_backend,
+    )
 }
 
 /// The name of the filter that recomputes the route after the call, if one is needed. `ext_authz` itself does that only
@@ -127,7 +133,7 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
         grpc,
         http,
         traffic: _,
-        headers_to_ext_auth,
+        headers_to_ext_auth: _,
         body_to_ext_auth,
         timeout,
         fail_open,
@@ -146,8 +152,9 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
     }
 
     let timeout = duration(timeout.unwrap_or(ExtAuth::DEFAULT_TIMEOUT));
+    let headers = authorizer_headers(source);
     let services = if let Some(http) = http {
-        ext_authz::Services::HttpService(http_service(http, &server, timeout, &authorizer_headers(source))?)
+        ext_authz::Services::HttpService(http_service(http, &server, timeout, &headers)?)
     } else {
         let grpc = grpc.as_ref().ok_or_else(no_service_error)?;
         ext_authz::Services::GrpcService(grpc_service(grpc, &server, timeout)?)
@@ -158,7 +165,7 @@ fn filter(source: &ExtAuth) -> Result<HttpFilter, BuildError> {
         failure_mode_allow: fail_open.unwrap_or_default(),
         clear_route_cache: recompute_route.unwrap_or_default(),
         with_request_body: body_to_ext_auth.as_ref().map(request_body),
-        allowed_headers: header_names(headers_to_ext_auth),
+        allowed_headers: headers.allowed(),
         status_on_error: status_on_error.map(|code| HttpStatus { code }),
         services: Some(services),
         ..ExtAuthz::default()

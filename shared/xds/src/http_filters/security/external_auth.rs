@@ -23,7 +23,7 @@ use crate::message::pb::route::Route;
 use crate::message::pb::route::route::Action;
 use crate::message::pb::route::route_action::ClusterSpecifier;
 use crate::message::pb::route::weighted_cluster::ClusterWeight;
-use crate::message::string_match::{header_names, trusted_regex};
+use crate::message::string_match::trusted_regex;
 use crate::message::values::{boolean, cluster_grpc_service, duration};
 use crate::problem::BuildError;
 
@@ -88,7 +88,14 @@ fn authorizer_headers(source: &ExternalAuth) -> AuthorizerHeaders<'_> {
         .as_ref()
         .map(|http| http.response_headers.as_slice())
         .unwrap_or_default();
-    AuthorizerHeaders::new(KIND.name, &source.destination.name, &source.request_headers, to_backend)
+    let http_service = source.http.is_some().then_some(&source.destination);
+    AuthorizerHeaders::new(
+        KIND.name,
+        &source.destination.name,
+        http_service,
+        &source.request_headers,
+        to_backend,
+    )
 }
 
 /// The route's authorization services.
@@ -109,7 +116,7 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
         destination,
         authority,
         http,
-        request_headers,
+        request_headers: _,
         max_body_bytes,
     } = source;
     let services = match http {
@@ -121,7 +128,7 @@ fn filter(source: &ExternalAuth) -> HttpFilter {
     };
     let mut config = ExtAuthz {
         transport_api_version: ApiVersion::V3.into(),
-        allowed_headers: header_names(request_headers),
+        allowed_headers: authorizer_headers(source).allowed(),
         with_request_body: max_body_bytes.map(|max_request_bytes| BufferSettings {
             max_request_bytes,
             ..BufferSettings::default()
