@@ -14,7 +14,7 @@ use crate::proof::batches::ProbeBatch;
 use crate::proof::requests::{self, Probe};
 use crate::proof::stand_ins::KnownParts;
 use crate::summary::Summary;
-use crate::{installation, manifests, nginx};
+use crate::{installation, manifests, nginx, unrendered};
 
 /// The result of a conversion.
 #[derive(Clone, Debug)]
@@ -61,6 +61,8 @@ pub fn convert(input: &Input, options: &Options) -> Result<Conversion, Selection
             summary.add_ingress(&ingress.key, &installation.class, notes);
             configured.push(with_settings);
         }
+        let closed = unrendered::closed_ingresses(installation, &configured, &controller, input, options, &mut summary);
+        configured.extend(closed);
 
         let servers = nginx::merge::merge(&configured, input, &mut summary);
         let settings = GatewaySettings {

@@ -19,3 +19,4 @@ mod ranges;
 pub mod report;
 pub mod summary;
 mod syntax;
+mod unrendered;

@@ -1,5 +1,6 @@
 //! The objects that a conversion reads.
 
+pub(crate) mod chart_ingresses;
 mod releases;
 pub(crate) mod services;
 pub(crate) mod workloads;
