@@ -22,6 +22,10 @@ const WITHOUT_A_MISTAKE: &[(&str, &str)] = &[
         "only behind a Kubernetes Service; the integration tests of client addresses cover it",
     ),
     (
+        "EGX-2228",
+        "only in an earlier conversion; the integration tests of `convert` cover it",
+    ),
+    (
         "EGX-2277",
         "a logout, which no request of a case makes; the integration tests of SecurityPolicy cover it",
     ),

@@ -12,6 +12,7 @@ use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::resources::Resources;
 use gateway_shared::translate::decision::{ListenerDecision, RouteFragment};
 use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_shared::translate::policies::forward_auth;
 use gateway_shared::translate::translate::Translation;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
@@ -36,6 +37,8 @@ enum Requirement {
     Policy(&'static str),
     /// An ExternalAuth filter on the rule, or on all its backends.
     Filter,
+    /// The script that `convert` writes for `auth-url`.
+    ForwardAuth,
     /// The listener's validation of client certificates.
     ClientCertificate,
 }
@@ -74,6 +77,10 @@ impl Requirement {
                  requires credentials",
             ),
             Self::Filter => ("an ExternalAuth filter".to_owned(), "restore the filter"),
+            Self::ForwardAuth => (
+                "forward authentication".to_owned(),
+                "check that the EnvoyExtensionPolicy exists, targets the route and has the script",
+            ),
             Self::ClientCertificate => (
                 "a client certificate".to_owned(),
                 "check spec.tls.frontend of the Gateway, and tls.clientValidation of its ClientTrafficPolicy",
@@ -316,7 +323,7 @@ fn route_access(route: &HttpRoute, decision: &ListenerDecision, resources: &Reso
     }
 }
 
-/// The policy field or the filter that makes `route` require authentication.
+/// The policy field, filter or script that makes `route` require authentication.
 fn requirement(route: &HttpRoute) -> Option<Requirement> {
     if let Some(security) = route.security.as_deref() {
         for (field, is_in_effect) in policy_fields(security) {
@@ -328,7 +335,7 @@ fn requirement(route: &HttpRoute) -> Option<Requirement> {
     if !route.external_auth.is_empty() || has_external_auth_on_all_backends(route) {
         return Some(Requirement::Filter);
     }
-    None
+    route.forward_auth().map(|_| Requirement::ForwardAuth)
 }
 
 fn has_external_auth_on_all_backends(route: &HttpRoute) -> bool {
@@ -342,12 +349,21 @@ fn has_external_auth_on_all_backends(route: &HttpRoute) -> bool {
     with_filter > 0 && with_filter == destination.settings.len()
 }
 
-/// The authentication of a SecurityPolicy that makes rules fail closed on this listener. Deleting it opens them.
+/// The authentication of a policy that makes rules fail closed on this listener. Deleting it opens them.
 fn unenforced_requirement(decision: &ListenerDecision, resources: &Resources) -> Option<Requirement> {
     for rule in decision.closed.iter() {
-        if let Some(id) = rule.because.by.policy()
-            && id.kind == RawKind::SecurityPolicy
-            && let Some(policy) = resources.raw_objects().with_id(id)
+        let Some(policy) = rule
+            .because
+            .by
+            .policy()
+            .and_then(|id| resources.raw_objects().with_id(id))
+        else {
+            continue;
+        };
+        if !forward_auth::entries(policy, resources).is_empty() {
+            return Some(Requirement::ForwardAuth);
+        }
+        if policy.id.kind == RawKind::SecurityPolicy
             && let Some(field) = required_field(&policy.spec)
         {
             return Some(Requirement::Policy(field));
@@ -433,11 +449,15 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
     fn reports(states: &[&[&str]]) -> Vec<(usize, String)> {
         let mut history = AuthenticationHistory::default();
         let mut cache = pipeline::Cache::default();
+        let config = Config {
+            lua_enabled: true,
+            ..Config::default()
+        };
         let mut found = Vec::new();
         for (index, documents) in states.iter().enumerate() {
             let objects = decode::manifests("test", &[&[BASE], *documents].concat().join("\n---\n")).objects;
             let resources = objects.into_iter().map(|found| found.object).collect();
-            let outcome = pipeline::run(&resources, &Config::default(), &mut cache);
+            let outcome = pipeline::run(&resources, &config, &mut cache);
             found.extend(history.update(&outcome).into_iter().map(|route| (index, route.message)));
         }
         found
@@ -513,6 +533,24 @@ spec: {gatewayClassName: eg, listeners: [{name: http, port: 80, protocol: HTTP}]
         ] {
             assert_reported_once(&[&[GATEWAY, &checked], &[GATEWAY, &cart]], 1, "an ExternalAuth filter");
         }
+    }
+
+    #[test]
+    fn route_is_reported_when_its_forward_authentication_is_removed_or_replaced() {
+        let cart = route(&["a"]);
+        let with_script = |code: &str| {
+            let lua = json!([{"type": "Inline", "inline": code}]);
+            policy(ON_ROUTE, &format!("lua: {lua}")).replace("SecurityPolicy", "EnvoyExtensionPolicy")
+        };
+        let script = include_str!("../../../shared/convert/src/manifests/forward_auth.lua");
+        let other: &[&str] = &[GATEWAY, &cart, &with_script("function envoy_on_request(handle) end")];
+        let open: &[&str] = &[GATEWAY, &cart];
+        for before in [with_script(script), with_script(&format!("{script} syntax error"))] {
+            for after in [open, other] {
+                assert_reported_once(&[&[GATEWAY, &cart, &before], after], 1, "forward authentication");
+            }
+        }
+        assert_eq!(reports(&[other, open]), []);
     }
 
     #[test]

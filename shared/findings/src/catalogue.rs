@@ -306,6 +306,15 @@ catalogue! {
         "An authorization rule or a rate limit depends on the client address, and the listener accepts that address \
          from every client: `trustedCIDRs` contains all addresses, or the PROXY protocol header is optional.",
         "List only the load balancers in `trustedCIDRs`. Require the PROXY header, on a port that only the load balancer can reach.";
+    UNSAFE_FORWARD_AUTH = 2228, Warning, "A forward authentication script can admit requests without credentials",
+        "An earlier `convert` wrote this Lua script for `auth-url`. If a call with a gRPC content type fails, Envoy \
+         responds with 200, and the script admits the request. A client's `x-envoy-*` headers can make the call fail.",
+        "Make the edits that the finding names, or replace the script with the one that `kubectl gateway convert` writes now.";
+    PROTECTION_DISPLACED = 2229, Warning, "A policy with only CORS or CSRF overrides authentication or authorization",
+        "The most specific SecurityPolicy replaces those above it as a whole, so their authentication and allow lists \
+         don't apply. A policy without any setting is taken as a deliberate exemption.",
+        "Set `mergeType: StrategicMerge` in a Route's policy, or copy the settings. If the requests are meant to be public, \
+         set `authorization: {defaultAction: Allow}`.";
     UNREACHABLE_SETTING = 2230, Warning, "Another setting keeps a setting from taking effect",
         "Both settings are valid, but Envoy applies the other one first. For example, a per-try timeout is longer than \
          the request timeout, or a request buffer turns off WebSockets. The other setting can be a default.",
@@ -356,6 +365,10 @@ catalogue! {
     XDS_NOT_BUILT = 3103, Error, "An xDS resource couldn't be generated",
         "Part of the intermediate representation (IR) can't be translated to Envoy configuration.",
         "Correct the object that the finding names.";
+    PATCH_NOT_APPLIED = 3104, Warning, "Traffic is served without a patch",
+        "An EnvoyPatchPolicy for this Gateway, listener or Route is invalid, disabled or rejected by Envoy. None of its \
+         patches is applied, so a filter that it adds doesn't protect the traffic.",
+        "Run `kubectl gateway explain` for the policy, and correct or delete it.";
     NO_PROXY = 4101, Error, "No proxy is connected",
         "No Envoy proxy of the Gateway has requested configuration from the agent. If its pods don't start, the finding \
          has the cause that Kubernetes reports, and the EnvoyProxy's field.",

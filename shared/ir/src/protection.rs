@@ -5,6 +5,7 @@
 use gateway_api::backend::tls::TlsVersion;
 use gateway_api::client_traffic_policy::requests::WithUnderscoresAction;
 
+use crate::extensions::lua::Lua;
 use crate::listener::client_settings::HeaderSettings;
 use crate::listener::http::HttpListener;
 use crate::route::http::HttpRoute;
@@ -73,7 +74,13 @@ impl HttpRoute {
             .security
             .as_deref()
             .is_some_and(SecurityFeatures::requires_credentials);
-        has_policy || self.has_auth_filter()
+        has_policy || self.has_auth_filter() || self.forward_auth().is_some()
+    }
+
+    /// The script that does forward authentication for the route.
+    pub fn forward_auth(&self) -> Option<&Lua> {
+        let mut scripts = self.envoy_extensions.as_ref()?.luas.iter();
+        scripts.find(|script| script.is_forward_auth())
     }
 
     /// Whether the route or one of its backends has an ExternalAuth filter.

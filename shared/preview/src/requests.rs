@@ -22,16 +22,6 @@ use crate::report::{PreviewOutcome, RequestChange};
 /// The maximum number of test requests: each is traced twice through all routes of its host.
 const MAX_TEST_REQUESTS: usize = 200;
 
-/// The filters that authenticate clients.
-const AUTHENTICATION_FILTERS: [&str; 6] = [
-    "api_key_auth",
-    "basic_auth",
-    "ext_authz",
-    "external_auth",
-    "jwt_authn",
-    "oauth2",
-];
-
 /// The requests whose response differs, and how many were skipped.
 pub fn changes(current: &ExplainContext<'_>, proposed: &ExplainContext<'_>) -> (Vec<RequestChange>, usize) {
     // The number of requests is limited, so the Routes that change come first.
@@ -74,7 +64,7 @@ fn trace_before_and_after(
         return None;
     }
 
-    let loses = |kinds: &[&str]| has_filter(&older, kinds) && !has_filter(&newer, kinds);
+    let loses = |has: fn(&Trace) -> bool| has(&older) && !has(&newer);
     let uncertain = why_failure_is_uncertain(proposed, &before, &after).or_else(|| why_unconfirmed(&older, &newer));
     Some(RequestChange {
         uncertain,
@@ -84,7 +74,7 @@ fn trace_before_and_after(
         cluster: String::new(),
         before,
         after,
-        opens: newer.sent.is_some() && (loses(&AUTHENTICATION_FILTERS) || loses(&["rbac"])),
+        opens: newer.sent.is_some() && (loses(Trace::has_authentication) || loses(has_authorization)),
     })
 }
 
@@ -117,9 +107,9 @@ fn why_unconfirmed(older: &Trace, newer: &Trace) -> Option<String> {
     theirs.find_map(|trace| trace.unknown.clone())
 }
 
-/// Whether the request passes a filter of one of these kinds.
-fn has_filter(trace: &Trace, kinds: &[&str]) -> bool {
-    trace.filters.iter().any(|step| kinds.contains(&kind_of(&step.filter)))
+/// Whether the request meets authorization rules.
+fn has_authorization(trace: &Trace) -> bool {
+    trace.filters.iter().any(|step| kind_of(&step.filter) == "rbac")
 }
 
 impl PreviewOutcome {

@@ -45,7 +45,7 @@ pub fn run(args: &Convert, reader: &mut Reader<'_>, printer: &mut Printer<'_>) -
         written = directory::write(path, &conversion.manifests)?;
     }
     if let Some(path) = &args.cases {
-        std::fs::write(path, cases::file(&proof.expectations)?)
+        std::fs::write(path, cases::file(&proof.expectations, &conversion.probes)?)
             .map_err(|error| Failure::new(Exit::BadInput, format!("{} can't be written: {error}", path.display())))?;
     }
     if let [old, new] = args.compare.as_slice() {

@@ -35,6 +35,8 @@ pub(super) struct Expectation {
     pub(super) backend: Option<String>,
     /// The location of the redirect.
     pub(super) location: Option<String>,
+    /// Whether a filter authenticates the client.
+    pub(super) authentication: Option<bool>,
 }
 
 /// The result of one case.
@@ -70,7 +72,11 @@ impl TraceCase {
 impl Expectation {
     /// Whether anything is expected at all.
     pub(super) const fn is_set(&self) -> bool {
-        self.status.is_some() || self.route.is_some() || self.backend.is_some() || self.location.is_some()
+        self.status.is_some()
+            || self.route.is_some()
+            || self.backend.is_some()
+            || self.location.is_some()
+            || self.authentication.is_some()
     }
 
     /// How the outcome differs from the expectation; empty if it matches. Without an expectation, the request has to
@@ -81,6 +87,7 @@ impl Expectation {
             route,
             backend,
             location,
+            authentication,
         } = self;
         let mut differences = Vec::new();
         if !self.is_set() {
@@ -102,6 +109,9 @@ impl Expectation {
         }
         if let Some(location) = location {
             differences.extend(location_difference(location, trace));
+        }
+        if let Some(authentication) = authentication {
+            differences.extend(authentication_difference(*authentication, trace));
         }
         differences
     }
@@ -195,6 +205,14 @@ fn location_difference(expected: &str, trace: &Trace) -> Option<String> {
     }
     let actual = actual.unwrap_or("no redirect");
     Some(format!("expected a redirect to {expected}, got {actual}"))
+}
+
+fn authentication_difference(is_expected: bool, trace: &Trace) -> Option<String> {
+    match (is_expected, trace.has_authentication()) {
+        (true, false) => Some(format!("expected authentication, got {} without it", trace.answer.text)),
+        (false, true) => Some("expected no authentication, but the route has it".to_owned()),
+        (true, true) | (false, false) => None,
+    }
 }
 
 /// Whether `backend`, like `Service shop/cart:80` (or a list of such), includes `wanted`, like `shop/cart`.

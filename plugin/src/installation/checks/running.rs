@@ -2,6 +2,7 @@
 
 use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME, Validity};
 use gateway_shared::names::CERTGEN_SUFFIX;
+use gateway_shared::reports::findings::UNSAFE_FORWARD_AUTH;
 use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
 use gateway_shared::reports::report::LayerName;
 use gateway_shared::reports::shell::ShellCommand;
@@ -376,13 +377,18 @@ pub fn check_objects(rows: &ValueOrReason<Vec<StatusRow>>) -> Vec<InstallCheck> 
         Err(why) => return vec![InstallCheck::unknown("whether Gateways and Routes serve", why)],
     };
 
-    let mut checks = Vec::new();
+    // Only the first object in each state is named, which must not hide a way around authentication.
+    let code = Some(UNSAFE_FORWARD_AUTH.code());
+    let unsafe_scripts: Vec<_> = rows.iter().filter(|row| row.code == code).collect();
+
+    let mut checks = Vec::from_iter(check_unsafe_scripts(&unsafe_scripts));
     for (state, mark) in [
         (ObjectState::Broken, Mark::No),
         (ObjectState::Unknown, Mark::Unknown),
         (ObjectState::Warning, Mark::Warning),
     ] {
-        let mut in_state = rows.iter().filter(|row| row.state == state);
+        let is_listed = |row: &StatusRow| state == ObjectState::Warning && row.code == code;
+        let mut in_state = rows.iter().filter(|row| row.state == state && !is_listed(row));
         if let Some(first) = in_state.next() {
             checks.push(InstallCheck {
                 mark,
@@ -392,6 +398,18 @@ pub fn check_objects(rows: &ValueOrReason<Vec<StatusRow>>) -> Vec<InstallCheck> 
         }
     }
     checks
+}
+
+/// The warning for the `rows` of objects with an unsafe forward authentication script.
+fn check_unsafe_scripts(rows: &[&StatusRow]) -> Option<InstallCheck> {
+    let (first, others) = rows.split_first()?;
+    let explain: String = first.object.explain_command().into();
+    Some(InstallCheck::warning(
+        format!("{} ({})", describe_row(first, others.len()), UNSAFE_FORWARD_AUTH.code()),
+        format!(
+            "use the script that `kubectl gateway convert` writes now, or make the edits that this prints: {explain}"
+        ),
+    ))
 }
 
 /// The object of `row` and its problem. `others` is the number of further objects in the same state.

@@ -30,9 +30,6 @@ use crate::conversion::Conversion;
 use crate::manifests::objects::Manifest;
 use crate::syntax::text_at;
 
-/// The filter that runs forward authentication.
-const LUA_FILTER: &str = "envoy.filters.http.lua";
-
 /// The result of the check against our model.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(test, derive(schemars::JsonSchema))]
@@ -330,7 +327,7 @@ fn outcome(trace: &Trace, services: &BTreeMap<String, &str>) -> Outcome {
 
 fn protections(trace: &Trace) -> Protections {
     Protections {
-        forward_auth: trace.filters.iter().any(|step| step.filter.starts_with(LUA_FILTER)),
+        forward_auth: trace.has_forward_auth(),
         client_certificate: trace
             .requires
             .iter()

@@ -3,6 +3,8 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::forward_auth::ForwardAuthScript;
+
 /// A Lua script.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -24,4 +26,11 @@ pub struct Lua {
     /// If set, routes carry the script and share the VM with this ID. Otherwise the listener carries it.
     #[serde(rename = "SharedVMID", default, skip_serializing_if = "Option::is_none")]
     pub shared_vm_id: Option<String>,
+}
+
+impl Lua {
+    /// Whether it is the script for forward authentication.
+    pub fn is_forward_auth(&self) -> bool {
+        self.code.as_deref().and_then(ForwardAuthScript::recognize).is_some()
+    }
 }

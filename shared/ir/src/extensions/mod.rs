@@ -3,6 +3,7 @@
 pub mod dynamic_module;
 pub mod ext_proc;
 pub mod extension_backend;
+pub mod forward_auth;
 pub mod lua;
 pub mod wasm;
 

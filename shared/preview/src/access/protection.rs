@@ -3,6 +3,7 @@
 use std::fmt;
 
 use gateway_ir::destination::DestinationSetting;
+use gateway_ir::extensions::lua::Lua;
 use gateway_ir::protection::CertificateRequirement;
 use gateway_ir::route::http::HttpRoute;
 use gateway_ir::security::SecurityFeatures;
@@ -51,7 +52,7 @@ pub(super) fn required(served: &ServedMatch<'_>) -> Vec<Protection> {
     if certificate_requirement(served) == CertificateRequirement::Verified {
         required.push(Protection::ClientCertificate);
     }
-    if served.security().is_some_and(SecurityFeatures::authenticates) {
+    if served.security().is_some_and(SecurityFeatures::authenticates) || forward_auth(served).is_some() {
         required.push(Protection::Authentication);
     }
     let has_ext_auth = served.security().is_some_and(|security| security.ext_auth.is_some());
@@ -80,7 +81,7 @@ pub(super) fn lost(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> Vec<Protecti
     if certificate_requirement(new) < certificate_requirement(old) {
         lost.push(Protection::ClientCertificate);
     }
-    if security.loses_authentication() {
+    if security.loses_authentication() || loses_forward_auth(old, new) {
         lost.push(Protection::Authentication);
     }
     if loses_authorization(old, new, &security) {
@@ -129,6 +130,16 @@ fn loses_authorization(old: &ServedMatch<'_>, new: &ServedMatch<'_>, security: &
         || (has_auth_filter(old) && !has_auth_filter(new))
         || leaves_failing_policy
         || trusts_other_addresses(old, new)
+}
+
+fn forward_auth<'s>(served: &'s ServedMatch<'_>) -> Option<&'s Lua> {
+    served.http()?.forward_auth()
+}
+
+/// As for a SecurityPolicy, an edit of the same script is a correction, but another policy's settings may allow more.
+fn loses_forward_auth(old: &ServedMatch<'_>, new: &ServedMatch<'_>) -> bool {
+    let Some(old) = forward_auth(old) else { return false };
+    forward_auth(new).is_none_or(|new| new.name != old.name && new.filter_context != old.filter_context)
 }
 
 fn redirects_to_https(served: &ServedMatch<'_>) -> bool {

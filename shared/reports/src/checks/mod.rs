@@ -39,7 +39,8 @@ pub(crate) fn route_findings(
         return Vec::new();
     };
 
-    let mut findings = certificate::route_findings(context, gateway, parent);
+    let mut findings = bypass::forward_auth::route_findings(context, route, parent);
+    findings.extend(certificate::route_findings(context, gateway, parent));
     findings.extend(certificate::expiry::route_findings(context, gateway, parent));
     findings.extend(backends::empty_backend_findings(context, route, parent));
     findings.extend(ports::container_port(context, route, parent));
@@ -60,7 +61,7 @@ pub(crate) fn policy_findings(
     subject: &ReportedObject,
     policy: &RawObject,
 ) -> Vec<Finding> {
-    let mut findings = Vec::new();
+    let mut findings = bypass::forward_auth::policy_findings(context, subject, policy);
     if policy.id.kind != RawKind::SecurityPolicy {
         findings.extend(targets::without_effect(context, subject, policy));
         findings.extend(http3::not_used(context, subject, policy));
@@ -91,6 +92,7 @@ pub(crate) fn policy_findings(
 /// The findings for the settings that apply to `rule`, which are on the Route or on a policy.
 fn setting_findings(rule: &ServedRule<'_>, ir_key: &str) -> Vec<Finding> {
     let mut findings = security::findings(rule, ir_key);
+    findings.extend(bypass::displaced_policy::finding(rule));
     findings.extend(paths::unmatched_oidc_paths(rule));
     findings.extend(unreachable::findings(rule, ir_key));
     findings.extend(protocols::findings(rule, ir_key));

@@ -153,6 +153,22 @@ pub(crate) fn id_of_listener(
         .cloned()
 }
 
+/// All policies of one kind that cover a listener, the most specific first.
+pub(crate) fn ids_covering_listener(
+    context: &ExplainContext<'_>,
+    gateway: &GatewayContext,
+    listener: &ListenerContext,
+    kind: RawKind,
+) -> Vec<RawId> {
+    let attached = attached_policies(context, gateway, listener);
+    attached
+        .into_iter()
+        .map(|(_, id)| id)
+        .filter(|id| id.kind == kind)
+        .cloned()
+        .collect()
+}
+
 /// The policies that apply to a listener: the most specific of each kind, and all that patch its fleet.
 fn listener_policies<'t>(
     context: &ExplainContext<'t>,

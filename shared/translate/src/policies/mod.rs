@@ -8,10 +8,12 @@ pub mod cluster_settings;
 pub mod enforcement;
 mod extension;
 pub mod extension_server;
+pub mod forward_auth;
 pub(super) mod patch;
 pub mod routing;
 pub mod security;
 pub(crate) mod string_match;
+pub mod unapplied_patches;
 
 #[cfg(test)]
 mod tests;

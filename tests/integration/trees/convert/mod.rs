@@ -3,6 +3,7 @@
 mod compare;
 mod input;
 mod output;
+mod protections;
 
 use kubectl_gateway::exit::Exit;
 

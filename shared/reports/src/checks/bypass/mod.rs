@@ -1,6 +1,9 @@
 //! Ways around the authentication or authorization of a rule that Envoy can't close: an open rule leads to the same
-//! backend, and takes requests that the backend may treat as the protected ones.
+//! backend, and takes requests that the backend may treat as the protected ones. Or the protection itself is
+//! displaced or unsafe.
 
+pub(super) mod displaced_policy;
+pub(super) mod forward_auth;
 mod other_ports;
 mod path_spellings;
 
