@@ -150,6 +150,12 @@ fn patch_that_does_not_apply_is_degraded() {
         operation: {op: remove, path: /address}}]";
     let release = Release::edited("EnvoyPatchPolicy/buffers", patches);
     release.expect("EnvoyPatchPolicy/buffers", Degraded, "Programmed=False");
+    release.expect("Gateway/edge", Degraded, "EnvoyPatchPolicy shop/buffers is not applied");
+    release.expect(
+        "HTTPRoute/web",
+        Degraded,
+        "EnvoyPatchPolicy shop/buffers is not applied",
+    );
 }
 
 #[test]

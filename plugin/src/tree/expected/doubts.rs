@@ -8,8 +8,8 @@ use gateway_shared::api::kinds::ObjectKind;
 use gateway_shared::api::kubernetes::metadata::ObjectKey;
 use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns};
 use gateway_shared::reports::findings::{
-    CERTIFICATE_NOT_PERMITTED, FindingType, KIND_NOT_ALLOWED, NAMESPACE_NOT_ALLOWED, NO_COMMON_HOSTNAME, POLICY_UNFIT,
-    REFERENCE_NOT_PERMITTED, SHADOWED,
+    CERTIFICATE_NOT_PERMITTED, FindingType, KIND_NOT_ALLOWED, NAMESPACE_NOT_ALLOWED, NO_COMMON_HOSTNAME,
+    PATCH_NOT_APPLIED, POLICY_UNFIT, REFERENCE_NOT_PERMITTED, SHADOWED,
 };
 use serde_json::Value;
 
@@ -204,7 +204,8 @@ impl Doubts<'_> {
             for field in ["name", "operation.jsonPath", "operation.path", "operation.from"] {
                 let path = format!("spec.jsonPatches[{index}].{field}");
                 let why = "it may match the configuration of a Route that wasn't checked";
-                self.unknowns.add_doubt(id, &path, &[POLICY_UNFIT], why);
+                self.unknowns
+                    .add_doubt(id, &path, &[POLICY_UNFIT, PATCH_NOT_APPLIED], why);
             }
         }
     }

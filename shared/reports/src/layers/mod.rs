@@ -8,6 +8,7 @@ pub(crate) mod listener_fault;
 pub(crate) mod listener_refusal;
 pub mod nack;
 pub mod parent_fault;
+pub(crate) mod patches;
 pub(crate) mod processes;
 pub(crate) mod reference_fault;
 pub(crate) mod remedy;

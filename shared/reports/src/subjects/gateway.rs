@@ -19,7 +19,7 @@ use crate::layers::attachment::conflict_finding;
 use crate::layers::intermediate::describe_fleets;
 use crate::layers::listener_fault::listener_findings;
 use crate::layers::parent_fault::{failed_gateway, foreign_class};
-use crate::layers::{delivery, snapshot, traffic};
+use crate::layers::{delivery, patches, snapshot, traffic};
 
 /// The five layers of `gateway`.
 pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Layer> {
@@ -37,10 +37,14 @@ pub(crate) fn layers(context: &ExplainContext<'_>, gateway: &Gateway) -> Vec<Lay
     };
 
     let provenance = provenance::of_fleets(context, &ir_keys);
+    let mut snapshot = snapshot::layer(context, &subject, &provenance);
+    for ir_key in &ir_keys {
+        patches::add_unapplied(context, ir_key, &mut snapshot, |scope| scope.has_gateway(&key));
+    }
     vec![
         attachment(context, gateway, gateway_context),
         ir,
-        snapshot::layer(context, &subject, &provenance),
+        snapshot,
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ]

@@ -8,7 +8,7 @@ use super::gateway::listener_problems;
 use crate::direct::reconcile;
 use crate::facts::{ExplainContext, provenance, suppression};
 use crate::layers::attachment::conflict_finding;
-use crate::layers::{delivery, snapshot, traffic};
+use crate::layers::{delivery, patches, snapshot, traffic};
 
 /// The five layers of `listener`, which is one of `gateway`.
 pub fn layers(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: &ListenerContext) -> Vec<Layer> {
@@ -29,10 +29,14 @@ pub fn layers(context: &ExplainContext<'_>, gateway: &GatewayContext, listener: 
     };
 
     let provenance = provenance::of_listener(context, gateway, listener);
+    let mut snapshot = snapshot::layer(context, &subject, &provenance);
+    patches::add_unapplied(context, &gateway.ir_key, &mut snapshot, |scope| {
+        scope.has_listener(&listener.ir_name)
+    });
     let layers = vec![
         attachment,
         ir,
-        snapshot::layer(context, &subject, &provenance),
+        snapshot,
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ];

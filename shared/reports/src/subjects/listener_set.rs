@@ -12,7 +12,7 @@ use gateway_translate::parent::Parent;
 use super::gateway::{conflict_layer, ir_layer};
 use crate::facts::{ExplainContext, provenance};
 use crate::layers::parent_fault::unattached_set;
-use crate::layers::{delivery, snapshot, traffic};
+use crate::layers::{delivery, patches, snapshot, traffic};
 
 /// The five layers of `set`.
 pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Layer> {
@@ -39,10 +39,14 @@ pub(crate) fn layers(context: &ExplainContext<'_>, set: &ListenerSet) -> Vec<Lay
 
     let ir_keys = [Arc::clone(&gateway_context.ir_key)];
     let provenance = provenance::of_fleets(context, &ir_keys);
+    let mut snapshot = snapshot::layer(context, &subject, &provenance);
+    patches::add_unapplied(context, &gateway_context.ir_key, &mut snapshot, |scope| {
+        listeners.iter().any(|listener| scope.has_listener(&listener.ir_name))
+    });
     vec![
         attachment,
         ir_layer(context, gateway_context, &parent, &ir_keys),
-        snapshot::layer(context, &subject, &provenance),
+        snapshot,
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ]

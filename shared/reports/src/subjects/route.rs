@@ -7,7 +7,7 @@ use super::unknowns;
 use crate::direct::reconcile;
 use crate::facts::{ExplainContext, provenance, suppression};
 use crate::layers::parent_fault::other_controller;
-use crate::layers::{attachment, delivery, intermediate, reference_fault, snapshot, traffic};
+use crate::layers::{attachment, delivery, intermediate, patches, reference_fault, snapshot, traffic};
 
 /// The five layers of `route` as a whole. Parents that are [`served_elsewhere`] are mentioned and not judged.
 pub(super) fn at_all_parents(context: &ExplainContext<'_>, route: &RouteFragment) -> Vec<Layer> {
@@ -81,10 +81,16 @@ pub(crate) fn layers(context: &ExplainContext<'_>, route: &RouteFragment, parent
         intermediate::layer(context, route, parents)
     };
     let provenance = provenance::of_route(context, parents);
+    let mut snapshot = snapshot::layer(context, &subject, &provenance);
+    for parent in parents {
+        if let ParentOutcome::Ours { ir_key, .. } = &parent.outcome {
+            patches::add_unapplied(context, ir_key, &mut snapshot, |scope| scope.has_route(route, parent));
+        }
+    }
     let layers = vec![
         attachment,
         ir,
-        snapshot::layer(context, &subject, &provenance),
+        snapshot,
         delivery::layer(context, &subject, &provenance),
         traffic::layer(context, &subject, &provenance),
     ];

@@ -35,7 +35,28 @@ impl Statuses<'_> {
         self.add_changed_envoy_proxies(before, &mut changed);
         self.add_changed_backends(before, &mut changed);
         self.add_changed_policies(before, &mut changed);
+        self.add_subjects_of_changed_patches(before, &mut changed);
         changed
+    }
+
+    /// Adds the Gateways and routes for which a patch began or ceased to be unapplied.
+    fn add_subjects_of_changed_patches(&self, before: &Statuses<'_>, changed: &mut BTreeSet<StatusSubject>) {
+        let mut scopes = Vec::new();
+        for (ir_key, fleet) in &self.translation.fleets {
+            let old = before.unapplied_patches(ir_key);
+            let new = self.unapplied_patches(ir_key);
+            if old != new {
+                changed.extend(gateways_of(fleet));
+                scopes.extend(old.into_iter().chain(new));
+            }
+        }
+        for scope in scopes {
+            for (id, route) in &self.translation.routes {
+                if route.parents.iter().any(|parent| scope.has_route(route, parent)) {
+                    changed.insert(route_subject(id));
+                }
+            }
+        }
     }
 
     /// Adds the routes that were retranslated, and those with rules that Envoy would reject, if such rules changed.

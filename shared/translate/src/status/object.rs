@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use gateway_api::config::Config;
+use gateway_api::gateway_api::gateway::GatewayStatus;
 use gateway_api::gateway_api::route_status::RouteStatus;
 use gateway_api::kubernetes::metadata::{Object, ObjectKey};
 use gateway_api::policy::status::PolicyStatus;
@@ -19,13 +20,14 @@ use serde_json::{Map, Value};
 use super::backend::backend_status;
 use super::gateways::{envoy_proxy_status, gateway_class_status, gateway_status, named_envoy_proxies};
 use super::listener_sets::listener_set_status;
-use super::routes::{add_closed_rules, route_status};
+use super::routes::{add_policies_enforced, route_status, unapplied_patches_condition};
 use super::subjects::{StatusSubject, StatusSubjectKind};
 use super::supported_features::supported_features;
 use super::{programmed, refused_rules};
 use crate::decision::{ParentOutcome, RouteFragment, RouteKind};
 use crate::engine::assembly::RouteId;
 use crate::fleets::fleet::GatewayContext;
+use crate::policies::unapplied_patches::{PatchScope, unapplied_patches};
 use crate::translate::Translation;
 
 /// The status of one object.
@@ -169,7 +171,7 @@ impl Statuses<'_> {
         match kind {
             StatusSubjectKind::GatewayClass => self.gateway_class(key),
             StatusSubjectKind::EnvoyProxy => self.envoy_proxy(key),
-            StatusSubjectKind::Gateway => self.gateway(key),
+            StatusSubjectKind::Gateway => Some(value(&self.gateway(self.translation.gateway(key)?))),
             StatusSubjectKind::ListenerSet => self.listener_set(key),
             StatusSubjectKind::Route(kind) => Some(value(&self.route(self.fragment(*kind, key)?)?)),
             StatusSubjectKind::Backend => {
@@ -183,16 +185,19 @@ impl Statuses<'_> {
         }
     }
 
-    /// The status that the agent writes. It differs from `of` only for routes:
+    /// The status that the agent writes. It differs from `of` only for routes and Gateways:
     ///
-    /// - It reports the rules that fail closed, for deployment tools that read nothing but the route. `of` stays
-    ///   comparable with Envoy Gateway's status, which lacks that condition.
+    /// - It reports the rules that fail closed and the patches that aren't applied, for deployment tools that read
+    ///   nothing but the object. `of` stays comparable with Envoy Gateway's status, which lacks that condition.
     /// - It lists the parents whose entries must be left unchanged: our failed Gateways keep their fleets, so routes
     ///   keep their previous status under them.
     pub fn desired_status(&self, subject: &StatusSubject) -> DesiredStatus {
         let mut desired = DesiredStatus::default();
         let StatusSubjectKind::Route(kind) = subject.kind else {
-            desired.status = self.of(subject);
+            desired.status = match subject.kind {
+                StatusSubjectKind::Gateway => self.desired_gateway(&subject.key),
+                _ => self.of(subject),
+            };
             return desired;
         };
         let Some(fragment) = self.fragment(kind, &subject.key) else {
@@ -200,7 +205,7 @@ impl Statuses<'_> {
         };
 
         if let Some(mut status) = self.route(fragment) {
-            add_closed_rules(&mut status, fragment);
+            add_policies_enforced(&mut status, fragment, |ir_key| self.unapplied_patches(ir_key));
             desired.status = Some(value(&status));
         }
         for parent in &fragment.parents {
@@ -234,14 +239,33 @@ impl Statuses<'_> {
         Some(value(&status))
     }
 
-    fn gateway(&self, key: &ObjectKey) -> Option<Value> {
+    /// The EnvoyPatchPolicies that the fleet `ir_key` is served without.
+    pub(super) fn unapplied_patches(&self, ir_key: &str) -> Vec<PatchScope> {
+        match self.translation.fleets.get(ir_key) {
+            Some(fleet) => unapplied_patches(self.resources, fleet, &self.served.patched),
+            None => Vec::new(),
+        }
+    }
+
+    fn desired_gateway(&self, key: &ObjectKey) -> Option<Value> {
         let context = self.translation.gateway(key)?;
+        let mut scopes = self.unapplied_patches(&context.ir_key);
+        scopes.retain(|scope| scope.has_gateway(key));
+        let mut status = self.gateway(context);
+        let generation = context.gateway.metadata.generation;
+        status
+            .conditions
+            .extend(unapplied_patches_condition(&scopes, generation));
+        Some(value(&status))
+    }
+
+    fn gateway(&self, context: &GatewayContext) -> GatewayStatus {
         let mut status = gateway_status(context, &self.translation.listeners);
         if let Some(live) = self.live {
             let held = self.held.get(&context.ir_key).map(String::as_str);
             programmed::add(&mut status, context, live_of(live, context), held, self.config);
         }
-        Some(value(&status))
+        status
     }
 
     fn listener_set(&self, key: &ObjectKey) -> Option<Value> {

@@ -15,6 +15,7 @@ use crate::decision::{
 use crate::engine::assembly::{ListenerSummary, RouteId};
 use crate::policies::attachment::decision::reason::NOT_INHERITED;
 use crate::policies::enforcement::FailClosedCause;
+use crate::policies::unapplied_patches::PatchScope;
 
 /// The most parents a status can have (the CRDs' limit).
 const MAX_PARENTS: usize = 32;
@@ -127,16 +128,44 @@ fn uninheritable_policy(parent: &ParentDecision) -> Option<&FailClosedCause> {
     causes.find(|cause| cause.fault.as_ref().is_some_and(|fault| fault.reason == NOT_INHERITED))
 }
 
-/// Adds the condition `PoliciesEnforced` under each parent where rules of the route fail closed.
-pub(super) fn add_closed_rules(status: &mut RouteStatus, fragment: &RouteFragment) {
+/// Adds the condition `PoliciesEnforced` under each parent where rules of the route fail closed, or else where a patch
+/// for the route isn't applied. `unapplied` gives such patches for a fleet's IR key.
+pub(super) fn add_policies_enforced(
+    status: &mut RouteStatus,
+    fragment: &RouteFragment,
+    unapplied: impl Fn(&str) -> Vec<PatchScope>,
+) {
+    let patches_condition = |parent: &ParentDecision| {
+        let mut scopes = unapplied(parent.ir_key()?);
+        scopes.retain(|scope| scope.has_route(fragment, parent));
+        unapplied_patches_condition(&scopes, fragment.generation)
+    };
     for entry in &mut status.parents {
         if find(&entry.conditions, POLICIES_ENFORCED).is_none()
             && let Some(parent) = fragment.parents.iter().find(|parent| parent.parent == entry.parent_ref)
-            && let Some(condition) = closed_rules_condition(parent, fragment)
+            && let Some(condition) = closed_rules_condition(parent, fragment).or_else(|| patches_condition(parent))
         {
             entry.conditions.push(condition);
         }
     }
+}
+
+/// The condition of a route or Gateway that is served without the policies of `scopes`; `None` if there are none.
+pub(super) fn unapplied_patches_condition(scopes: &[PatchScope], generation: i64) -> Option<Condition> {
+    let (first, others) = scopes.split_first()?;
+    let mut message = format!(
+        "EnvoyPatchPolicy {} is not applied, so traffic is served without its patches. See its status",
+        first.policy().key
+    );
+    if !others.is_empty() {
+        message = format!("{message}. Other policies that are not applied: {}", others.len());
+    }
+    Some(false_condition(
+        POLICIES_ENFORCED,
+        "PatchNotApplied",
+        message,
+        generation,
+    ))
 }
 
 /// The condition that names the objects that close rules under `parent`; `None` if no rule is closed. It omits their

@@ -1,0 +1,58 @@
+//! The findings of a Gateway, listener or Route that is served without an EnvoyPatchPolicy that was meant for it.
+
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::raw_object::RawId;
+use gateway_findings::catalogue::PATCH_NOT_APPLIED;
+use gateway_findings::report::{Finding, Layer};
+use gateway_translate::policies::unapplied_patches::{PatchScope, patch_decisions, patch_fault};
+
+use crate::facts::ExplainContext;
+
+/// Adds a finding to the `snapshot` layer for each unapplied policy of the fleet `ir_key` whose scope `is_relevant`.
+pub(crate) fn add_unapplied(
+    context: &ExplainContext<'_>,
+    ir_key: &str,
+    snapshot: &mut Layer,
+    is_relevant: impl Fn(&PatchScope) -> bool,
+) {
+    let outcome = context.outcome;
+    let Some(fleet) = outcome.translation.fleets.get(ir_key) else {
+        return;
+    };
+    let results = outcome.snapshots.get(ir_key).map(|snapshot| &*snapshot.patched);
+    for decision in patch_decisions(fleet) {
+        let fault = patch_fault(decision, results.unwrap_or_default());
+        if let Some(finding) = finding(context, &decision.policy, fault)
+            && let Some(policy) = outcome.resources.raw_objects().with_id(&decision.policy)
+            && is_relevant(&PatchScope::of(policy, fleet))
+            && !snapshot.findings.contains(&finding)
+        {
+            snapshot.findings.push(finding);
+        }
+    }
+}
+
+/// The finding for `policy`, unless it is applied. It omits the `fault`, which may quote a policy that the caller may
+/// not read.
+fn finding(context: &ExplainContext<'_>, policy: &RawId, fault: Option<&Diagnostic>) -> Option<Finding> {
+    if !is_unapplied(context, policy, fault.is_some()) {
+        return None;
+    }
+    let object = context.subject(policy.kind.names().kind, &policy.key);
+    let cause = format!("{object} is not applied, so traffic is served without its patches");
+    let finding = PATCH_NOT_APPLIED.found(object, cause).fix(PATCH_NOT_APPLIED.fix);
+    match fault {
+        Some(fault) if !fault.path.is_root() => Some(finding.at(fault.path.to_string())),
+        _ => Some(finding),
+    }
+}
+
+/// Without an agent, the stored status decides: only the controller knows its configuration and what Envoy rejects.
+fn is_unapplied(context: &ExplainContext<'_>, policy: &RawId, has_fault: bool) -> bool {
+    let id = (ObjectKind::EnvoyPatchPolicy, policy.key.clone());
+    match context.cluster_read().and_then(|reading| reading.statuses.get(&id)) {
+        Some(stored) if !stored.is_empty() => stored.iter().any(|status| status.error.is_some()),
+        _ => has_fault,
+    }
+}
