@@ -3,10 +3,12 @@
 use gateway_shared::xds::table::ResourceType;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
-use gateway_tests::extension_server::{ExtensionServer, ServerMode};
+use gateway_tests::extension_server::{ExtensionServer, NEWER_FIELD, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
 use gateway_tests::wait;
+use kubectl_gateway::exit::Exit;
 
 use crate::GatewayFixture;
 
@@ -387,4 +389,56 @@ async fn listener_with_an_unreachable_fail_open_secret_hook_is_served_only_once_
     let _server = ExtensionServer::start(([127, 0, 0, 1], port).into(), ServerMode::Modifies).await;
     assert_eq!(wait::until("TLS", request).await.status, 200);
     assert_eq!(fixture.nacks(), Vec::<String>::new());
+}
+
+#[tokio::test]
+async fn unknown_types_and_fields_from_hooks_reach_envoy_despite_a_patch() {
+    let server = ExtensionServer::start(LOCAL.into(), ServerMode::UsesNewerApi).await;
+    let patch = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {name: server, namespace: infra}
+spec:
+  type: JSONPatch
+  targetRef: {group: gateway.networking.k8s.io, kind: Gateway, name: edge}
+  jsonPatches:
+  - type: type.googleapis.com/envoy.config.listener.v3.Listener
+    name: infra/edge/http
+    operation: {op: add, path: /default_filter_chain/filters/0/typed_config/via, value: patched}
+";
+    let configuration = configuration(server.port(), "HTTPListener, Endpoints, Translation", false);
+    let fixture = start_with_config(&configuration, &[plain_route("web"), patch.to_owned()]).await;
+    let response = fixture.wait_for_success(&get("web.example.com/")).await;
+    assert_eq!(response.seen_header("via").as_deref(), Some("patched"));
+    assert_eq!(fixture.nacks(), Vec::<String>::new());
+
+    let translated = fixture.agent.translated();
+    let wire = &translated.outcome.snapshots.get("infra/edge").unwrap().wire;
+    for (kind, name, content) in [
+        (ResourceType::Listener, "infra/edge/http", NEWER_FIELD),
+        (ResourceType::Route, "infra/edge/http", NEWER_FIELD),
+        (ResourceType::Endpoints, "httproute/shop/web", NEWER_FIELD),
+        (ResourceType::Cluster, "httproute/shop/web", NEWER_FIELD),
+        (
+            ResourceType::Cluster,
+            "httproute/shop/web",
+            "example.NewerPolicy\x12\x02\x08\x01",
+        ),
+    ] {
+        let resource = wire
+            .of(kind)
+            .iter()
+            .find(|resource| resource.name.starts_with(name))
+            .unwrap();
+        assert!(
+            String::from_utf8_lossy(&resource.body).contains(content),
+            "{kind:?} lacks {content}"
+        );
+    }
+
+    for command in ["snapshot -A", "trace http://web.example.com:PORT/"] {
+        let command = format!("{command} --agent {}", fixture.agent.api()).replace("PORT", &fixture.port.to_string());
+        let run = move || plugin(&command.split(' ').collect::<Vec<_>>(), "");
+        let (exit, output, errors) = tokio::task::spawn_blocking(run).await.unwrap();
+        assert!(exit != Exit::Problem && output.contains("shop/web"), "{output}{errors}");
+    }
 }

@@ -192,3 +192,42 @@ async fn quarantine_survives_an_agent_restart() {
     serves(&host, "c").await;
     refused(&host).await;
 }
+
+#[tokio::test]
+async fn contrib_filter_that_envoy_lacks_is_quarantined_and_its_gateway_and_route_say_so() {
+    let route = http_route("web", "  rules: [{backendRefs: [{name: cart, port: 80}]}]");
+    let fixture = GatewayFixture::start(&[&route]).await;
+    fixture.wait_for_success(&get("web.example.com/")).await;
+
+    let patch = "apiVersion: gateway.envoyproxy.io/v1alpha1
+kind: EnvoyPatchPolicy
+metadata: {name: languages, namespace: infra}
+spec:
+  type: JSONPatch
+  targetRef: {group: gateway.networking.k8s.io, kind: Gateway, name: edge}
+  jsonPatches:
+  - type: type.googleapis.com/envoy.config.listener.v3.Listener
+    name: infra/edge/http
+    operation:
+      op: add
+      path: /default_filter_chain/filters/0/typed_config/http_filters/0
+      value:
+        name: languages
+        typed_config:
+          '@type': type.googleapis.com/envoy.extensions.filters.http.language.v3alpha.Language
+          default_language: en
+          supported_languages: [en]
+";
+    fixture.agent.write("patch.yaml", &[patch]);
+    let refused = "ancestors: [{conditions: [{type: Accepted, status: 'False', reason: Invalid}]}]";
+    fixture
+        .agent
+        .expect_status("EnvoyPatchPolicy", "infra/languages", refused)
+        .await;
+    let status = fixture.agent.status("EnvoyPatchPolicy", "infra/languages").to_string();
+    assert!(status.contains("rejected by Envoy: "), "{status}");
+    for (kind, namespace, name) in [("Gateway", "infra", "edge"), ("HTTPRoute", "shop", "web")] {
+        let report = fixture.agent.explain(kind, namespace, name).await.to_string();
+        assert!(report.contains("EGX-3104"), "{report}");
+    }
+}

@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use envoy_types::pb::envoy::config::cluster::v3::Cluster;
 use envoy_types::pb::envoy::config::cluster::v3::cluster::{ClusterDiscoveryType, DiscoveryType};
+use envoy_types::pb::envoy::config::cluster::v3::load_balancing_policy::Policy;
+use envoy_types::pb::envoy::config::core::v3::TypedExtensionConfig;
 use envoy_types::pb::envoy::config::core::v3::address::Address as Place;
 use envoy_types::pb::envoy::config::core::v3::config_source::ConfigSourceSpecifier;
 use envoy_types::pb::envoy::config::core::v3::data_source::Specifier;
@@ -19,6 +21,7 @@ use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, VirtualHost};
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{SdsSecretConfig, Secret, TlsCertificate, secret};
+use envoy_types::pb::google::protobuf::Any;
 use gateway_shared::proto::extension::envoy_gateway_extension_server::{
     EnvoyGatewayExtension, EnvoyGatewayExtensionServer,
 };
@@ -29,6 +32,7 @@ use gateway_shared::proto::extension::{
     PostTranslateModifyRequest, PostTranslateModifyResponse, PostVirtualHostModifyRequest,
     PostVirtualHostModifyResponse,
 };
+use gateway_shared::xds::message::encode::put_field;
 use hyper::body::Bytes;
 use prost::Message;
 use serde_json::Value;
@@ -39,12 +43,18 @@ use tonic::{Request, Response, Status};
 
 use crate::certificates::{CertAndKey, TestCa, tls_terminator};
 
+/// The content of the field that [`ServerMode::UsesNewerApi`] adds.
+pub const NEWER_FIELD: &str = "newer-field";
+
 /// How it answers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum ServerMode {
     /// It changes what it gets, so that each request shows which hooks it went through: `x-route`, `x-host`, `via` and `x-all`.
     #[default]
     Modifies,
+    /// Like `Modifies`, as if for a newer Envoy: it adds a field to each message, and prefers an unknown load balancing
+    /// policy in the translation hook.
+    UsesNewerApi,
     /// It refuses.
     ReturnsError,
     /// It never answers.
@@ -207,10 +217,14 @@ impl Service {
             state.mode
         };
         match mode {
-            ServerMode::Modifies => {
+            ServerMode::Modifies | ServerMode::UsesNewerApi => {
                 let mut message = M::decode(message.clone()).map_err(|error| Status::internal(error.to_string()))?;
                 change(&mut message);
-                Ok(message.encode_to_vec().into())
+                let mut encoded = message.encode_to_vec();
+                if mode == ServerMode::UsesNewerApi {
+                    put_field(&mut encoded, 900, NEWER_FIELD.as_bytes());
+                }
+                Ok(encoded.into())
             }
             ServerMode::ReturnsError => Err(Status::failed_precondition("no licence")),
             ServerMode::Hangs => {
@@ -372,7 +386,7 @@ impl EnvoyGatewayExtension for Service {
     ) -> Result<Response<PostTranslateModifyResponse>, Status> {
         let PostTranslateModifyRequest {
             post_translate_context,
-            clusters,
+            mut clusters,
             secrets,
             listeners,
             routes,
@@ -385,6 +399,11 @@ impl EnvoyGatewayExtension for Service {
             !listeners.is_empty(),
             !routes.is_empty()
         );
+        if self.0.lock().unwrap_or_else(PoisonError::into_inner).mode == ServerMode::UsesNewerApi {
+            for cluster in &mut clusters {
+                *cluster = self.answer(call.clone(), cluster, prefer_newer_policy).await?;
+            }
+        }
         let mut changed = Vec::new();
         for route in &routes {
             let change = |route: &mut RouteConfiguration| route.request_headers_to_add.push(header("x-all", &with));
@@ -479,5 +498,24 @@ fn local(port: u32) -> Address {
     };
     Address {
         address: Some(Place::SocketAddress(place)),
+    }
+}
+
+/// Envoy uses the first load balancing policy that it knows.
+fn prefer_newer_policy(cluster: &mut Cluster) {
+    let config = TypedExtensionConfig {
+        name: "newer".to_owned(),
+        typed_config: Some(Any {
+            type_url: "type.googleapis.com/example.NewerPolicy".to_owned(),
+            value: vec![8, 1],
+        }),
+    };
+    if let Some(balancing) = &mut cluster.load_balancing_policy {
+        balancing.policies.insert(
+            0,
+            Policy {
+                typed_extension_config: Some(config),
+            },
+        );
     }
 }

@@ -39,8 +39,10 @@ const SENSITIVE_FIELDS: [&str; 4] = ["password", "token", "apiKey", "api_key"];
 /// Fields that hold the value, or the value to match, beside a name.
 const VALUE_FIELDS: [&str; 6] = ["value", "values", "exact", "prefix", "suffix", "safeRegex"];
 
-/// Fields of the IR and of Envoy's messages that are filled from Secrets.
-const FROM_SECRETS: [&str; 10] = [
+/// Fields of the IR and of Envoy's messages that are filled from Secrets. What an extension server adds in an unknown
+/// type or field may be.
+const FROM_SECRETS: [&str; 11] = [
+    "@unknown",
     "clientSecret",
     "contextExtensions",
     "credential",

@@ -1,5 +1,6 @@
-//! The three checked-in descriptor files match the `envoy-types` package. They are checked in so that a build needs
-//! only its sources. `BLESS=1 cargo test --workspace --test integration envoy_descriptors` writes them.
+//! The three checked-in descriptor files match Envoy's API in `tests/envoy-api`, and the `envoy-types` package. They are
+//! checked in so that a build needs only its sources. `BLESS=1 cargo test --workspace --test integration envoy_descriptors`
+//! writes them.
 
 #![expect(clippy::panic, clippy::unwrap_used, reason = "a test that can't go on has failed")]
 
@@ -16,20 +17,34 @@ use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
 use prost::Message as _;
-use prost_reflect::prost_types::field_descriptor_proto::{Label, Type};
-use prost_reflect::prost_types::{
-    DescriptorProto, EnumDescriptorProto, FieldDescriptorProto, FileDescriptorProto, FileDescriptorSet, MessageOptions,
-};
+use prost_reflect::DescriptorPool;
+use prost_reflect::prost_types::field_descriptor_proto::Type;
+use prost_reflect::prost_types::{DescriptorProto, EnumDescriptorProto, FileDescriptorSet, MessageOptions};
 
 const FOLDER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../shared/xds/src/message/descriptors");
 
+const API: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/envoy-api/api.binpb.gz");
+
 #[test]
-fn checked_in_envoy_descriptors_match_the_envoy_types_package() {
+fn checked_in_envoy_descriptors_match_their_sources() {
     let package = fs::read(package().join("src/generated/types.bin")).unwrap();
-    let set = stripped(FileDescriptorSet::decode(package.as_slice()));
+    let mut api = Vec::new();
+    GzDecoder::new(fs::File::open(API).unwrap())
+        .read_to_end(&mut api)
+        .unwrap();
+    let mut pool = DescriptorPool::decode(api.as_slice()).unwrap();
+    // The package is older, but it also has the APIs of other projects, such as the rate limit service.
+    let package = DescriptorPool::decode(package.as_slice()).unwrap();
+    let others = package
+        .file_descriptor_protos()
+        .filter(|file| !file.name().starts_with("envoy/"));
+    pool.add_file_descriptor_protos(others.cloned()).unwrap();
+    assert_has_all_fields(&pool, &package);
+
+    let set = stripped(&pool);
     let files = [
         ("envoy.binpb.gz", set.encode_to_vec()),
-        ("rules.txt.gz", rules::table(&package).into_bytes()),
+        ("rules.txt.gz", rules::table(&pool).into_bytes()),
         ("map_shapes.rs", map_shapes(&set).into_bytes()),
     ];
     for (name, wanted) in files {
@@ -52,6 +67,26 @@ fn checked_in_envoy_descriptors_match_the_envoy_types_package() {
             file.display()
         );
     }
+}
+
+/// Asserts that `pool` describes every v3 field that the generated types of `package` can encode.
+fn assert_has_all_fields(pool: &DescriptorPool, package: &DescriptorPool) {
+    let mut missing = Vec::new();
+    for message in package
+        .all_messages()
+        .filter(|message| message.package_name().ends_with(".v3"))
+    {
+        let described = pool.get_message_by_name(message.full_name());
+        for field in message.fields() {
+            let found = described
+                .as_ref()
+                .and_then(|described| described.get_field(field.number()));
+            if found.is_none() {
+                missing.push(field.full_name().to_owned());
+            }
+        }
+    }
+    assert!(missing.is_empty(), "tests/envoy-api lacks {missing:?}");
 }
 
 /// Where cargo keeps the `envoy-types` package of this build.
@@ -86,9 +121,10 @@ fn host() -> String {
 }
 
 /// The set without comments, and without options other than `map_entry`.
-fn stripped(set: Result<FileDescriptorSet, prost::DecodeError>) -> FileDescriptorSet {
-    let mut set = set.unwrap();
-    set.file.push(cel_matchers());
+fn stripped(pool: &DescriptorPool) -> FileDescriptorSet {
+    let mut set = FileDescriptorSet {
+        file: pool.file_descriptor_protos().cloned().collect(),
+    };
     for file in &mut set.file {
         file.source_code_info = None;
         file.options = None;
@@ -102,37 +138,6 @@ fn stripped(set: Result<FileDescriptorSet, prost::DecodeError>) -> FileDescripto
         }
     }
     set
-}
-
-/// Matchers of CEL expressions (xds/type/matcher/v3, `cel.proto` and `http_inputs.proto`), which the package leaves out.
-fn cel_matchers() -> FileDescriptorProto {
-    let field = |name: &str, number, kind: Type| FieldDescriptorProto {
-        name: Some(name.to_owned()),
-        number: Some(number),
-        label: Some(Label::Optional.into()),
-        r#type: Some(kind.into()),
-        ..FieldDescriptorProto::default()
-    };
-    let expression = FieldDescriptorProto {
-        type_name: Some(".xds.type.v3.CelExpression".to_owned()),
-        ..field("expr_match", 1, Type::Message)
-    };
-    let message = |name: &str, field| DescriptorProto {
-        name: Some(name.to_owned()),
-        field,
-        ..DescriptorProto::default()
-    };
-    FileDescriptorProto {
-        name: Some("xds/type/matcher/v3/cel.proto".to_owned()),
-        package: Some("xds.type.matcher.v3".to_owned()),
-        dependency: vec!["xds/type/v3/cel.proto".to_owned()],
-        message_type: vec![
-            message("CelMatcher", vec![expression, field("description", 2, Type::String)]),
-            message("HttpAttributesCelMatchInput", Vec::new()),
-        ],
-        syntax: Some("proto3".to_owned()),
-        ..FileDescriptorProto::default()
-    }
 }
 
 fn without_options(message: &mut DescriptorProto) {

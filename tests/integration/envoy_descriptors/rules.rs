@@ -30,8 +30,7 @@ struct MessageRules {
 }
 
 /// The lines for every message that has rules, or holds one that has.
-pub(super) fn table(descriptors: &[u8]) -> String {
-    let pool = DescriptorPool::decode(descriptors).unwrap();
+pub(super) fn table(pool: &DescriptorPool) -> String {
     let rules = pool.get_extension_by_name("validate.rules").unwrap();
     let required = pool.get_extension_by_name("validate.required").unwrap();
     let messages: BTreeMap<String, MessageRules> = pool

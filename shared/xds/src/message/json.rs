@@ -2,24 +2,22 @@
 //!
 //! Decoding Envoy's descriptors takes tens of milliseconds and megabytes, so it happens once and only where JSON is
 //! asked for.
+//!
+//! An extension server may return types and fields that the descriptors lack. Their bytes are kept in the member `@unknown`.
 
 use std::collections::HashMap;
 use std::fmt;
-use std::sync::OnceLock;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use prost_reflect::{
-    DescriptorPool, DeserializeOptions, DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage as _,
-    SerializeOptions,
-};
-use serde_json::{Map, Value};
+use bytes::Bytes;
+use prost_reflect::{DynamicMessage, Kind, MapKey, MessageDescriptor, ReflectMessage as _, SerializeOptions};
+use serde_json::{Map, Value, json};
 
+use super::descriptors::POOL;
 use super::encode::encode_dynamic;
-use super::{descriptors, newer_fields};
+use super::json_parser::{UNKNOWN, message_name, parse_message};
 use crate::table::{Resource, ResourceType};
-
-static POOL: OnceLock<Result<DescriptorPool, String>> = OnceLock::new();
 
 /// Why a resource could not be turned into JSON or back.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -48,7 +46,7 @@ pub enum FieldNaming {
 /// A resource in proto3 JSON: lowerCamelCase names, `@type` in every `Any`, fields with default values left out.
 ///
 /// # Errors
-/// When the body is no message of this type, or holds an `Any` of a type Envoy doesn't have.
+/// When the body is no message of this type.
 pub fn to_json(kind: ResourceType, resource: &Resource) -> Result<Value, JsonError> {
     to_named_json(kind, resource, FieldNaming::Json)
 }
@@ -108,13 +106,23 @@ fn message_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, 
         };
         object.insert(name.to_owned(), value_json(value, &field.kind(), naming)?);
     }
+
+    let mut unknown = Vec::new();
+    for field in message.unknown_fields() {
+        field.encode(&mut unknown);
+    }
+    if !unknown.is_empty() {
+        object.insert(UNKNOWN.to_owned(), STANDARD.encode(unknown).into());
+    }
     Ok(Value::Object(object))
 }
 
 /// The contents of an `Any` as JSON, with `@type`.
 fn any_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, String> {
-    let Some((type_url, inner)) = unpacked(message)? else {
-        return Ok(Value::Object(Map::new()));
+    let (type_url, inner) = match unpacked(message)? {
+        AnyContent::Empty => return Ok(json!({})),
+        AnyContent::Unknown(type_url, bytes) => return Ok(json!({"@type": type_url, UNKNOWN: STANDARD.encode(bytes)})),
+        AnyContent::Known(type_url, inner) => (type_url, inner),
     };
     let is_well_known = inner.descriptor().full_name().starts_with("google.protobuf.");
     let mut object = Map::new();
@@ -128,82 +136,37 @@ fn any_json(message: &DynamicMessage, naming: FieldNaming) -> Result<Value, Stri
     Ok(Value::Object(object))
 }
 
-/// The type URL of an `Any` and the message inside; none where it is empty.
-fn unpacked(any: &DynamicMessage) -> Result<Option<(String, DynamicMessage)>, String> {
+/// What an `Any` holds, with its type URL.
+enum AnyContent {
+    Empty,
+    Known(String, DynamicMessage),
+    /// A message of a type that the descriptors lack.
+    Unknown(String, Bytes),
+}
+
+fn unpacked(any: &DynamicMessage) -> Result<AnyContent, String> {
     let url_field = any.get_field_by_name("type_url");
     let type_url = url_field
         .as_deref()
         .and_then(prost_reflect::Value::as_str)
         .unwrap_or_default();
     if type_url.is_empty() {
-        return Ok(None);
+        return Ok(AnyContent::Empty);
     }
-
-    let name = message_name(type_url);
-    let Some(descriptor) = any.descriptor().parent_pool().get_message_by_name(name) else {
-        return Err(format!("Envoy has no type {name}"));
-    };
 
     let value_field = any.get_field_by_name("value");
     let bytes = value_field
         .and_then(|value| value.as_bytes().cloned())
         .unwrap_or_default();
+    let Some(descriptor) = any
+        .descriptor()
+        .parent_pool()
+        .get_message_by_name(message_name(type_url))
+    else {
+        return Ok(AnyContent::Unknown(type_url.to_owned(), bytes));
+    };
     let inner = DynamicMessage::decode(descriptor, bytes).map_err(|reason| reason.to_string())?;
-    Ok(Some((type_url.to_owned(), inner)))
-}
-
-/// The full name of the message that a type URL refers to.
-fn message_name(type_url: &str) -> &str {
-    type_url.rsplit('/').next().unwrap_or_default()
-}
-
-/// A placeholder type URL for an empty `Any` while JSON is parsed, since the library rejects an empty one there too.
-const EMPTY_ANY_URL: &str = "nothing/envoy.config.route.v3.FilterConfig";
-
-/// Replaces each empty `Any` with [`EMPTY_ANY_URL`].
-fn mark_empty_any(json: &mut Value, message: &MessageDescriptor) {
-    let Value::Object(fields) = json else { return };
-    if message.full_name() != "google.protobuf.Any" {
-        mark_in_fields(fields, message);
-    } else if fields.is_empty() {
-        fields.insert("@type".to_owned(), Value::from(EMPTY_ANY_URL));
-    } else if let Some(type_url) = fields.get("@type").and_then(Value::as_str)
-        && let Some(packed) = message.parent_pool().get_message_by_name(message_name(type_url))
-    {
-        mark_in_fields(fields, &packed);
-    }
-}
-
-/// Applies [`mark_empty_any`] to each message in the `fields` of `message`.
-fn mark_in_fields(fields: &mut Map<String, Value>, message: &MessageDescriptor) {
-    if message.full_name().starts_with("google.protobuf.") {
-        return;
-    }
-    for (name, value) in fields {
-        let field = message
-            .get_field_by_json_name(name)
-            .or_else(|| message.get_field_by_name(name));
-        let Some(field) = field else { continue };
-        let Kind::Message(field_type) = field.kind() else {
-            continue;
-        };
-
-        match value {
-            Value::Object(entries) if field.is_map() => {
-                if let Kind::Message(value_type) = field_type.map_entry_value_field().kind() {
-                    for entry in entries.values_mut() {
-                        mark_empty_any(entry, &value_type);
-                    }
-                }
-            }
-            Value::Array(items) => {
-                for item in items {
-                    mark_empty_any(item, &field_type);
-                }
-            }
-            single => mark_empty_any(single, &field_type),
-        }
-    }
+    Ok(AnyContent::Known(type_url.to_owned(), inner))
 }
 
 /// Re-encodes every `Any` inside `message`, so that equal messages have equal bytes.
@@ -217,15 +180,9 @@ fn normalize(message: &mut DynamicMessage) -> Result<(), String> {
     Ok(())
 }
 
-/// Re-encodes the message inside `any`, or empties `any` if it has [`EMPTY_ANY_URL`].
+/// Re-encodes the message inside `any`, if its type is known.
 fn normalize_any(any: &mut DynamicMessage) -> Result<(), String> {
-    let Some((type_url, mut inner)) = unpacked(any)? else {
-        return Ok(());
-    };
-    if type_url == EMPTY_ANY_URL {
-        any.clear_field_by_name("type_url");
-        any.clear_field_by_name("value");
-    } else {
+    if let AnyContent::Known(_, mut inner) = unpacked(any)? {
         normalize(&mut inner)?;
         any.set_field_by_name("value", prost_reflect::Value::Bytes(encode_dynamic(&inner).into()));
     }
@@ -338,12 +295,7 @@ pub fn from_json(kind: ResourceType, json: &Value) -> Result<Resource, JsonError
         message: format!("{} {name}: {reason}", kind.label()),
     };
 
-    let descriptor = descriptor(kind)?;
-    let mut json = json.clone();
-    mark_empty_any(&mut json, &descriptor);
-    let mut message = DynamicMessage::deserialize_with_options(descriptor, &json, &DeserializeOptions::new())
-        .map_err(|reason| error(&reason))?;
-    normalize(&mut message).map_err(|reason| error(&reason))?;
+    let message = parse_message(&descriptor(kind)?, json).map_err(|reason| error(&reason))?;
     Ok(Resource::new(name, encode_dynamic(&message)))
 }
 
@@ -360,7 +312,7 @@ fn resource_name(kind: ResourceType, json: &Value) -> Option<&str> {
 /// Re-encodes a message of this type in our deterministic encoding.
 ///
 /// # Errors
-/// When the bytes aren't such a message, or hold an `Any` of a type Envoy doesn't have.
+/// When the bytes aren't such a message.
 pub(crate) fn normalized(message: &str, encoded: &[u8]) -> Result<Vec<u8>, JsonError> {
     let error = |reason: &dyn fmt::Display| JsonError {
         message: format!("the message is invalid: {reason}"),
@@ -377,12 +329,9 @@ fn descriptor(kind: ResourceType) -> Result<MessageDescriptor, JsonError> {
 
 /// One of Envoy's messages by its full name.
 pub fn message_descriptor(name: &str) -> Result<MessageDescriptor, JsonError> {
-    let pool = POOL
-        .get_or_init(|| descriptors::pool(newer_fields::describe))
-        .as_ref()
-        .map_err(|reason| JsonError {
-            message: format!("Envoy's descriptors cannot be read: {reason}"),
-        })?;
+    let pool = POOL.as_ref().map_err(|reason| JsonError {
+        message: format!("Envoy's descriptors cannot be read: {reason}"),
+    })?;
     pool.get_message_by_name(name).ok_or_else(|| JsonError {
         message: format!("Envoy's descriptors do not have {name}"),
     })
@@ -393,7 +342,7 @@ mod tests {
     use envoy_types::pb::envoy::config::route::v3::{FilterConfig, Route, RouteConfiguration, VirtualHost};
     use envoy_types::pb::google::protobuf::Any;
 
-    use super::super::encode::{encode, pack};
+    use super::super::encode::{encode, pack, put_field};
     use super::*;
 
     #[test]
@@ -417,7 +366,7 @@ mod tests {
         let resource = Resource::new("c", encode(&config));
         let json = to_json(ResourceType::Route, &resource).unwrap();
         let pointer = "/virtualHosts/0/routes/0/typedPerFilterConfig/f";
-        let want = serde_json::json!({"@type": "type.googleapis.com/envoy.config.route.v3.FilterConfig", "config": {}});
+        let want = json!({"@type": "type.googleapis.com/envoy.config.route.v3.FilterConfig", "config": {}});
         assert_eq!(json.pointer(pointer), Some(&want));
         assert_eq!(from_json(ResourceType::Route, &json), Ok(resource));
     }
@@ -432,6 +381,63 @@ mod tests {
         let resource = Resource::new("c", encode(&config));
         let json = to_json(ResourceType::Route, &resource).unwrap();
         assert_eq!(from_json(ResourceType::Route, &json), Ok(resource));
-        assert!(from_json(ResourceType::Route, &serde_json::json!({"name": "c", "nope": 1})).is_err());
+        assert!(from_json(ResourceType::Route, &json!({"name": "c", "nope": 1})).is_err());
+    }
+
+    #[test]
+    fn unknown_types_and_fields_keep_their_bytes_through_json_and_normalizing() {
+        let newer = Any {
+            type_url: "type.googleapis.com/example.Newer".to_owned(),
+            value: vec![0xff, 0, 1],
+        };
+        let mut wrapper = pack(&FilterConfig {
+            config: Some(newer),
+            ..FilterConfig::default()
+        });
+        put_field(&mut wrapper.value, 900, b"inner");
+        let mut body = encode(&RouteConfiguration {
+            name: "c".to_owned(),
+            typed_per_filter_config: [("f".to_owned(), wrapper)].into(),
+            ..RouteConfiguration::default()
+        });
+        put_field(&mut body, 901, b"outer");
+        assert_eq!(normalized(ResourceType::Route.message(), &body).as_ref(), Ok(&body));
+
+        let resource = Resource::new("c", body);
+        let json = to_json(ResourceType::Route, &resource).unwrap();
+        let shown = json!({"@type": "type.googleapis.com/example.Newer", "@unknown": "/wAB"});
+        assert_eq!(json.pointer("/typedPerFilterConfig/f/config"), Some(&shown));
+        assert_eq!(from_json(ResourceType::Route, &json), Ok(resource));
+    }
+
+    #[test]
+    fn json_that_cannot_be_encoded_as_written_is_rejected() {
+        let with_config = |config: Value| json!({"typedPerFilterConfig": {"f": config}});
+        for (route, reason) in [
+            (
+                with_config(json!({"@type": "a/example.Newer"})),
+                "unknown type example.Newer",
+            ),
+            (
+                with_config(json!({"@type": "a/example.Newer", "@unknown": "", "b": 1})),
+                "unknown type",
+            ),
+            (with_config(json!({"b": 1})), "@type"),
+            (
+                with_config(json!({"@type": "a/google.protobuf.Struct", "b": 1})),
+                "\"b\"",
+            ),
+            (json!({"route": {}, "redirect": {}}), "oneof"),
+            (json!({"match": {"prefix": "/", "safeRegex": {}}}), "oneof"),
+            (json!({"match": []}), "expected"),
+            (json!({"requestHeadersToAdd": {}}), "expected"),
+            (json!({"match": {"@type": "a/b"}}), "@type"),
+            // This is the field `name`.
+            (json!({"@unknown": "cgFh"}), "known field"),
+        ] {
+            let config = json!({"name": "c", "virtualHosts": [{"routes": [route]}]});
+            let error = from_json(ResourceType::Route, &config).unwrap_err();
+            assert!(error.message.contains(reason), "{route}: {error}");
+        }
     }
 }

@@ -3,8 +3,10 @@
 pub(super) mod address;
 pub(super) mod cel;
 pub(super) mod descriptors;
+pub(super) mod edit;
 pub mod encode;
 pub mod json;
+mod json_parser;
 pub(super) mod metadata;
 pub mod newer_fields;
 pub(super) mod pb;

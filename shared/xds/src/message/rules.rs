@@ -1,7 +1,7 @@
 //! Envoy's field validation rules (`validate.rules`). Envoy rejects a whole resource over one violation, so everything
 //! is validated here before it is served, and the code that builds messages needn't check them.
 //!
-//! `tests/integration/envoy_descriptors` generates the table from the `envoy-types` package. An unindented line names a
+//! `tests/integration/envoy_descriptors` generates the table from the descriptors. An unindented line names a
 //! message; each indented line below it describes a field: number, name, type, rules.
 
 use std::cell::LazyCell;
@@ -24,9 +24,11 @@ const ANY: &str = "google.protobuf.Any";
 struct RuleTable {
     /// The index of each message in `messages`.
     indexes: FxHashMap<&'static str, usize>,
-    /// Each message's lines, and its fields sorted by number, parsed on first use. Most are never used.
-    messages: Vec<(&'static str, OnceLock<Box<[FieldRules]>>)>,
+    /// Each message's name and lines, and its fields sorted by number, parsed on first use. Most are never used.
+    messages: Vec<(&'static str, &'static str, ParsedFields)>,
 }
+
+type ParsedFields = OnceLock<Box<[FieldRules]>>;
 
 /// The rules of one field.
 #[derive(Debug)]
@@ -104,7 +106,7 @@ pub(crate) fn violation(message: &str, encoded: &[u8]) -> Option<String> {
         return any_violation(encoded);
     }
     let index = *TABLE.indexes.get(message)?;
-    message_violation(TABLE.fields(index)?, encoded)
+    message_violation(index, encoded)
 }
 
 /// Like `violation`, for a message inside an `Any`.
@@ -118,8 +120,9 @@ fn any_violation(any: &[u8]) -> Option<String> {
     violation(message, bytes_field(2))
 }
 
-/// Like `violation`, for a message with these fields. Nearly all messages are valid, so that case has to be fast.
-fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
+/// Like `violation`, for the message at this index. Nearly all messages are valid, so that case has to be fast.
+fn message_violation(message: usize, encoded: &[u8]) -> Option<String> {
+    let fields = TABLE.fields(message)?;
     // Check each value, and note which fields have one.
     let mut present = 0_u128;
     for (number, value) in values(encoded) {
@@ -143,10 +146,25 @@ fn message_violation(fields: &[FieldRules], encoded: &[u8]) -> Option<String> {
         }
         let is_present = present & presence_bit(index) != 0;
         if let Some(wrong) = field.field_level_violation(encoded, is_present) {
+            // An unknown field may be a newer member of the `oneof`, which only Envoy can tell.
+            if matches!(*field.rules, [Rule::OneOf(_)]) && has_unknown_field(message, encoded) {
+                continue;
+            }
             return Some(format!("{} {wrong}", field.name));
         }
     }
     None
+}
+
+/// Whether `encoded` has a field that the descriptor of the message at this index lacks.
+fn has_unknown_field(message: usize, encoded: &[u8]) -> bool {
+    if let Some((name, _, _)) = TABLE.messages.get(message)
+        && let Ok(pool) = &*descriptors::POOL
+        && let Some(descriptor) = pool.get_message_by_name(name)
+    {
+        return values(encoded).any(|(number, _)| descriptor.get_field(number).is_none());
+    }
+    false
 }
 
 /// The presence bit of the field at this index; 0 if the mask has no bit for it.
@@ -210,7 +228,7 @@ impl FieldType {
     /// Checks one value of a field of this type.
     fn value_violation(self, rules: &[Rule], value: WireValue<'_>) -> Option<String> {
         match (self, value) {
-            (Self::Message(index), WireValue::Bytes(encoded)) => message_violation(TABLE.fields(index)?, encoded),
+            (Self::Message(index), WireValue::Bytes(encoded)) => message_violation(index, encoded),
             (Self::Any, WireValue::Bytes(encoded)) => any_violation(encoded),
             (Self::Unchecked, _) => None,
             (Self::Text, WireValue::Bytes(text)) => text_violation(rules, text),
@@ -385,7 +403,7 @@ impl RuleTable {
                 && let Some((name, field_lines)) = message.split_once('\n')
             {
                 table.indexes.insert(name, table.messages.len());
-                table.messages.push((field_lines, OnceLock::new()));
+                table.messages.push((name, field_lines, OnceLock::new()));
             }
             message_start = line_end;
         }
@@ -394,7 +412,7 @@ impl RuleTable {
 
     /// The fields of the message at this index.
     fn fields(&self, index: usize) -> Option<&[FieldRules]> {
-        let (lines, fields) = self.messages.get(index)?;
+        let (_, lines, fields) = self.messages.get(index)?;
         Some(fields.get_or_init(|| self.parse_fields(lines)))
     }
 
@@ -522,7 +540,7 @@ mod tests {
     use prost::{Message, Name};
 
     use super::*;
-    use crate::message::encode::pack;
+    use crate::message::encode::{pack, put_field};
 
     fn violation_of<M: Message + Name>(message: &M) -> Option<String> {
         violation(&M::full_name(), &message.encode_to_vec())
@@ -603,5 +621,20 @@ mod tests {
             ..route("x")
         };
         assert_eq!(violation_of(&for_all), Some("match is missing".to_owned()));
+    }
+
+    #[test]
+    fn required_oneof_is_left_to_envoy_if_the_message_has_an_unknown_field() {
+        let mut encoded = Route {
+            action: None,
+            ..route("x")
+        }
+        .encode_to_vec();
+        assert_eq!(
+            violation(&Route::full_name(), &encoded).as_deref(),
+            Some("action is missing")
+        );
+        put_field(&mut encoded, 900, &[]);
+        assert_eq!(violation(&Route::full_name(), &encoded), None);
     }
 }

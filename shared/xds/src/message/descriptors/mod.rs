@@ -1,12 +1,11 @@
-//! Checked-in descriptors of Envoy's messages. `tests/integration/envoy_descriptors` generates them from the `envoy-types`
-//! package and checks that they are current. Envoy's definitions are under the Apache License 2.0, as this project is.
+//! Checked-in descriptors of Envoy's messages, including those of its contrib build. `tests/integration/envoy_descriptors`
+//! generates them and checks that they are current. Envoy's definitions are under the Apache License 2.0, as this project is.
 
 use std::io::Read as _;
+use std::sync::LazyLock;
 
 use flate2::read::GzDecoder;
-use prost::Message as _;
 use prost_reflect::DescriptorPool;
-use prost_reflect::prost_types::FileDescriptorSet;
 
 pub(super) mod map_shapes;
 
@@ -21,12 +20,9 @@ pub(crate) enum Field {
 
 static DESCRIPTORS: &[u8] = include_bytes!("envoy.binpb.gz");
 
-/// All of Envoy's messages, after `amend` has changed them. Takes tens of milliseconds.
-pub(super) fn pool(amend: fn(&mut FileDescriptorSet)) -> Result<DescriptorPool, String> {
-    let mut set = FileDescriptorSet::decode(unpacked(DESCRIPTORS)?.as_slice()).map_err(|reason| reason.to_string())?;
-    amend(&mut set);
-    DescriptorPool::from_file_descriptor_set(set).map_err(|reason| reason.to_string())
-}
+/// All of Envoy's messages. The first use takes tens of milliseconds.
+pub(super) static POOL: LazyLock<Result<DescriptorPool, String>> =
+    LazyLock::new(|| DescriptorPool::decode(unpacked(DESCRIPTORS)?.as_slice()).map_err(|reason| reason.to_string()));
 
 /// Envoy's field validation rules, in the format that [`super::rules`] parses.
 pub(super) fn rules() -> String {
