@@ -49,9 +49,14 @@ pub(super) async fn list(client: &Client, fleets: &BTreeMap<String, Vec<&Arc<str
 async fn list_namespace(client: &Client, namespace: &str, keys: &[&Arc<str>]) -> ListedFleets {
     let of_fleets = ListParams::default().labels(&selector(keys));
     let of_services = ListParams::default().fields("involvedObject.kind=Service");
-    let (services, pods, events) = tokio::join!(
-        list_services(client, namespace, &of_fleets),
-        list_objects(client, namespace, ApiResource::erase::<Pod>(&()), &of_fleets),
+    let services_then_pods = async {
+        let services = list_services(client, namespace, &of_fleets).await;
+        // The pods come last, so that they include that of each endpoint.
+        let pods = list_objects(client, namespace, ApiResource::erase::<Pod>(&()), &of_fleets).await;
+        (services, pods)
+    };
+    let ((services, pods), events) = tokio::join!(
+        services_then_pods,
         list_objects(client, namespace, ApiResource::erase::<Event>(&()), &of_services),
     );
     let mut slices = SlicesByService::new();
@@ -83,6 +88,7 @@ async fn list_namespace(client: &Client, namespace: &str, keys: &[&Arc<str>]) ->
             })),
             Err(why) => MaybeKnown::unknown(why),
         };
+        let service = unknown_without_pods(service, &pods);
         let ready_pods = (!slices.is_empty()).then(|| ready_pods(&slices));
         let fleet = ListedFleet {
             service,
@@ -92,6 +98,19 @@ async fn list_namespace(client: &Client, namespace: &str, keys: &[&Arc<str>]) ->
         fleets.insert(Arc::clone(key), fleet);
     }
     fleets
+}
+
+/// `service`, unless it has endpoints that can't be compared with the `pods`.
+fn unknown_without_pods(
+    service: MaybeKnown<ServiceState>,
+    pods: &Result<Vec<Value>, String>,
+) -> MaybeKnown<ServiceState> {
+    match (&service, pods) {
+        (MaybeKnown::Is(ServiceState::Present(present)), Err(why)) if present.has_ready_endpoint => {
+            MaybeKnown::unknown(why)
+        }
+        _ => service,
+    }
 }
 
 /// The Services that `params` selects, and their EndpointSlices.
@@ -215,5 +234,22 @@ mod tests {
         ] {
             assert_eq!(take_owned(&mut listed, key).unwrap().len(), count, "{key}");
         }
+    }
+
+    #[test]
+    fn service_with_endpoints_is_unknown_if_the_pods_are() {
+        let slice = json!({"metadata": {"labels": {"kubernetes.io/service-name": "edge"}}, "endpoints": [{}]});
+        let service = MaybeKnown::Is(ServiceState::read(&ServiceObjects {
+            services: &[json!({"metadata": {"name": "edge"}})],
+            slices: &[slice],
+            pods: &[],
+            events: Ok(&[]),
+            now: 0,
+        }));
+        assert_eq!(unknown_without_pods(service.clone(), &Ok(Vec::new())), service);
+        assert_eq!(
+            unknown_without_pods(service, &Err("forbidden".to_owned())),
+            MaybeKnown::unknown("forbidden")
+        );
     }
 }

@@ -18,19 +18,13 @@ pub(super) async fn read_service(
     now: i64,
 ) -> Option<MaybeKnown<ServiceState>> {
     let namespace = pods.first()?.metadata.namespace.as_deref()?;
-    Some(match read_in(cluster, namespace, pods, selectors, now).await {
+    Some(match read_in(cluster, namespace, selectors, now).await {
         Ok(state) => MaybeKnown::Is(state),
         Err(why) => MaybeKnown::Unknown(why),
     })
 }
 
-async fn read_in(
-    cluster: &Cluster,
-    namespace: &str,
-    pods: &[Pod],
-    selectors: &[String],
-    now: i64,
-) -> Result<ServiceState, String> {
+async fn read_in(cluster: &Cluster, namespace: &str, selectors: &[String], now: i64) -> Result<ServiceState, String> {
     for selector in selectors {
         let of_fleet = ListParams::default().labels(selector);
         let services = list(cluster, namespace, ApiResource::erase::<Service>(&()), &of_fleet).await?;
@@ -48,10 +42,13 @@ async fn read_in(
             ),
             list(cluster, namespace, ApiResource::erase::<Event>(&()), &of_services),
         );
+        let slices = slices?;
+        // The pods are listed again, so that they include that of each endpoint.
+        let pods = list(cluster, namespace, ApiResource::erase::<Pod>(&()), &of_fleet).await?;
         return Ok(ServiceState::read(&ServiceObjects {
             services: &services,
-            slices: &slices?,
-            pods: &as_json(pods)?,
+            slices: &slices,
+            pods: &pods,
             events: events.as_deref().map_err(String::as_str),
             now,
         }));

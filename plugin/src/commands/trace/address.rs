@@ -307,6 +307,16 @@ mod tests {
     }
 
     #[test]
+    fn refused_connection_hints_at_node_ports_if_the_service_may_be_unknown() {
+        let elsewhere = TcpListener::bind("127.0.0.1:0").unwrap();
+        let mut trace = predicted(elsewhere.local_addr().unwrap().port(), &["127.0.0.2"]);
+        let has_hint = |trace: Trace| sent(trace).fix.iter().any(|fix| fix.text.contains("NodePort"));
+        assert!(!has_hint(trace.clone()));
+        trace.unknown = Some("the Service of the proxies is unknown".to_owned());
+        assert!(has_hint(trace));
+    }
+
+    #[test]
     fn node_port_is_used_instead_of_the_port_of_the_url() {
         let node = TcpListener::bind("127.0.0.1:0").unwrap();
         let mut trace = predicted(80, &["127.0.0.1"]);

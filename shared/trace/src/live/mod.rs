@@ -123,6 +123,11 @@ pub fn with_address_failure(mut trace: Trace, address: &str, failure: &AddressFa
         trace.answer = ExpectedResponse::without_status("no connection");
         trace.cause = Some(failure.cause(address));
         trace.fix = failure.fixes(&trace);
+        // The request went to the listener's port, although the Service may not have been read.
+        if trace.sent_to.is_some() && trace.node_port.is_none() && trace.unknown.is_some() {
+            let hint = "check the type of the Gateway's Service: NodePort needs its node port, and this request used the listener's port";
+            trace.fix.insert(0, hint.into());
+        }
 
         let mut findings = trace.findings.iter().chain(&trace.listener_findings);
         if let Some(warning) = findings
