@@ -5,11 +5,10 @@ use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Pr
 use envoy_types::pb::envoy::config::core::v3::transport_socket;
 use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::listener::v3::{FilterChain, Listener, listener_filter};
-use envoy_types::pb::envoy::extensions::filters::listener::proxy_protocol::v3::ProxyProtocol;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::DownstreamTlsContext;
 use envoy_types::pb::google::protobuf::Any;
-use gateway_reports::facts::index::{tcp_clusters, udp_clusters};
+use gateway_reports::facts::index::{proxy_protocol, tcp_clusters, udp_clusters};
 use prost::Message as _;
 
 use crate::report::{Requirement, RequirementKind, Trace};
@@ -95,12 +94,6 @@ pub(crate) fn match_listener(
         requires: requirements(chain, needs_proxy_header, request),
         handler,
     })
-}
-
-/// The listener's settings for the PROXY protocol, if it accepts that.
-fn proxy_protocol(listener: &Listener) -> Option<ProxyProtocol> {
-    let config = listener_filters(listener).find(|config| config.type_url.ends_with(".ProxyProtocol"))?;
-    ProxyProtocol::decode(config.value.as_slice()).ok()
 }
 
 /// A UDP listener has no filter chains: a listener filter forwards the datagrams.

@@ -7,6 +7,7 @@ use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Pr
 use envoy_types::pb::envoy::config::listener::v3::filter::ConfigType;
 use envoy_types::pb::envoy::config::listener::v3::listener_filter::ConfigType as ListenerFilterConfig;
 use envoy_types::pb::envoy::config::listener::v3::{Filter, FilterChain, Listener};
+use envoy_types::pb::envoy::extensions::filters::listener::proxy_protocol::v3::ProxyProtocol;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::http_connection_manager::RouteSpecifier;
 use envoy_types::pb::envoy::extensions::filters::network::tcp_proxy::v3::TcpProxy;
@@ -20,8 +21,6 @@ use gateway_xds::table::route_configuration::hosts;
 use gateway_xds::table::{ResourceType, XdsResources};
 use prost::Message as _;
 use rustc_hash::FxHashMap;
-
-const PROXY_PROTOCOL_FILTER: &str = "envoy.filters.listener.proxy_protocol";
 
 /// An index of the references between a table's resources.
 #[derive(Debug, Default)]
@@ -57,12 +56,21 @@ impl ListenerSocket {
             port: (*port).into(),
             is_udp: socket.protocol() == Protocol::Udp,
             accepts_ipv6: socket.address.contains(':') || !listener.additional_addresses.is_empty(),
-            accepts_proxy_header: listener
-                .listener_filters
-                .iter()
-                .any(|filter| filter.name == PROXY_PROTOCOL_FILTER),
+            accepts_proxy_header: proxy_protocol(listener).is_some(),
         })
     }
+}
+
+/// The listener's settings for the PROXY protocol, if it accepts that. Envoy selects a filter by its type.
+pub fn proxy_protocol(listener: &Listener) -> Option<ProxyProtocol> {
+    for filter in &listener.listener_filters {
+        if let Some(ListenerFilterConfig::TypedConfig(config)) = &filter.config_type
+            && config.type_url.ends_with(".ProxyProtocol")
+        {
+            return ProxyProtocol::decode(config.value.as_slice()).ok();
+        }
+    }
+    None
 }
 
 impl XdsIndex {
