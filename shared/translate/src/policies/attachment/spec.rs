@@ -71,7 +71,12 @@ impl<T: DeserializeOwned + Default> ParsedSpec<T> {
 /// Converts an API server validation error into a fault of the policy.
 pub(in crate::policies) fn validation_fault(refusal: &AdmissionError) -> Diagnostic {
     let AdmissionError { path, message } = refusal;
-    Diagnostic::new(FieldPath::field(path.as_str()), INVALID, message.as_str())
+    let path = if path.is_empty() {
+        FieldPath::root()
+    } else {
+        FieldPath::field(path.as_str())
+    };
+    Diagnostic::new(path, INVALID, message.as_str())
 }
 
 /// A fault of the field at `path` below `spec`.
