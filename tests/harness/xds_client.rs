@@ -14,6 +14,7 @@ use envoy_types::pb::google::rpc::Status;
 use gateway_pipeline_tests::proxy_config::referenced_names;
 use gateway_shared::xds::message::json::to_json;
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_shared::xds::usual_name;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;
@@ -69,9 +70,10 @@ impl ReceivedResources {
             .map(|(name, resource)| (name.as_str(), &*resource.json))
     }
 
-    /// One resource.
+    /// One resource, by its usual name.
     pub fn get(&self, kind: ResourceType, name: &str) -> Option<&Value> {
-        self.resources.get(&kind)?.get(name).map(|resource| &*resource.json)
+        let (_, resource) = self.of(kind).find(|(sent, _)| usual_name(sent) == name)?;
+        Some(resource)
     }
 
     /// Whether this is all of `table`, and nothing else.

@@ -7,11 +7,12 @@ use gateway_shared::inspect::admin::clusters::ClusterStatuses;
 use gateway_shared::inspect::admin::load::{ClusterStats, STAT_NAMES};
 use gateway_shared::inspect::admin::stats::{self, StatType};
 use gateway_shared::reports::facts::evidence::FailingEndpoint;
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 
 use super::counters::{COUNTER_NAMES, CounterTotals};
 
 use super::endpoints::EndpointHistory;
-use super::name_filter::{MAX_NAMES_PER_QUERY, any_of, by_name};
+use super::name_filter::{MAX_NAMES_PER_QUERY, any_of, by_usual_name};
 use crate::infra::admin_client::AdminConnection;
 use crate::program::clock::Clock;
 
@@ -26,30 +27,31 @@ pub(super) struct StatsReading<'n> {
     pub(super) totals: CounterTotals,
 }
 
-/// Fetches all clusters.
-pub(super) async fn fetch_all(admin: &mut AdminConnection) -> Result<ClusterStatuses, String> {
-    fetch(admin, "/clusters").await
+/// Fetches all clusters of a proxy that is sent `wire`, under their usual names.
+pub(super) async fn fetch_all(admin: &mut AdminConnection, wire: &XdsResources) -> Result<ClusterStatuses, String> {
+    fetch(admin, wire, "/clusters").await
 }
 
 /// Fetches the clusters in `names`, and possibly others.
 pub(super) async fn fetch_named(
     admin: &mut AdminConnection,
+    wire: &XdsResources,
     names: &BTreeSet<String>,
 ) -> Result<ClusterStatuses, String> {
     if names.is_empty() {
         return Ok(ClusterStatuses::default());
     }
-    let path = by_name("/clusters?filter=", names.iter().map(String::as_str));
+    let path = by_usual_name("/clusters?filter=", names.iter().map(String::as_str));
     if names.len() > MAX_NAMES_PER_QUERY && path.len() > MAX_PATH_BYTES {
-        return fetch_all(admin).await;
+        return fetch_all(admin, wire).await;
     }
-    fetch(admin, &path).await
+    fetch(admin, wire, &path).await
 }
 
-async fn fetch(admin: &mut AdminConnection, path: &str) -> Result<ClusterStatuses, String> {
+async fn fetch(admin: &mut AdminConnection, wire: &XdsResources, path: &str) -> Result<ClusterStatuses, String> {
     let mut statuses = ClusterStatuses::default();
     admin.lines(path, |line| statuses.read(line)).await?;
-    Ok(statuses)
+    Ok(statuses.serving(wire.of(ResourceType::Cluster)))
 }
 
 /// Fetches the proxy's counters, and the statistics of `clusters`, which are pairs of a name and a name in `/stats`. It

@@ -17,13 +17,14 @@ use gateway_shared::reports::facts::concern::ClusterSelection;
 use gateway_shared::reports::facts::counters::Counters;
 use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint};
 use gateway_shared::reports::facts::requests::RuleId;
-use gateway_shared::xds::{plain_name, rate_limit_service};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_shared::xds::{plain_name, rate_limit_service, usual_name};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::clusters::{self, StatsReading};
 use super::counters::{self, CounterNeed, CounterTotals};
 use super::endpoints::EndpointHistory;
-use super::name_filter::{MAX_NAMES_PER_QUERY, by_name};
+use super::name_filter::{MAX_NAMES_PER_QUERY, by_name, by_usual_name};
 use crate::infra::admin_client::AdminConnection;
 use crate::program::clock::Clock;
 use crate::translation::journal::milliseconds;
@@ -38,6 +39,8 @@ const RESAMPLE_DELAY: Duration = Duration::from_millis(500);
 #[derive(Clone, Debug)]
 pub(super) struct AdminQuery {
     pub(super) clusters: ClusterSelection,
+    /// The resources as it is sent them.
+    pub(super) wire: Arc<XdsResources>,
     /// The route configurations that it is served.
     pub(super) routes: Arc<[Arc<str>]>,
     /// The listeners that it is served, or is about to be.
@@ -58,6 +61,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
 ) -> Result<AdminFacts, String> {
     let AdminQuery {
         clusters: selection,
+        wire,
         routes: served,
         listeners: served_listeners,
         counters: counter_need,
@@ -69,9 +73,10 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
     let warming = admin.json(WARMING_CLUSTERS).await?;
     let routes = loaded_route_configurations(&mut admin, served).await?;
     let update_times = cluster_update_times(&mut admin, selection).await?;
+    let update_times = update_times.with_usual_cluster_names(wire.of(ResourceType::Cluster));
     let statuses = match selection {
-        ClusterSelection::Named(names) => clusters::fetch_named(&mut admin, names).await?,
-        ClusterSelection::All | ClusterSelection::Unasked => clusters::fetch_all(&mut admin).await?,
+        ClusterSelection::Named(names) => clusters::fetch_named(&mut admin, wire, names).await?,
+        ClusterSelection::All | ClusterSelection::Unasked => clusters::fetch_all(&mut admin, wire).await?,
     };
 
     let mut facts = admin_facts(listeners, warming, &statuses);
@@ -82,6 +87,11 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
         facts.older_routes = dump.routes().collect();
     }
     facts.routes = routes;
+    for name in &mut facts.routes {
+        if served.iter().any(|served| **served == **name) {
+            name.truncate(usual_name(name).len());
+        }
+    }
     facts.asked_at = milliseconds(SystemTime::now());
     facts.requests = requests(&statuses, update_times);
     facts.ailing = proxy.failing_endpoints(&statuses);
@@ -115,7 +125,7 @@ pub(super) async fn query_admin<S: AsyncRead + AsyncWrite + Send + Unpin + 'stat
         facts.counters = proxy.counters(&second.totals, &statuses);
     }
     if !unsure_clusters.is_empty() {
-        let resampled = clusters::fetch_named(&mut admin, &unsure_clusters).await?;
+        let resampled = clusters::fetch_named(&mut admin, wire, &unsure_clusters).await?;
         facts
             .ailing
             .retain(|endpoint| !unsure_clusters.contains(&endpoint.cluster));
@@ -261,7 +271,7 @@ fn outdated_route_configurations<'l>(loaded: &'l [String], served: &[Arc<str>]) 
 async fn cluster_update_times(admin: &mut AdminConnection, selection: &ClusterSelection) -> Result<ConfigDump, String> {
     match selection {
         ClusterSelection::Named(names) if (1..=MAX_NAMES_PER_QUERY).contains(&names.len()) => {
-            let path = by_name(CLUSTER_UPDATE_TIMES, names.iter().map(String::as_str));
+            let path = by_usual_name(CLUSTER_UPDATE_TIMES, names.iter().map(String::as_str));
             admin.json(&path).await
         }
         _ => Ok(ConfigDump::default()),
@@ -317,6 +327,7 @@ mod tests {
     fn cart_query(counters: CounterNeed) -> AdminQuery {
         AdminQuery {
             clusters: ClusterSelection::Named(["cart".to_owned()].into()),
+            wire: Arc::default(),
             routes: Arc::from([Arc::from("infra/edge/http~2")]),
             listeners: [Arc::from("http")].into(),
             counters,
@@ -452,7 +463,7 @@ mod tests {
         assert_eq!(
             asked
                 .iter()
-                .filter(|path| path.ends_with("?filter=%5E(cart)%24"))
+                .filter(|path| path.ends_with("?filter=%5E(cart)(~~%5Cw*)%3F%24"))
                 .count(),
             2,
             "{asked:?}"

@@ -329,10 +329,11 @@ impl EvidenceSources {
             }
         }
         let connected_count = connected.len();
-        let routes = snapshot.table.of(ResourceType::Route);
+        let routes = snapshot.wire.of(ResourceType::Route);
         let cluster_count = snapshot.table.of(ResourceType::Cluster).len();
         let query = AdminQuery {
             clusters: clusters.clone(),
+            wire: Arc::clone(&snapshot.wire),
             routes: routes.iter().map(|route| Arc::clone(&route.name)).collect(),
             listeners: listener_names(&inputs.delivery, key, snapshot),
             counters: CounterNeed::of_fleet(outcome, key, cluster_count, self.request_log.is_some()),

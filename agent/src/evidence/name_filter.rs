@@ -1,5 +1,7 @@
 //! The regular expressions with which requests to Envoy's admin interface select resources and stats by name.
 
+use gateway_shared::xds::HASH_MARK;
+
 /// The maximum number of resources to request by name, since the names must fit into the request. Above it, all
 /// resources are requested.
 pub(super) const MAX_NAMES_PER_QUERY: usize = 50;
@@ -7,6 +9,11 @@ pub(super) const MAX_NAMES_PER_QUERY: usize = 50;
 /// Appends to `path` a regex that matches exactly these names.
 pub(super) fn by_name<'n>(path: &str, names: impl Iterator<Item = &'n str>) -> String {
     format!("{path}%5E({})%24", any_of(names))
+}
+
+/// Like [`by_name`], and also matches each name with any hash.
+pub(super) fn by_usual_name<'n>(path: &str, names: impl Iterator<Item = &'n str>) -> String {
+    format!("{path}%5E({})({HASH_MARK}%5Cw*)%3F%24", any_of(names))
 }
 
 /// A URL-encoded regex that matches any of these names.

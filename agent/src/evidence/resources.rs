@@ -1,7 +1,7 @@
 //! Fetches the xDS resources that proxies hold: names and versions of all, and content only for those that differ from
 //! what is served.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -14,7 +14,8 @@ use gateway_shared::inspect::stat_names::backends;
 use gateway_shared::inspect::traffic::UnresponsiveProxy;
 use gateway_shared::pipeline::PipelineOutput;
 use gateway_shared::xds::message::json::from_json;
-use gateway_shared::xds::table::{ResourceType, ResourcesOfType, XdsResources};
+use gateway_shared::xds::table::{ResourceType, ResourcesOfType};
+use gateway_shared::xds::usual_name;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
@@ -30,10 +31,6 @@ const QUERY_TIMEOUT: Duration = Duration::from_secs(8);
 
 /// Each proxy's resources by proxy name, and the proxies that didn't respond.
 pub type ResourceResponses = (Vec<(String, Vec<ProxyResource>)>, Vec<UnresponsiveProxy>);
-
-/// The served resources of one type, as they are sent and with all metadata. A proxy that has either is up to date: it
-/// keeps the metadata for a while after the last reader has gone.
-type ServedForms<'a> = [&'a ResourcesOfType; 2];
 
 /// Where Envoy's dump has resources of one type.
 struct DumpSection {
@@ -185,38 +182,39 @@ async fn fetch_resources(
     snapshot: &Snapshot,
     kind: ResourceType,
 ) -> Result<Vec<ProxyResource>, String> {
-    let translated = &snapshot.metadata.translated;
-    if kind == ResourceType::Endpoints {
-        return fetch_endpoints(admin, translated).await;
-    }
-    let served = [snapshot.table.of(kind), translated.of(kind)];
     let mut resources = Vec::new();
+    if kind == ResourceType::Endpoints {
+        resources = fetch_endpoints(admin, snapshot).await?;
+    }
     for section in dump_sections(kind) {
-        resources.extend(fetch_section(admin, kind, &section, served).await?);
+        resources.extend(fetch_section(admin, kind, &section, snapshot).await?);
+    }
+    for resource in &mut resources {
+        resource.name.truncate(usual_name(&resource.name).len());
     }
     Ok(resources)
 }
 
 /// The endpoints that one Envoy has, by cluster.
-async fn fetch_endpoints(admin: &mut AdminConnection, table: &XdsResources) -> Result<Vec<ProxyResource>, String> {
+async fn fetch_endpoints(admin: &mut AdminConnection, snapshot: &Snapshot) -> Result<Vec<ProxyResource>, String> {
     // Runs concurrently with the request to Envoy.
-    let table = table.clone();
+    let table = Arc::clone(&snapshot.metadata.translated);
     let backend_names = tokio::task::spawn_blocking(move || {
         let clusters = table.of(ResourceType::Cluster);
         let names: Vec<Arc<str>> = clusters.iter().map(|cluster| Arc::clone(&cluster.name)).collect();
         backends(&table, &names)
     });
-    let statuses = clusters::fetch_all(admin).await?;
+    let statuses = clusters::fetch_all(admin, &snapshot.table).await?;
     let backend_names = backend_names.await.map_err(|error| error.to_string())?;
     Ok(endpoints(statuses, &backend_names))
 }
 
-/// The resources in one `section` of Envoy's dump, compared with those that it is `served`.
+/// The resources in one `section` of Envoy's dump, compared with those of its `snapshot`.
 async fn fetch_section(
     admin: &mut AdminConnection,
     kind: ResourceType,
     section: &DumpSection,
-    served: ServedForms<'_>,
+    snapshot: &Snapshot,
 ) -> Result<Vec<ProxyResource>, String> {
     let DumpSection {
         list,
@@ -224,15 +222,14 @@ async fn fetch_section(
         content: _,
         warming: _,
     } = section;
+    let sent = snapshot.table.of(kind);
 
     // To return a name, Envoy unpacks the whole resource, which takes eight times as long.
     if kind == ResourceType::Cluster {
         let path = format!("/config_dump?resource={list}&mask=version_info,last_updated,error_state.details");
         let dump: Value = admin.json(&path).await?;
-        for form in served {
-            if let Some(loaded) = identify_by_version(&dump, section, form) {
-                return Ok(loaded);
-            }
+        if let Some(loaded) = identify_by_version(&dump, section, sent) {
+            return Ok(loaded);
         }
     }
 
@@ -241,11 +238,22 @@ async fn fetch_section(
         .json(&format!("/config_dump?resource={list}&mask={mask},error_state.details"))
         .await?;
     let mut loaded = parse_dump(&dump, section);
-    for resource in &mut loaded {
-        resource.as_served = served.iter().any(|form| has_served_version(resource, form));
+    drop_replaced(&mut loaded, sent);
+    for resource in loaded.iter_mut().filter(|resource| sent.get(&resource.name).is_some()) {
+        // A proxy keeps the metadata for a while after the last reader has gone.
+        resource.as_served =
+            has_served_version(resource, sent) || has_served_version(resource, snapshot.table_with_metadata().of(kind));
     }
     fetch_contents(admin, kind, section, &mut loaded).await?;
     Ok(loaded)
+}
+
+/// Leaves out the resources that only drain. Of those with one usual name, the one that is `sent` stays, or else the newest.
+fn drop_replaced(loaded: &mut Vec<ProxyResource>, sent: &ResourcesOfType) {
+    loaded.retain(|resource| !sent.has_no_successor(&resource.name));
+    loaded.sort_by_cached_key(|resource| (sent.get(&resource.name).is_none(), std::cmp::Reverse(resource.updated)));
+    let mut seen = BTreeSet::new();
+    loaded.retain(|resource| seen.insert((usual_name(&resource.name).to_owned(), resource.warming)));
 }
 
 /// The field mask for the name, the version and the update time of resources that the dump has under `field`.

@@ -288,7 +288,9 @@ async fn fetch_stats(
 
     let shared = query.names.shared(&query.snapshot.metadata.translated, &figures);
     if !shared.is_empty() {
-        figures.regions = clusters::fetch_named(&mut admin, &shared).await?.regions(&shared);
+        figures.regions = clusters::fetch_named(&mut admin, &query.snapshot.table, &shared)
+            .await?
+            .regions(&shared);
     }
     Ok((admin, figures))
 }

@@ -1,6 +1,6 @@
 //! The translation loop: turns each set of objects into an outcome. The latest set wins; nothing queues.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
@@ -24,6 +24,7 @@ use crate::program::waiting::{changed, send_if_changed};
 use crate::provider::LoadedObjects;
 use crate::rate_limit::publisher::RateLimitPublisher;
 use crate::telemetry::trace::{Span, Trace};
+use crate::translation::change_wait::ChangeWait;
 use crate::translation::changes::Transition;
 use crate::translation::first_wait::{FirstWait, RECHECK_INTERVAL, RestoringKinds};
 use crate::translation::journal::Journal;
@@ -35,6 +36,7 @@ use crate::xds::metrics::XdsMetrics;
 
 pub mod attribution;
 mod authentication;
+mod change_wait;
 pub mod changes;
 pub mod first_wait;
 pub mod journal;
@@ -174,6 +176,7 @@ pub async fn run(
         retained: RetainedProxies::default(),
         quarantine: Quarantine::default(),
         first_wait: FirstWait::default(),
+        change_wait: ChangeWait::default(),
     };
     translator.restore_quarantine();
 
@@ -244,6 +247,7 @@ struct Translator {
     retained: RetainedProxies,
     quarantine: Quarantine,
     first_wait: FirstWait,
+    change_wait: ChangeWait,
 }
 
 impl Translator {
@@ -284,10 +288,12 @@ impl Translator {
         if self.external.request(wanted) {
             self.first_wait.record_requests(Instant::now());
         }
-        if !answers.missing_urls(wanted).is_empty() && self.waits_for_external_data() {
-            debug!("the first translation is waiting for OIDC discovery, Wasm downloads or extension servers");
-            return Schedule::unpublished(RECHECK_INTERVAL);
+        let missing = answers.missing_urls(wanted);
+        if let Some(wait) = self.wait_for_external_data(&missing) {
+            debug!("the translation is waiting for OIDC discovery or Wasm downloads");
+            return Schedule::unpublished(wait);
         }
+        self.change_wait.end(&missing);
 
         let valid_for = valid_for(&outcome.translation, now);
         let replaced = publish(
@@ -353,13 +359,14 @@ impl Translator {
         }
     }
 
-    /// Whether a translation that lacks external data waits for it. Only the first one does.
-    fn waits_for_external_data(&self) -> bool {
-        let is_first = self.outputs.latest.borrow().is_none();
-        is_first
-            && self
-                .first_wait
-                .continues(self.external.are_results_arriving(), Instant::now())
+    /// How long a translation that lacks the data of the `missing` URLs waits for it, if at all.
+    fn wait_for_external_data(&mut self, missing: &BTreeSet<&str>) -> Option<Duration> {
+        let now = Instant::now();
+        if self.outputs.latest.borrow().is_some() {
+            return self.change_wait.remaining(missing, now);
+        }
+        let continues = !missing.is_empty() && self.first_wait.continues(self.external.are_results_arriving(), now);
+        continues.then_some(RECHECK_INTERVAL)
     }
 }
 
@@ -487,6 +494,7 @@ fn publish_snapshots(
     trace: &Trace,
     outputs: &TranslationOutputs,
 ) -> Vec<Arc<str>> {
+    let service_backends = Arc::new(outcome.service_backends());
     let mut replaced = Vec::new();
     for (key, snapshot) in &outcome.snapshots {
         if let Some(reason) = &snapshot.held_back {
@@ -505,6 +513,7 @@ fn publish_snapshots(
             translated: Arc::clone(&snapshot.table),
             has_readers: !snapshot.metadata_readers.is_empty(),
             drain_time: drain_time(&outcome.translation, key),
+            service_backends: Arc::clone(&service_backends),
         };
         if let Some(rate_limits) = &outputs.rate_limits {
             served.rate_limit_wait = rate_limits.lock().unwrap_or_else(PoisonError::into_inner).wait_of(key);

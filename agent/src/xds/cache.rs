@@ -1,11 +1,13 @@
 //! The snapshot cache: one snapshot for each IR key, one writer, many readers.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
+use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
+use gateway_shared::xds::{WireCache, usual_name};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -43,10 +45,12 @@ pub struct Snapshot {
 pub struct FleetMetadata {
     /// The resources as they were translated, with all metadata.
     pub translated: Arc<XdsResources>,
-    /// Whether something in the fleet can read the metadata, so that proxies get `translated`.
+    /// Whether something in the fleet can read the metadata, so that proxies get it.
     pub has_readers: bool,
-    /// How long a replaced listener may keep reading it, if the fleet sets its drain time.
+    /// How long a replaced listener drains, if the fleet sets that.
     pub drain_time: Option<Duration>,
+    /// What else the names on the wire depend on ([`WireCache::set_service_backends`]).
+    pub service_backends: Arc<BTreeSet<ObjectKey>>,
 }
 
 impl FleetMetadata {
@@ -56,6 +60,7 @@ impl FleetMetadata {
             translated: Arc::clone(table),
             has_readers: false,
             drain_time: None,
+            service_backends: Arc::default(),
         }
     }
 
@@ -64,6 +69,7 @@ impl FleetMetadata {
             translated,
             has_readers,
             drain_time,
+            service_backends: _,
         } = other;
         self.translated.has_versions_of(translated)
             && self.has_readers == *has_readers
@@ -92,34 +98,44 @@ impl Snapshot {
         }
     }
 
-    /// The resources for reports: with all metadata, and with the versions that proxies get and acknowledge.
+    /// The resources for reports: with their usual names and all metadata, and with the versions that proxies get and
+    /// acknowledge.
     pub fn annotated(&self) -> &XdsResources {
         self.annotated.get_or_init(|| {
-            let mut annotated = XdsResources::clone(&self.table);
+            let mut annotated = XdsResources::default();
             for kind in ResourceType::ALL {
-                let sent = self.table.of(kind);
-                for change in sent.changes(self.metadata.translated.of(kind)) {
-                    if let XdsResourceChange::Updated(translated) = change
-                        && let Some(resource) = sent.get(&translated.name)
-                    {
-                        annotated.of_mut(kind).insert(Arc::new(Resource {
-                            body: translated.body.clone(),
-                            ..Resource::clone(resource)
-                        }));
-                    }
+                for sent in self.table.of(kind).iter() {
+                    let translated = self.metadata.translated.of(kind).get(usual_name(&sent.name));
+                    annotated.of_mut(kind).insert(Arc::new(Resource {
+                        version: sent.version,
+                        ..Resource::clone(translated.unwrap_or(sent))
+                    }));
                 }
             }
             annotated
         })
     }
 
+    /// The resources as proxies get them while they need the metadata. The first call may copy all of them.
+    pub fn table_with_metadata(&self) -> Arc<XdsResources> {
+        Arc::clone(&self.with_metadata().table)
+    }
+
     /// This snapshot for a proxy that still needs the metadata. Applying it counts as applying this one.
     pub(super) fn with_metadata(&self) -> Arc<Self> {
         let with_metadata = self.with_metadata.get_or_init(|| {
             let translated = &self.metadata.translated;
+            let table = if self.metadata.has_readers {
+                Arc::clone(&self.table)
+            } else {
+                let mut wire = WireCache::default();
+                wire.set_service_backends(&self.metadata.service_backends);
+                // A fleet that changes its bootstrap has readers.
+                wire.update_with_metadata(translated, "")
+            };
             Arc::new(Self {
                 applied: self.applied.clone(),
-                ..self.with_tables(Arc::clone(translated), Arc::clone(translated))
+                ..self.with_tables(table, Arc::clone(translated))
             })
         });
         Arc::clone(with_metadata)

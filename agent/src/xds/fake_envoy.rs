@@ -11,11 +11,14 @@ use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
 use super::cache::Snapshot;
 use super::pace::Pacer;
 use crate::xds::protocol::hold::Hold;
+use crate::xds::protocol::metadata::DRAIN_MARGIN;
 use crate::xds::protocol::push::Push;
-use crate::xds::protocol::stream::{ProxyReply, StreamOptions, XdsStream, XdsVariant};
+use crate::xds::protocol::stream::{DEFAULT_DRAIN_TIME, ProxyReply, StreamOptions, XdsStream, XdsVariant};
 use crate::xds::protocol::{delta, sotw};
 
 pub(super) const HOLD_LIMIT: Duration = Duration::from_secs(15);
+/// How long a replaced cluster stays.
+pub(super) const RETENTION: Duration = DEFAULT_DRAIN_TIME.saturating_add(DRAIN_MARGIN);
 
 pub(super) use ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
 

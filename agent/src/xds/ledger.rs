@@ -64,23 +64,28 @@ pub struct ResponseTiming {
 impl TypeDelivery {
     /// Notes that a response went out.
     pub fn send(&mut self, sent: SentResponse) {
-        self.push_timing(ResponseTiming {
-            version: sent.version.clone(),
-            sent: sent.at,
-            acknowledged: None,
-        });
+        // A later response with the version that the proxy has, such as the removal of a drained cluster, is no change.
+        if !self.has_acknowledged(&sent.version) {
+            self.push_timing(ResponseTiming {
+                version: sent.version.clone(),
+                sent: sent.at,
+                acknowledged: None,
+            });
+        }
         self.sent = Some(sent);
         self.is_unsettled = true;
     }
 
     /// Records that the proxy has `version`: it ACKed a response, or was already up to date with nothing to send.
     pub fn acknowledge(&mut self, version: String, at: SystemTime) {
+        let is_repeated = self.has_acknowledged(&version);
         let answered = self
             .timings
             .iter_mut()
             .find(|timing| timing.version == version && timing.acknowledged.is_none());
         match answered {
             Some(timing) => timing.acknowledged = Some(at),
+            None if is_repeated => {}
             None => self.push_timing(ResponseTiming {
                 version: version.clone(),
                 sent: at,
@@ -88,6 +93,12 @@ impl TypeDelivery {
             }),
         }
         self.acknowledged = Some(AckedResponse { version, at });
+    }
+
+    /// Whether the latest timing is that of `version`, and complete.
+    fn has_acknowledged(&self, version: &str) -> bool {
+        let latest = self.timings.back();
+        latest.is_some_and(|timing| timing.version == version && timing.acknowledged.is_some())
     }
 
     fn push_timing(&mut self, timing: ResponseTiming) {

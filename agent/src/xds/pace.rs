@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{Secret, secret};
 use gateway_shared::xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
+use gateway_shared::xds::usual_name;
 use prost::Message as _;
 
 use super::cache::Snapshot;
@@ -154,7 +155,7 @@ pub(super) fn with_urgent_changes(released: &Snapshot, latest: &Snapshot) -> Opt
             if let XdsResourceChange::Updated(resource) = change
                 && released.table.of(kind).get(&resource.name).is_some()
                 && can_go_ahead(released, latest, kind, resource)
-                && let Some(with_metadata) = latest.metadata.translated.of(kind).get(&resource.name)
+                && let Some(with_metadata) = latest.metadata.translated.of(kind).get(usual_name(&resource.name))
             {
                 table.of_mut(kind).insert(Arc::clone(resource));
                 translated.of_mut(kind).insert(Arc::clone(with_metadata));
@@ -176,8 +177,8 @@ fn can_go_ahead(old: &Snapshot, new: &Snapshot, kind: ResourceType, resource: &R
     }
 }
 
-/// Whether a secret is a password or token, or of an unknown type. The name of a credential stays when a route changes,
-/// so the old backend could get the new one's.
+/// Whether a secret is a password or token, or of an unknown type. If its name stays when a route changes, the old
+/// backend could get the new one's.
 fn may_be_credential(resource: &Resource) -> bool {
     let Ok(decoded) = Secret::decode(&*resource.body) else {
         return true;
@@ -199,9 +200,11 @@ fn has_changed_user(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
     false
 }
 
-/// Whether the cluster `name` has the same settings and backends in both snapshots. Otherwise its new endpoints don't
-/// fit the routes and the cluster that the proxy has: a cluster is named after the position of its rule.
+/// Whether the endpoints `name` are for the same cluster and backends in both snapshots. A hash in the name says so.
 fn keeps_its_backends(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
+    if usual_name(name) != name {
+        return true;
+    }
     let cluster_version = |snapshot: &Snapshot| Some(snapshot.table.of(ResourceType::Cluster).get(name)?.version);
     if cluster_version(old) != cluster_version(new) {
         return false;

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant, SystemTime};
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use gateway_shared::xds::table::ResourceType;
+use gateway_shared::xds::{usual_name, with_usual_names};
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
 use tonic::Status;
@@ -308,10 +309,11 @@ impl<R: Request> Session<R> {
             }) => {
                 self.metrics.nack(&self.node.id, kind.type_url());
                 let node = &*self.node.id;
+                let text = with_usual_names(&text).into_owned();
                 tracing::warn!(
                     node,
                     kind = kind.label(),
-                    guilty = guilty.join(", "),
+                    guilty = &*with_usual_names(&guilty.join(", ")),
                     text,
                     "Envoy rejected an xDS update (NACK) and keeps its previous configuration"
                 );
@@ -337,8 +339,8 @@ impl<R: Request> Session<R> {
         let mut resources = Vec::new();
         for (name, rejected) in self.stream.rejected(kind) {
             resources.push(RejectedResource {
-                name: Arc::clone(name),
-                text: Arc::clone(&rejected.text),
+                name: usual_name(name).into(),
+                text: with_usual_names(&rejected.text).into(),
                 version: format!("{:016x}", self.stream.published_version(kind, name, rejected.version)),
             });
         }
@@ -466,9 +468,9 @@ impl<R: Request> Session<R> {
         let mut held = Vec::new();
         for (kind, name, hold) in self.stream.held() {
             let change = HeldChange {
-                name: Arc::clone(name),
+                name: usual_name(name).into(),
                 removal: hold.removal,
-                because: hold.because.to_string(),
+                because: with_usual_names(&hold.because.to_string()).into_owned(),
             };
             held.push((kind, change));
         }

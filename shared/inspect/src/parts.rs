@@ -19,8 +19,8 @@ use gateway_reports::facts::provenance::source_object;
 use gateway_reports::facts::socket_address::format_address;
 use gateway_trace::backend::{address, backend_name};
 use gateway_trace::matching::describe_match;
-use gateway_xds::plain_name;
 use gateway_xds::table::{Resource, ResourceType};
+use gateway_xds::{plain_name, usual_name};
 use prost::Message as _;
 
 /// One element of a resource: a filter chain, a route, an endpoint or a certificate.
@@ -72,6 +72,9 @@ pub fn parts(context: &ExplainContext<'_>, kind: ResourceType, resource: &Resour
     };
 
     let mut parts = decoded.unwrap_or_default();
+    for name in parts.iter_mut().flat_map(|part| &mut part.leads_to) {
+        name.truncate(usual_name(name).len());
+    }
     for part in parts.iter_mut().filter(|part| !part.name.is_empty()) {
         part.object = source_object(context, &part.name).map(|(object, _)| object);
     }

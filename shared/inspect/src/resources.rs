@@ -10,8 +10,8 @@ use gateway_reports::facts::localities::localities;
 use gateway_reports::facts::provenance::source_object;
 use gateway_reports::traffic::services::clusters_by_policy;
 use gateway_xds::message::json::to_json;
-use gateway_xds::plain_name;
 use gateway_xds::table::{Resource, ResourceType, XdsResources};
+use gateway_xds::{plain_name, with_usual_names};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -266,7 +266,7 @@ fn compare_resource(
         None => (ResourceState::Left, Vec::new()),
         Some(_) if *warming => (ResourceState::Warming, Vec::new()),
         Some(served) => {
-            let sent = wire.of(kind).get(name).unwrap_or(served);
+            let sent = wire.of(kind).by_usual_name(name).next().unwrap_or(served);
             compare_contents(context, kind, served, sent, proxy_resource)
         }
     };
@@ -427,7 +427,21 @@ fn differing_fields(kind: ResourceType, wanted: &Resource, actual: &Resource) ->
             value.clone_from(actual_value);
         }
     }
-    diff_leaves(&wanted, &actual)
+
+    // The hashes in names are only shown if nothing else differs.
+    let differences = diff_leaves(&without_hashes(&wanted), &without_hashes(&actual));
+    if differences.is_empty() {
+        return diff_leaves(&wanted, &actual);
+    }
+    differences
+}
+
+fn without_hashes(leaves: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+    let mut leaves = leaves.clone();
+    for value in leaves.values_mut() {
+        *value = with_usual_names(value).into_owned();
+    }
+    leaves
 }
 
 fn differing_addresses(wanted: &[ResourcePart], actual: &[ResourcePart]) -> Vec<Difference> {

@@ -2,13 +2,14 @@
 
 pub mod aliases;
 mod metadata_readers;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use gateway_api::config::Config;
 use gateway_api::diagnostic::Diagnostic;
 use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use gateway_api::extension_server::{HookRequest, HookRequests, HookResponses};
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
 use gateway_ir as ir;
 use gateway_ir::build_report::{RefusedRule, XdsBuildReport};
 use gateway_resources::{LookupKey, Resources};
@@ -16,7 +17,7 @@ use gateway_translate::engine::policy_index::Decider;
 use gateway_translate::translate::{self, Translation};
 use gateway_xds as xds;
 use gateway_xds::table::{Resource, XdsResources};
-use metadata_readers::configured_readers;
+use metadata_readers::{bootstrap_text, configured_readers};
 
 /// The result of one pipeline run. Consumers only read it and don't depend on each other.
 #[derive(Clone, Debug, Default)]
@@ -55,6 +56,13 @@ impl PipelineOutput {
         envoy_version(&self.resources, &self.config, &self.translation, ir_key)
     }
 
+    /// The Backends that have the endpoints of a Service, for [`xds::WireCache::set_service_backends`].
+    pub fn service_backends(&self) -> BTreeSet<ObjectKey> {
+        let backends = self.resources.backends().iter();
+        let of_services = backends.filter(|backend| backend.spec.kubernetes_service.is_some());
+        of_services.map(|backend| backend.key()).collect()
+    }
+
     /// The results of the xDS patches of all fleets.
     pub fn patch_results(&self) -> impl Iterator<Item = &ir::patch::PatchResult> {
         self.snapshots.values().flat_map(|snapshot| snapshot.patched.iter())
@@ -78,7 +86,7 @@ fn envoy_version(resources: &Resources, config: &Config, translation: &Translati
 pub struct Snapshot {
     /// The resources, with the metadata that names their objects.
     pub table: Arc<XdsResources>,
-    /// What proxies get: the same names, without that metadata. It is `table` itself if there are `metadata_readers`.
+    /// What proxies get: names with a hash ([`xds::usual_name`]), and that metadata only if there are `metadata_readers`.
     pub wire: Arc<XdsResources>,
     /// Why proxies get the metadata. Empty if they don't, which only [`run_for_proxies`] can find.
     pub metadata_readers: Arc<[xds::MetadataReader]>,
@@ -189,10 +197,11 @@ pub fn run(resources: &Resources, config: &Config, cache: &mut Cache) -> Pipelin
     }
 }
 
-/// Like [`run`], and leaves the metadata out of each [`Snapshot::wire`] if nothing in its fleet can read it. That takes
-/// time and memory, which only a caller that serves proxies needs to spend.
+/// Like [`run`], and makes each [`Snapshot::wire`], which is otherwise the table itself. That takes time and memory,
+/// which only a caller that serves proxies needs to spend.
 pub fn run_for_proxies(resources: &Resources, config: &Config, cache: &mut Cache) -> PipelineOutput {
     let mut output = run(resources, config, cache);
+    let service_backends = output.service_backends();
     for (key, snapshot) in &mut output.snapshots {
         let Some(cached) = cache.fleets.get_mut(key) else {
             continue;
@@ -202,12 +211,15 @@ pub fn run_for_proxies(resources: &Resources, config: &Config, cache: &mut Cache
         };
         let infra = output.translation.fleets.get(key).map(|fleet| &*fleet.infra);
         let readers = configured_readers(config, infra, &snapshot.patched);
+        cached.wire.set_service_backends(&service_backends);
         if readers.is_empty() {
             let xds::WireXds { resources, readers } = cached.wire.update(&snapshot.table, ir);
             snapshot.wire = resources;
             snapshot.metadata_readers = readers;
         } else {
-            cached.wire = xds::WireCache::default();
+            snapshot.wire = cached
+                .wire
+                .update_with_metadata(&snapshot.table, &bootstrap_text(infra));
             snapshot.metadata_readers = readers.into();
         }
     }

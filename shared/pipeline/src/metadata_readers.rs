@@ -38,6 +38,18 @@ pub(crate) fn configured_readers(
     readers
 }
 
+/// The fleet's changes to Envoy's bootstrap as text, in which to search for the names of clusters.
+pub(crate) fn bootstrap_text(infra: Option<&Infra>) -> String {
+    let Some(envoy_proxy) = infra.and_then(|infra| infra.proxy.as_ref()?.config.as_ref()) else {
+        return String::new();
+    };
+    if bootstrap_changes(&envoy_proxy.spec).is_empty() {
+        return String::new();
+    }
+    // It was decoded from JSON.
+    serde_json::to_string(&envoy_proxy.spec).unwrap_or_default()
+}
+
 /// The fields of `spec` that are set and can change the bootstrap.
 fn bootstrap_changes(spec: &EnvoyProxySpec) -> Vec<&'static str> {
     let mut fields = Vec::new();

@@ -1,4 +1,4 @@
-//! Ties each route configuration to the HTTP filters of its listener.
+//! Ties each route configuration to the HTTP filters and client settings of its listener.
 //!
 //! Per-route filter config only takes effect if the connection manager has that filter. A proxy receives listeners and
 //! routes separately, and old connections keep the old manager for a while. If the listener has dropped the old auth
@@ -12,7 +12,9 @@ use std::sync::Arc;
 use prost::Message as _;
 use xxhash_rust::xxh3::Xxh3;
 
-use super::message::encode::{encode, pack};
+use super::listener::client_settings;
+use super::message::edit::encode_edited;
+use super::message::encode::encode;
 use super::message::pb::accesslog::AccessLog;
 use super::message::pb::hcm::http_connection_manager::RouteSpecifier;
 use super::message::pb::hcm::{HttpConnectionManager, HttpFilter};
@@ -99,25 +101,28 @@ pub(super) fn add_filter_hashes(table: &mut XdsResources, additions: &ListenerAd
     rename(table, additions, name_with_filter_hash);
 }
 
-fn name_with_filter_hash(name: &str, filters: &[HttpFilter]) -> String {
+fn name_with_filter_hash(name: &str, manager: &HttpConnectionManager, chain_settings: &[u8]) -> String {
     let mut hash = Xxh3::new();
-    for filter in filters {
+    for filter in &manager.http_filters {
         hash.update(&encode(filter));
     }
+    hash.update(&client_settings::of_manager(manager));
+    hash.update(chain_settings);
     format!("{name}{HASH_SEPARATOR}{:08x}", hash.digest() >> 32)
 }
 
 /// `table` for display, with the route configuration names that EnvoyPatchPolicies and extension servers see.
 pub fn with_plain_names(table: &XdsResources) -> XdsResources {
     let mut table = table.clone();
-    rename(&mut table, &ListenerAdditions::default(), |name, _| {
+    rename(&mut table, &ListenerAdditions::default(), |name, _, _| {
         plain_name(name).to_owned()
     });
     table
 }
 
-/// The new name of a route configuration, from its current name and the filters of a connection manager that uses it.
-type NewName = fn(&str, &[HttpFilter]) -> String;
+/// The new name of a route configuration, from its current name, a connection manager that uses it, and the client
+/// settings of that manager's filter chain.
+type NewName = fn(&str, &HttpConnectionManager, &[u8]) -> String;
 
 /// The new names of each route configuration, by its old name. Connection managers with different filters give it
 /// different names.
@@ -137,7 +142,7 @@ fn rename(table: &mut XdsResources, additions: &ListenerAdditions, new_name: New
         listener.access_log.extend_from_slice(logs);
 
         if has_references || !logs.is_empty() {
-            let changed = Resource::new(Arc::clone(&resource.name), encode(&listener));
+            let changed = Resource::new(Arc::clone(&resource.name), encode_edited(&resource.body, &listener));
             table.of_mut(ResourceType::Listener).insert(Arc::new(changed));
         }
     }
@@ -153,14 +158,16 @@ fn rename_references(
     new_name: NewName,
     new_names: &mut NewNames,
 ) -> bool {
+    let listener_settings = client_settings::of_listener(listener);
     let mut has_references = false;
     for chain in listener
         .filter_chains
         .iter_mut()
         .chain(&mut listener.default_filter_chain)
     {
+        let settings = [listener_settings.as_slice(), &client_settings::of_chain(chain)].concat();
         for filter in &mut chain.filters {
-            if let Some((old, new)) = rename_reference(filter, additions, new_name) {
+            if let Some((old, new)) = rename_reference(filter, &settings, additions, new_name) {
                 new_names.entry(old).or_default().insert(new);
                 has_references = true;
             }
@@ -195,7 +202,12 @@ fn proxies_tcp(listener: &Listener) -> bool {
 
 /// Renames the route configuration that a connection manager refers to, and returns the old and new names; `None` for
 /// other filters.
-fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name: NewName) -> Option<(String, String)> {
+fn rename_reference(
+    filter: &mut Filter,
+    chain_settings: &[u8],
+    additions: &ListenerAdditions,
+    new_name: NewName,
+) -> Option<(String, String)> {
     let Some(ConfigType::TypedConfig(config)) = &mut filter.config_type else {
         return None;
     };
@@ -203,17 +215,18 @@ fn rename_reference(filter: &mut Filter, additions: &ListenerAdditions, new_name
         return None;
     }
     let mut manager = HttpConnectionManager::decode(config.value.as_slice()).ok()?;
-    let Some(RouteSpecifier::Rds(rds)) = &mut manager.route_specifier else {
+    let Some(RouteSpecifier::Rds(mut rds)) = manager.route_specifier.take() else {
         return None;
     };
 
     additions.insert_filters(&rds.route_config_name, &mut manager.http_filters);
-    let new = new_name(&rds.route_config_name, &manager.http_filters);
+    let new = new_name(&rds.route_config_name, &manager, chain_settings);
     let old = std::mem::replace(&mut rds.route_config_name, new.clone());
+    manager.route_specifier = Some(RouteSpecifier::Rds(rds));
     manager
         .access_log
         .extend_from_slice(additions.logs_for(&manager.http_filters));
 
-    *config = pack(&manager);
+    config.value = encode_edited(&config.value, &manager);
     Some((old, new))
 }

@@ -35,6 +35,7 @@ pub use route::host_guards::is_well_formed_host;
 pub use route::misdirected::is_misdirected_host;
 pub use route::retry::RETRY_ON_HEADER;
 pub use table::cache::XdsBuildCache;
+pub use table::hashed_name::{HASH_MARK, usual_name, with_usual_names};
 pub use telemetry::access_log::DEFAULT_FIELDS as DEFAULT_LOG_FIELDS;
 pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;

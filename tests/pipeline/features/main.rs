@@ -11,6 +11,8 @@ mod policies;
 mod routing;
 #[cfg(test)]
 mod traffic;
+#[cfg(test)]
+mod wire_names;
 
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::proxy_config_for;

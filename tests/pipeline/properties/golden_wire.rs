@@ -1,4 +1,4 @@
-//! For every golden case, proxies are sent the table without its metadata, or the table itself.
+//! For every golden case, proxies are sent the table with hashed names, and without its metadata unless that is read.
 #![expect(clippy::expect_used, reason = "an unreadable case fails the test")]
 
 use std::collections::BTreeSet;
@@ -43,7 +43,15 @@ fn golden_cases_lose_nothing_but_metadata_on_the_wire() {
         for snapshot in translate(&case).snapshots.values() {
             let wrong = wire::violations(&snapshot.table, &snapshot.wire, &snapshot.metadata_readers);
             assert_eq!(wrong, [] as [&str; 0], "{}", case.display());
-            stripped += usize::from(snapshot.wire != snapshot.table);
+            // Of the readers of names, the cases only have logs of health checks.
+            let guarded = wire::guarded_clusters(&snapshot.wire);
+            let manifests = fs::read_to_string(case.join("in.yaml")).expect("a case has manifests");
+            assert!(
+                guarded.is_empty() || manifests.contains("healthCheckLog"),
+                "{}: {guarded:?}",
+                case.display()
+            );
+            stripped += usize::from(snapshot.metadata_readers.is_empty());
             for reader in snapshot.metadata_readers.iter() {
                 if let MetadataReader::Resource {
                     access: MetadataAccess::Extension(message),

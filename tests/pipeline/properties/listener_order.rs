@@ -68,7 +68,12 @@ fn items(list: &Value) -> impl Iterator<Item = &Value> {
 /// For each protocol and hostname, all settings that its traffic meets, with references resolved and without names.
 fn behavior(proxy: &ProxyConfig) -> BTreeMap<String, Value> {
     let mut found = BTreeMap::new();
-    let cluster = |name: &Value| without(proxy.cluster(name.as_str().unwrap()), &["name", "edsClusterConfig"]);
+    let cluster = |name: &Value| {
+        without(
+            proxy.cluster(name.as_str().unwrap()),
+            &["name", "altStatName", "edsClusterConfig"],
+        )
+    };
     for listener in proxy.listeners().into_iter().map(|name| proxy.listener(name)) {
         let socket = without(listener, &["name", "filterChains", "defaultFilterChain"]);
         let address = &listener["address"];

@@ -92,9 +92,6 @@ fn withhold(snapshot: &mut Snapshot, name: &Arc<str>, port: &str, owner: &str) {
     for resources in [&mut snapshot.table, &mut snapshot.wire] {
         Arc::make_mut(resources).of_mut(ResourceType::Listener).remove(name);
     }
-    if !snapshot.metadata_readers.is_empty() {
-        snapshot.wire = Arc::clone(&snapshot.table);
-    }
     let message = format!(
         "port {port} is already in use by {owner}: give the listener another port, or share one Envoy with \
          mergeGateways"

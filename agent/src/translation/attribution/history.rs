@@ -33,7 +33,7 @@ impl NackedResource {
         let resource = translation
             .tables
             .get(&self.ir_key)
-            .and_then(|table| table.of(self.kind).get(&self.name));
+            .and_then(|table| table.of(self.kind).by_usual_name(&self.name).next());
         resource.is_some_and(|resource| resource.version_info() == self.version)
     }
 

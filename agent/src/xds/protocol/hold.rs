@@ -4,6 +4,7 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
+use gateway_shared::xds::plain_name;
 use gateway_shared::xds::table::ResourceType;
 
 /// Why a change is not sent yet.
@@ -44,10 +45,8 @@ pub enum HoldReason {
     ClusterNotAcknowledged(Arc<str>),
     /// It uses a cluster that was rejected and doesn't exist in the proxy.
     ClusterRejected(Arc<str>),
-    /// Something that may still use it is not replaced yet, or its replacement not acknowledged.
-    NotReplacedYet(ResourceType),
-    /// The proxy rejected the replacement of this resource, and still uses what is to be removed.
-    StillUsed(ResourceType, Arc<str>),
+    /// The listener returns to a route configuration of which the proxy has an older version.
+    RoutesNotAcknowledged(Arc<str>),
     /// The proxy has just reconnected and hasn't reported all its resources yet.
     JustReconnected,
     /// A removal of listeners goes out together with additions, which are waiting.
@@ -63,13 +62,8 @@ impl fmt::Display for HoldReason {
         match self {
             Self::ClusterNotAcknowledged(name) => write!(f, "cluster {name} is not acknowledged yet"),
             Self::ClusterRejected(name) => write!(f, "cluster {name} was rejected"),
-            Self::NotReplacedYet(kind) => write!(f, "changes of the {} are not acknowledged yet", kind.label()),
-            Self::StillUsed(kind, name) => {
-                write!(
-                    f,
-                    "the proxy rejected the new version of {} {name}, and its old version uses this",
-                    kind.label()
-                )
+            Self::RoutesNotAcknowledged(name) => {
+                write!(f, "route configuration {} is not acknowledged yet", plain_name(name))
             }
             Self::JustReconnected => f.write_str("the proxy reconnected a moment ago"),
             Self::AddressInUse(name) => write!(f, "listener {name} still has its address"),

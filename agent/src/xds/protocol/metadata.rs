@@ -79,8 +79,12 @@ impl XdsStream {
     /// proxy still gets.
     pub fn published_version(&self, kind: ResourceType, name: &str, version: u64) -> u64 {
         if let Some(published) = &self.published
-            && let Some(translated) = published.metadata.translated.of(kind).get(name)
-            && translated.version == version
+            && let Some(served) = &self.snapshot
+            && served
+                .table
+                .of(kind)
+                .get(name)
+                .is_some_and(|sent| sent.version == version)
             && let Some(resource) = published.table.of(kind).get(name)
         {
             return resource.version;
@@ -177,7 +181,7 @@ impl XdsStream {
     }
 
     /// Whether the proxy has reconnected with listeners, and hasn't said yet which routes it has.
-    fn has_unreported_routes(&self) -> bool {
+    pub(super) fn has_unreported_routes(&self) -> bool {
         let listeners = self.types.get(&ResourceType::Listener);
         let routes = self
             .snapshot
@@ -194,7 +198,7 @@ impl XdsStream {
         types.map(|(kind, state)| (*kind, state.known.clone())).collect()
     }
 
-    fn drain_time_of(&self, snapshot: &Snapshot) -> Duration {
+    pub(super) fn drain_time_of(&self, snapshot: &Snapshot) -> Duration {
         snapshot.metadata.drain_time.unwrap_or(self.default_drain_time)
     }
 }
@@ -205,5 +209,6 @@ fn has_unread_metadata(snapshot: &Snapshot, kind: ResourceType, known: &Resource
         let resource = resources.get(&known.name);
         resource.is_some_and(|resource| resource.version == known.version)
     };
-    !is_known(snapshot.table.of(kind)) && is_known(snapshot.metadata.translated.of(kind))
+    let sent = snapshot.table.of(kind);
+    sent.get(&known.name).is_some() && !is_known(sent) && is_known(snapshot.table_with_metadata().of(kind))
 }

@@ -10,7 +10,7 @@ use crate::xds::protocol::addresses::{AddressConflicts, address_conflicts};
 use crate::xds::protocol::gate::PushGate;
 use crate::xds::protocol::hold::{Hold, HoldReason};
 use crate::xds::protocol::references::mentioned;
-use crate::xds::protocol::stream::{InFlightResponse, SentChange, TypeState, XdsStream, XdsVariant};
+use crate::xds::protocol::stream::{InFlightResponse, Retained, SentChange, TypeState, XdsStream, XdsVariant};
 
 /// A response to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -52,9 +52,12 @@ impl XdsStream {
                     return Some(push);
                 }
             }
-            if self.dirty_count() == dirty_before {
+            if self.dirty_count() == dirty_before && !self.follow_retention(now) {
                 break;
             }
+        }
+        if let Some((kind, updates)) = self.gauge_refresh(now) {
+            return self.push_briefly(kind, updates, now);
         }
 
         if let Some(snapshot) = &self.snapshot
@@ -113,6 +116,16 @@ impl XdsStream {
         push
     }
 
+    /// Sends `updates`. The next response replaces them with the snapshot's resources again.
+    fn push_briefly(&mut self, kind: ResourceType, updates: Vec<Arc<Resource>>, now: Instant) -> Option<Push> {
+        let published = Arc::clone(self.published.as_ref()?);
+        let names: Vec<_> = updates.iter().map(|update| Arc::clone(&update.name)).collect();
+        let removals = Vec::new();
+        let push = self.commit(kind, published.table.of(kind), ReadyChanges { updates, removals }, now);
+        self.types.get_mut(&kind)?.dirty.extend(names);
+        push
+    }
+
     /// Records `changes` as in flight and builds the response. In Delta, it has the version of `table`.
     fn commit(
         &mut self,
@@ -126,9 +139,9 @@ impl XdsStream {
         let state = self.types.get_mut(&kind)?;
 
         let items = state.apply_changes(&changes);
-        if items.iter().any(|item| item.before.is_none()) {
-            // There are new names that an old version may mention.
-            self.usages.clear();
+        if kind == ResourceType::Listener && self.options.ordered {
+            let replaced = items.iter().filter_map(|item| item.before.clone());
+            self.retention.replaced_listeners.extend(replaced);
         }
         let ReadyChanges { updates, removals } = changes;
         if !is_delta && !carries_all_resources && updates.is_empty() && !state.owes_response {
@@ -213,12 +226,15 @@ impl XdsStream {
     }
 
     fn resend_all_secrets(&mut self) {
+        let Some(snapshot) = &self.snapshot else { return };
         let Some(secrets) = self.types.get_mut(&ResourceType::Secret) else {
             return;
         };
         let names: Vec<_> = secrets.known.iter().map(|secret| Arc::clone(&secret.name)).collect();
         for name in names {
-            secrets.resend(name);
+            if snapshot.table.of(ResourceType::Secret).get(&name).is_some() {
+                secrets.resend(name);
+            }
         }
     }
 }
@@ -258,6 +274,9 @@ impl TypeState {
             if let Some(wanted) = snapshot.table.of(kind).get(&name)
                 && self.subscription.wants(&name)
             {
+                if self.retained.remove(&name).is_some() && kind == ResourceType::Cluster {
+                    self.revived.insert(Arc::clone(&name));
+                }
                 let is_rejected = self
                     .rejected
                     .get(&name)
@@ -267,20 +286,23 @@ impl TypeState {
                 } else if !is_requested && known_version == Some(wanted.version) {
                     self.rejected.remove(&name);
                     self.settle(&name);
-                } else if let Some(hold) = gate.holds_update(snapshot, kind, wanted, known_version.is_some()) {
+                } else if let Some(hold) = gate.holds_update(snapshot, kind, wanted, self.known.get(&name)) {
                     self.held.insert(name, hold);
                 } else {
                     changes.updates.push(Arc::clone(wanted));
                 }
             } else if known_version.is_some() {
-                // The proxy has a resource that it should not have.
-                if let Some(hold) = gate.holds_removal(&name) {
-                    self.held.insert(name, hold);
+                // The proxy has a resource that the snapshot doesn't.
+                if gate.retains && !is_requested && self.retained.get(&name) != Some(&Retained::Expired) {
+                    self.rejected.remove(&name);
+                    self.settle(&name);
+                    self.retained.entry(name).or_insert(Retained::InUse);
                 } else {
                     changes.removals.push(name);
                 }
             } else {
                 self.rejected.remove(&name);
+                self.retained.remove(&name);
                 if is_requested && variant == XdsVariant::Delta {
                     // Report that the resource doesn't exist, so that the proxy doesn't wait for it until its timeout.
                     changes.removals.push(name);
@@ -390,6 +412,7 @@ impl TypeState {
         for name in removals {
             self.settle(name);
             self.rejected.remove(name);
+            self.retained.remove(name);
             let before = self.known.get(name).cloned();
             self.known.remove(name);
             items.push(SentChange {

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 
 use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
 
-use crate::xds::cache::Snapshot;
+use crate::xds::cache::{Names, Snapshot};
 use crate::xds::protocol::hold::Hold;
 use crate::xds::protocol::rejection::{self, ParsedNack};
 use crate::xds::protocol::startup::Startup;
@@ -176,6 +176,10 @@ pub(super) struct TypeState {
     pub(super) rejected: BTreeMap<Arc<str>, RejectedVersion>,
     pub(super) suspects: VecDeque<Suspects>,
     pub(super) held: BTreeMap<Arc<str>, Hold>,
+    /// The part of `known` that the snapshot no longer has. It doesn't make the proxy count as behind.
+    pub(super) retained: BTreeMap<Arc<str>, Retained>,
+    /// The retained clusters that the snapshot has again.
+    pub(super) revived: BTreeSet<Arc<str>>,
     /// The version a SotW wildcard client reconnected with, until it has been compared with a snapshot.
     pub(super) resumes: Option<String>,
     pub(super) last_nonce: String,
@@ -203,22 +207,34 @@ pub(super) struct ReaderDeparture {
     pub(super) until: Option<Instant>,
 }
 
-/// What the old version of a rejected resource refers to.
-#[derive(Clone, Debug)]
-pub(super) struct Usage {
-    pub(super) kind: ResourceType,
-    pub(super) name: Arc<str>,
-    /// The version that is still in use.
-    pub(super) version: u64,
-    /// `None` if the proxy got that version on an earlier stream, so that its content is unknown.
-    pub(super) names: Option<Arc<BTreeSet<Arc<str>>>>,
+/// Why the proxy keeps a resource that the snapshot no longer has.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Retained {
+    /// The proxy may still give it new requests.
+    InUse,
+    /// Its replacement has served since then. Earlier requests and draining connections may use it.
+    Draining(Instant),
+    /// Its removal is about to be sent.
+    Expired,
 }
 
-impl Usage {
-    /// Whether it may refer to `name`.
-    pub(super) fn covers(&self, name: &str) -> bool {
-        self.names.as_ref().is_none_or(|names| names.contains(name))
-    }
+/// What a stream knows about the clusters that its proxy retains.
+#[derive(Debug, Default)]
+pub(super) struct Retention {
+    /// When the next of them may move on.
+    pub(super) deadline: Option<Instant>,
+    /// The longest drain time that the proxy may have been started with.
+    pub(super) drain_time: Duration,
+    /// Earlier versions of listeners, which serve or drain while the proxy subscribes to their routes.
+    pub(super) replaced_listeners: Vec<Arc<Resource>>,
+    /// A cache of the clusters that old listeners and route configurations mention, by their versions.
+    pub(super) mentions: BTreeMap<u64, Names>,
+    /// The retained clusters that can overwrite the gauges of their replacements.
+    pub(super) gauge_writers: BTreeSet<Arc<str>>,
+    /// When those gauges are set again.
+    pub(super) next_gauge_refresh: Option<Instant>,
+    /// The usual names of the clusters whose gauges may be wrong.
+    pub(super) stale_gauges: BTreeSet<String>,
 }
 
 /// The state machine of one stream.
@@ -239,14 +255,13 @@ pub struct XdsStream {
     /// Whether a resource that the proxy got on an earlier stream was replaced.
     pub(super) has_replaced_unknown: bool,
     pub(super) responses: u64,
-    /// A lazily filled cache of what old versions of rejected resources refer to.
-    pub(super) usages: Vec<Usage>,
+    pub(super) retention: Retention,
     pub(super) startup: Startup,
 }
 
 impl XdsStream {
     /// A new stream, before any request.
-    pub const fn new(options: StreamOptions) -> Self {
+    pub fn new(options: StreamOptions) -> Self {
         Self {
             options,
             published: None,
@@ -258,7 +273,7 @@ impl XdsStream {
             resumed_at: None,
             has_replaced_unknown: false,
             responses: 0,
-            usages: Vec::new(),
+            retention: Retention::default(),
             startup: if options.ordered {
                 Startup::Loading
             } else {
@@ -270,6 +285,7 @@ impl XdsStream {
     /// Applies the fleet's new snapshot. The cost is proportional to the changes in subscribed types.
     pub fn on_snapshot(&mut self, snapshot: Arc<Snapshot>) {
         self.note_readers(&snapshot);
+        self.retention.drain_time = self.retention.drain_time.max(self.drain_time_of(&snapshot));
         self.published = Some(Arc::clone(&snapshot));
         if self.departure.is_some() {
             self.serve(snapshot.with_metadata());
@@ -295,7 +311,13 @@ impl XdsStream {
     pub fn next_deadline(&self) -> Option<Instant> {
         let deadlines = self.types.values().flat_map(TypeState::deadlines);
         let metadata_goes = self.departure.as_ref().and_then(|departure| departure.until);
-        deadlines.chain(self.startup.deadline()).chain(metadata_goes).min()
+        let others = [
+            self.startup.deadline(),
+            metadata_goes,
+            self.retention.deadline,
+            self.retention.next_gauge_refresh,
+        ];
+        deadlines.chain(others.into_iter().flatten()).min()
     }
 
     /// Whether a response of one of these `kinds` that was sent at or after `since` has no ACK or NACK yet.
@@ -359,10 +381,6 @@ impl XdsStream {
     /// The state of `kind`, and whether this is the first request for it on this stream.
     pub(super) fn type_state(&mut self, kind: ResourceType) -> (&mut TypeState, bool) {
         let first = !self.types.contains_key(&kind);
-        if first {
-            // The new type adds names that other resources may mention.
-            self.usages.clear();
-        }
         if kind == ResourceType::Listener {
             self.startup = Startup::Done;
         }
@@ -585,6 +603,7 @@ impl TypeState {
         self.requested.remove(name);
         self.rejected.remove(name);
         self.held.remove(name);
+        self.retained.remove(name);
         for group in &mut self.suspects {
             group.names.remove(name);
         }
@@ -623,6 +642,9 @@ impl TypeState {
 
             if self.is_in_flight(&item.name) {
                 // A newer response with this resource is in flight; its ACK or NACK decides.
+            } else if self.retained.contains_key(&item.name) {
+                // The snapshot no longer has what was rejected.
+                self.dirty.insert(Arc::clone(&item.name));
             } else if is_named && let Some(resource) = &item.after {
                 let rejected = RejectedVersion::new(resource, &text, item.rejections, now);
                 self.rejected.insert(Arc::clone(&item.name), rejected);

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Listener, Route, Secret};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Listener, RETENTION, Route, Secret};
 use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
 
 fn client() -> FakeEnvoy {
@@ -67,7 +67,8 @@ fn only_changes_are_sent() {
         ["cluster +b +c"]
     );
     client.ack(Cluster);
-    assert_eq!(client.publish(&["cluster b 2", "cluster c 1"]), ["cluster -a"]);
+    assert_eq!(client.publish(&["cluster b 2", "cluster c 1"]), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -a"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster b 2", "cluster c 1"]), NONE);
     assert_eq!(client.names_of(Cluster), "b c");
@@ -195,8 +196,9 @@ fn reconnect_sends_only_what_differs_from_initial_versions() {
     let new = ["cluster a 1", "cluster c 1", "endpoints a 2", "endpoints b 2"];
     assert_eq!(client.publish(&new), ["cluster +c", "endpoints +b"]);
     client.ack_all();
-    // Removals wait until the proxy has reported all its resources.
-    assert_eq!(client.wait(Duration::from_secs(2)), ["cluster -b"]);
+    // The drain time begins when the proxy has reported all its resources.
+    assert_eq!(client.wait(Duration::from_secs(2)), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -b"]);
     client.ack_all();
     assert_eq!(client.names_of(Cluster), "a c");
 }

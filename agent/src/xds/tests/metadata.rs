@@ -28,6 +28,7 @@ fn snapshot(has_readers: bool, route_version: u8) -> Snapshot {
         translated: resources("metadata"),
         has_readers,
         drain_time: Some(DRAIN_TIME),
+        service_backends: Arc::default(),
     };
     snapshot
 }

@@ -7,5 +7,6 @@ mod model;
 mod ordering;
 mod pace;
 mod rate_limit_wait;
+mod retention;
 mod sotw;
 mod startup;

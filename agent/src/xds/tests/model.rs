@@ -118,6 +118,13 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
         last = table(&lines.iter().map(String::as_str).collect::<Vec<_>>());
         client.publish_table(last.clone());
     }
+    // Like Envoy, the client unsubscribes from what has no user any more.
+    for (kind, names) in &mut asked {
+        let unused: Vec<&str> = names
+            .extract_if(.., |name| last.of(*kind).get(name).is_none())
+            .collect();
+        client.change(*kind, &[], &unused);
+    }
     for _ in 0..8 {
         client.ack_all();
         client.wait(HOLD_LIMIT);
@@ -126,11 +133,7 @@ fn run(variant: XdsVariant, steps: &[Step]) -> Result<(), TestCaseError> {
     for kind in [Cluster, Listener, Endpoints, Route] {
         let names = asked.get(&kind).cloned().unwrap_or_default();
         let want = expected(&last, kind, &names);
-        let mut has = client.loaded.get(&kind).cloned().unwrap_or_default();
-        if variant == XdsVariant::Sotw {
-            // SotW can't report that an endpoint or route is removed.
-            has.retain(|name, _| matches!(kind, Cluster | Listener) || want.contains_key(name));
-        }
+        let has = client.loaded.get(&kind).cloned().unwrap_or_default();
         prop_assert_eq!(has, want, "{:?}", kind);
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, Secret};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, RETENTION, Route, Secret};
 use crate::xds::protocol::stream::XdsVariant;
 
 const NONE: [&str; 0] = [];
@@ -10,7 +10,7 @@ const BEFORE: [&str; 4] = ["cluster a 1", "endpoints a 1", "listener l 1", "rout
 const AFTER: [&str; 4] = ["cluster b 1", "endpoints b 1", "listener l 1", "route r 1 b"];
 
 /// A client that has subscribed to and ACKed everything in `lines`, in Envoy's order.
-fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
+pub(super) fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
     let mut client = FakeEnvoy::new(variant);
     client.publish(lines);
     client.subscribe(Cluster, &[]);
@@ -33,7 +33,7 @@ fn settled(variant: XdsVariant, lines: &[&str]) -> FakeEnvoy {
     client
 }
 
-/// New cluster, its endpoints at once, the acknowledgement, then the route, its acknowledgement, then the removal.
+/// New cluster, its endpoints at once, the acknowledgement, then the route, and the removal after the drain time.
 #[test]
 fn backend_switch_sends_cluster_then_route_then_removal() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
@@ -42,14 +42,11 @@ fn backend_switch_sends_cluster_then_route_then_removal() {
     assert_eq!(client.ack(Endpoints), NONE);
     assert_eq!(
         client.held(),
-        [
-            "cluster -a: changes of the route configuration are not acknowledged yet",
-            "endpoints -a: changes of the cluster are not acknowledged yet",
-            "route configuration +r: cluster b is not acknowledged yet",
-        ]
+        ["route configuration +r: cluster b is not acknowledged yet",]
     );
     assert_eq!(client.ack(Cluster), ["route +r"]);
-    assert_eq!(client.ack(Route), ["cluster -a"]);
+    assert_eq!(client.ack(Route), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -a"]);
     assert_eq!(client.change(Endpoints, &[], &["a"]), NONE);
     assert_eq!(client.ack(Cluster), NONE);
     assert!(client.held().is_empty());
@@ -66,7 +63,7 @@ fn held_update_of_a_named_resource_is_sent_although_the_wildcard_subscription_en
     assert_eq!(client.ack(Cluster), ["route +r"]);
 }
 
-/// In SotW the cluster that is still used stays in the full state until the route is acknowledged.
+/// In SotW the cluster that is still used stays in the full state until it has drained.
 #[test]
 fn sotw_keeps_the_old_cluster_in_between() {
     let mut client = settled(XdsVariant::Sotw, &BEFORE);
@@ -74,7 +71,8 @@ fn sotw_keeps_the_old_cluster_in_between() {
     assert_eq!(client.subscribe(Endpoints, &["b"]), ["endpoints +b"]);
     client.ack(Endpoints);
     assert_eq!(client.ack(Cluster), ["route +r"]);
-    assert_eq!(client.ack(Route), ["cluster +b"]);
+    assert_eq!(client.ack(Route), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster +b"]);
     assert_eq!(client.ack(Cluster), NONE);
     assert_eq!(client.names_of(Cluster), "b");
 }
@@ -120,9 +118,10 @@ fn a_cluster_that_never_warms_is_not_waited_for_for_ever() {
     assert_eq!(client.stream.next_deadline(), Some(client.now + HOLD_LIMIT));
     assert_eq!(client.wait(HOLD_LIMIT - Duration::from_millis(1)), NONE);
     assert_eq!(client.wait(Duration::from_millis(1)), ["route +r"]);
-    // The old cluster stays until the route is acknowledged, or that takes too long as well.
-    assert_eq!(client.stream.next_deadline(), Some(client.now + HOLD_LIMIT));
-    assert_eq!(client.wait(HOLD_LIMIT), ["cluster -a"]);
+    // The old cluster stays until the route is acknowledged.
+    assert_eq!(client.wait(RETENTION * 2), NONE);
+    assert_eq!(client.ack(Route), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -a"]);
 }
 
 /// Envoy acknowledges no cluster while one of them hangs: afterwards acknowledged endpoints are enough.
@@ -224,14 +223,11 @@ fn a_rejected_route_keeps_its_clusters() {
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
     assert_eq!(client.wait(HOLD_LIMIT * 10), NONE);
     assert_eq!(
-        client.held(),
-        ["cluster -a: the proxy rejected the new version of route configuration r, and its old version uses this"]
-    );
-    assert_eq!(
         client.publish(&["cluster b 1", "listener l 1", "route r good b", "endpoints a 1"]),
         ["route +r"]
     );
-    assert_eq!(client.ack(Route), ["cluster -a"]);
+    assert_eq!(client.ack(Route), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -a"]);
 }
 
 /// Envoy rebuilds a changed cluster and waits for its endpoints, even if they are unchanged.
@@ -285,9 +281,6 @@ fn clusters_that_changed_while_a_proxy_was_away_get_their_endpoints() {
     }
 }
 
-const REJECTED_CLUSTER_USE: [&str; 1] =
-    ["cluster -a: the proxy rejected the new version of route configuration r, and its old version uses this"];
-
 /// The content of a resource from an earlier stream is known if the snapshot has the same version.
 #[test]
 fn a_rejected_route_keeps_its_clusters_after_a_reconnect() {
@@ -299,7 +292,8 @@ fn a_rejected_route_keeps_its_clusters_after_a_reconnect() {
     assert_eq!(client.ack(Cluster), ["route +r"]);
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
     assert_eq!(client.wait(HOLD_LIMIT * 10), NONE);
-    assert_eq!(client.held(), REJECTED_CLUSTER_USE);
+    assert_eq!(client.wait(RETENTION), NONE);
+    assert_eq!(client.names_of(Cluster), "a b");
 }
 
 /// The references of a version that was replaced while the proxy was disconnected are unknown.
@@ -311,7 +305,8 @@ fn rejected_route_with_unknown_old_content_keeps_all_clusters() {
     assert_eq!(client.nack(Route, "missing closing )"), NONE);
     client.ack_all();
     assert_eq!(client.wait(HOLD_LIMIT * 10), NONE);
-    assert_eq!(client.held(), REJECTED_CLUSTER_USE);
+    assert_eq!(client.wait(RETENTION), NONE);
+    assert_eq!(client.names_of(Cluster), "a b");
 }
 
 /// Envoy validates a secret together with the listener that uses it.
@@ -334,10 +329,8 @@ fn a_rejected_listener_keeps_its_secrets() {
     client.ack(Secret);
     assert_eq!(client.publish(&["listener l bad"]), ["listener +l"]);
     assert_eq!(client.nack(Listener, "bad"), NONE);
-    assert_eq!(
-        client.held(),
-        ["secret -s: the proxy rejected the new version of listener l, and its old version uses this"]
-    );
+    assert_eq!(client.wait(RETENTION * 2), NONE);
+    assert_eq!(client.names_of(Secret), "s");
 }
 
 /// The port may become free.
@@ -386,12 +379,12 @@ fn single_type_streams_wait_for_nothing() {
 
 /// An emptied fleet loses its listeners first, then the clusters.
 #[test]
-fn empty_snapshot_removes_listeners_routes_clusters_then_endpoints() {
+fn empty_snapshot_removes_listeners_then_clusters() {
     let mut client = settled(XdsVariant::Delta, &BEFORE);
     assert_eq!(client.publish(&[]), ["listener -l"]);
-    assert_eq!(client.ack(Listener), ["route -r"]);
-    assert_eq!(client.ack(Route), ["cluster -a"]);
-    assert_eq!(client.ack(Cluster), ["endpoints -a"]);
+    assert_eq!(client.ack(Listener), NONE);
+    assert_eq!(client.change(Route, &[], &["r"]), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster -a"]);
 }
 
 /// The new listener `b` may have the address of `a`, which the agent no longer knows.

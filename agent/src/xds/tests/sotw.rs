@@ -1,6 +1,6 @@
 //! The rules of the state-of-the-world variant.
 
-use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Listener, Route};
+use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Listener, RETENTION, Route};
 use crate::xds::protocol::stream::{ProxyReply, XdsVariant};
 
 fn client() -> FakeEnvoy {
@@ -18,7 +18,8 @@ fn clusters_and_listeners_are_sent_in_full() {
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster a 2", "cluster b 1"]), ["cluster +a +b"]);
     client.ack(Cluster);
-    assert_eq!(client.publish(&["cluster b 1"]), ["cluster +b"]);
+    assert_eq!(client.publish(&["cluster b 1"]), NONE);
+    assert_eq!(client.wait(RETENTION), ["cluster +b"]);
     client.ack(Cluster);
     assert_eq!(client.publish(&["cluster b 1"]), NONE);
     assert_eq!(client.subscribe(Listener, &[]), ["listener"]);
@@ -35,9 +36,9 @@ fn endpoints_are_sent_only_when_subscribed_and_changed() {
     client.ack(Endpoints);
     assert_eq!(client.publish(&["endpoints a 2", "endpoints b 1"]), ["endpoints +a"]);
     client.ack(Endpoints);
-    // SotW can't report the removal of endpoints.
+    // The client keeps endpoints while it subscribes to them.
     assert_eq!(client.publish(&["endpoints a 2"]), NONE);
-    assert_eq!(client.publish(&["endpoints a 2", "endpoints b 1"]), ["endpoints +b"]);
+    assert_eq!(client.publish(&["endpoints a 2", "endpoints b 2"]), ["endpoints +b"]);
 }
 
 /// What doesn't exist is not answered, and sent once it exists.

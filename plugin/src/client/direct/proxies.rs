@@ -1,6 +1,7 @@
 //! Finds the pods of a fleet, and reads their admin interfaces through a port-forward. It only sends GET requests.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
@@ -19,7 +20,8 @@ use gateway_shared::reports::facts::evidence::{AdminFacts, DetachedProxy, InfraF
 use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::status::live::unapplied_change;
 use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::xds::table::XdsResources;
+use gateway_shared::xds::WireCache;
+use gateway_shared::xds::table::{ResourceType, XdsResources};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -312,6 +314,8 @@ async fn query_admin(
     for line in get(&mut sender, "/clusters").await?.lines() {
         statuses.read(line);
     }
+    let wire = WireCache::default().update_with_metadata(&Arc::new(table.clone()), "");
+    let statuses = statuses.serving(wire.of(ResourceType::Cluster));
     let listener_addresses = get(&mut sender, "/listeners").await?;
 
     let facts = AdminFacts {

@@ -90,10 +90,10 @@ pub(in crate::commands) fn resources(
             continue;
         };
         for kind in ResourceType::ALL {
-            // Both tables have the same names, in the same order.
             let translated = served(&context, &fleet, &snapshot.table, kind);
-            for (item, sent) in translated.into_iter().zip(snapshot.wire.of(kind).iter()) {
-                let version = sent.version_info();
+            for (item, resource) in translated.into_iter().zip(snapshot.table.of(kind).iter()) {
+                let sent = snapshot.wire.of(kind).by_usual_name(&resource.name).next();
+                let version = sent.unwrap_or(resource).version_info();
                 items.push(ResourceItem { version, ..item });
             }
         }

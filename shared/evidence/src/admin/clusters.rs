@@ -3,6 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use gateway_xds::table::ResourcesOfType;
+use gateway_xds::usual_name;
+
 use super::load::{ClusterLoad, MIN_WAITING};
 use crate::live::{EndpointCount, EndpointFailure, FailingEndpoint, RegionHealth};
 use crate::traffic_counts::Counts;
@@ -88,6 +91,26 @@ impl ClusterStatuses {
                 ..ClusterStatus::default()
             });
         }
+    }
+
+    /// Gives the clusters their usual names, and leaves out those that only drain. `sent` are the clusters as the proxy
+    /// is to have them. If it lacks one, its busiest cluster with the same usual name serves instead.
+    #[must_use]
+    pub fn serving(mut self, sent: &ResourcesOfType) -> Self {
+        self.clusters.sort_by_cached_key(|cluster| {
+            let is_replaced = sent.get(&cluster.name).is_none();
+            (
+                is_replaced,
+                std::cmp::Reverse((cluster.in_flight(), cluster.successes())),
+            )
+        });
+        let mut seen = BTreeSet::new();
+        self.clusters.retain_mut(|cluster| {
+            let is_removed = sent.has_no_successor(&cluster.name);
+            cluster.name.truncate(usual_name(&cluster.name).len());
+            !is_removed && seen.insert(cluster.name.clone())
+        });
+        self
     }
 
     /// How many endpoints each cluster has.

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 
 use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_xds::table::ResourcesOfType;
+use gateway_xds::usual_name;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 
@@ -75,6 +77,21 @@ impl ConfigDump {
         self.configs.len()
     }
 
+    /// Gives the clusters that are `sent` their usual names. Those that only drain keep their hashes.
+    #[must_use]
+    pub fn with_usual_cluster_names(mut self, sent: &ResourcesOfType) -> Self {
+        for name in self
+            .configs
+            .iter_mut()
+            .filter_map(|config| config.cluster.name.as_mut())
+        {
+            if sent.get(name).is_some() {
+                name.truncate(usual_name(name).len());
+            }
+        }
+        self
+    }
+
     /// How many of its listeners are active.
     pub fn active_listeners(&self) -> usize {
         let listeners = self.configs.iter();
@@ -125,7 +142,7 @@ pub fn admin_facts(listeners: ConfigDump, warming: ConfigDump, statuses: &Cluste
     admin.warming_clusters = warming
         .configs
         .into_iter()
-        .filter_map(|config| config.cluster.name)
+        .filter_map(|config| Some(usual_name(&config.cluster.name?).to_owned()))
         .collect();
     admin.endpoints = statuses.endpoint_counts();
     admin.healthy_addresses = statuses.healthy_addresses();

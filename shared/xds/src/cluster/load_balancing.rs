@@ -130,11 +130,16 @@ pub(super) fn cluster_provided() -> LoadBalancingPolicy {
 }
 
 fn policy<M: Message + Name>(kind: &str, config: &M) -> LoadBalancingPolicy {
+    packed_policy(kind, pack(config))
+}
+
+/// The policy with one load balancer, whose name ends with `kind`.
+pub(crate) fn packed_policy(kind: &str, config: wkt::Any) -> LoadBalancingPolicy {
     LoadBalancingPolicy {
         policies: vec![Policy {
             typed_extension_config: Some(TypedExtensionConfig {
                 name: format!("envoy.load_balancing_policies.{kind}"),
-                typed_config: Some(pack(config)),
+                typed_config: Some(config),
             }),
         }],
     }

@@ -66,6 +66,23 @@ pub(super) fn connection_manager(source: &HcmSource<'_>, quic: bool) -> Result<H
     Ok(manager)
 }
 
+/// The connection manager of a listener without routes and policies.
+pub(super) fn default_manager() -> Result<HttpConnectionManager, BuildError> {
+    let mut listener = HttpListener::default();
+    listener.path.merge_slashes = true;
+    listener.path.escaped_slashes_action = Some(PathEscapedSlashAction::UnescapeAndRedirect);
+    let source = HcmSource {
+        listener: &listener,
+        listeners: &[],
+        route_config: "",
+        access_log: None,
+        tracing: None,
+        filter_order: &[],
+        options: &XdsBuildOptions::default(),
+    };
+    connection_manager(&source, false)
+}
+
 /// Sets which HTTP versions `manager` serves, and their options.
 fn set_http_versions(manager: &mut HttpConnectionManager, source: &HcmSource<'_>, quic: bool) {
     let listener = source.listener;

@@ -1,6 +1,7 @@
 //! Envoy listeners. IR listeners on the same port share one.
 
 pub(super) mod client_ip;
+pub(super) mod client_settings;
 pub(super) mod filter_chain;
 pub(super) mod hcm;
 pub(super) mod header_mutation;

@@ -6,6 +6,7 @@
 pub(super) mod cache;
 pub(super) mod changes;
 pub(super) mod fragment;
+pub(super) mod hashed_name;
 pub(super) mod listeners;
 pub(super) mod registry;
 pub(super) mod resources;
@@ -14,9 +15,11 @@ pub(super) mod shared_clusters;
 pub(super) mod slots;
 pub(super) mod virtual_hosts;
 
+use std::ops::Bound;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hashed_name::{HASH_MARK, usual_name};
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use serde::{Deserialize, Serialize};
@@ -160,6 +163,25 @@ impl ResourcesOfType {
         self.resources.get(name)
     }
 
+    /// The resources whose name is `usual`, with or without a hash. A proxy may have several, and a snapshot has one.
+    pub fn by_usual_name(&self, usual: &str) -> impl Iterator<Item = &Arc<Resource>> + use<'_> {
+        let hashed = self.starting_with(format!("{usual}{HASH_MARK}"));
+        self.get(usual).into_iter().chain(hashed)
+    }
+
+    /// Whether `name` has a hash, and no resource has its usual name.
+    pub fn has_no_successor(&self, name: &str) -> bool {
+        let usual = usual_name(name);
+        usual != name && self.get(name).is_none() && self.by_usual_name(usual).next().is_none()
+    }
+
+    /// The resources whose names begin with `prefix`.
+    pub(crate) fn starting_with(&self, prefix: String) -> impl Iterator<Item = &Arc<Resource>> {
+        let first: Arc<str> = prefix.as_str().into();
+        let from_first = self.resources.range((Bound::Included(first), Bound::Unbounded));
+        from_first.map_while(move |(name, resource)| name.starts_with(&prefix).then_some(resource))
+    }
+
     /// All resources, by name.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Resource>> {
         self.resources.values()
@@ -206,11 +228,12 @@ impl PartialEq for ResourcesOfType {
     }
 }
 
-/// The hash of a resource's name and content.
+/// The hash of a resource's usual name and version, so that reports can compare a table of usual names with what proxies
+/// acknowledge. The version covers the hash in a name.
 fn fingerprint(resource: &Resource) -> u128 {
     let mut bytes = Vec::with_capacity(resource.name.len() + 8);
     bytes.extend_from_slice(&resource.version.to_le_bytes());
-    bytes.extend_from_slice(resource.name.as_bytes());
+    bytes.extend_from_slice(usual_name(&resource.name).as_bytes());
     xxh3_128(&bytes)
 }
 

@@ -1,189 +1,345 @@
-//! What proxies are sent: a fleet's table without the `envoy-gateway` metadata, unless something can read that.
+//! The step from a fleet's table to what its proxies are sent. It comes after patches and extension servers.
 //!
-//! The metadata is most of Envoy's work on a route configuration. Only the resources that changed since the previous
-//! table are searched and stripped.
+//! 1. [`survey`] finds what reads names and metadata.
+//! 2. [`names`] gives each cluster and secret a name that never changes its meaning.
+//! 3. [`rewrite`] copies the resources with these names. It leaves out the `envoy-gateway` metadata unless something can
+//!    read that, because it is most of Envoy's work on a route configuration.
+//!
+//! Each step only looks at what has changed since the previous table.
 
+mod guard;
+mod items;
+mod names;
+mod owners;
 pub(crate) mod reader;
+mod rewrite;
 mod search;
-mod strip;
+mod shapes;
+mod survey;
+mod uses;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::xds::Xds;
+use names::{WireNames, cluster_naming, secret_hash};
 use reader::MetadataReader;
-use search::metadata_access;
-use strip::{EarlierMessage, FoundReader, MessageShape, StrippedMessage, strip};
+use rewrite::{EarlierMessage, Renamed, Rewriter};
+use survey::Survey;
+use uses::{ALL_DESTINATIONS, Use, Uses};
 
-use crate::cluster::destination::single_cluster_name;
 use crate::filter_hash::plain_name;
-use crate::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
-
-/// The most readers that are listed. One policy can add a reader to thousands of clusters.
-const MAX_READERS: usize = 10;
+use crate::table::hashed_name::NameHash;
+use crate::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange, XdsResources};
 
 /// What the proxies of one fleet get.
 #[derive(Clone, Debug, Default)]
 pub struct WireXds {
-    /// The resources without the metadata, or the table itself if there is a reader.
+    /// The resources with their names on the wire. They have the metadata only if there is a reader.
     pub resources: Arc<XdsResources>,
-    /// The first reader in each resource that has one, up to a limit.
+    /// A reader in each resource that has one, up to a limit.
     pub readers: Arc<[MetadataReader]>,
 }
 
 /// What is kept from one table of a fleet to the next. An empty one gives the same result, only slower.
 #[derive(Clone, Debug, Default)]
 pub struct WireCache {
-    /// The previous table, and the result for it.
+    /// The previous input, and the result for it.
     table: Arc<XdsResources>,
+    bootstrap: Option<String>,
     result: WireXds,
-    /// The previous table without the metadata. It is only complete if there are no `readers`.
-    stripped: XdsResources,
-    /// The route configurations, by plain name: those that differ only in their filter hash share a body.
-    route_configs: BTreeMap<String, StrippedRouteConfig>,
-    /// The first reader of each resource that has one.
-    readers: BTreeMap<(ResourceType, Arc<str>), FoundReader>,
+    uses: Uses,
+    names: WireNames,
+    keeps_metadata: bool,
+    /// The hashes that listeners have added to the names of route configurations.
+    route_config_hashes: BTreeMap<Arc<str>, Option<NameHash>>,
+    /// The route configurations as they are sent, by plain name.
+    route_config_bodies: BTreeMap<String, Resource>,
 }
 
-#[derive(Clone, Debug)]
-struct StrippedRouteConfig {
-    source: Arc<Resource>,
-    stripped: Resource,
-    reader: Option<FoundReader>,
-}
+/// The usual names of resources that have to be written again.
+type Outdated = BTreeSet<Arc<str>>;
 
 impl WireCache {
-    /// What proxies get of `table`, which was made from `ir` without patches and extension servers.
-    pub fn update(&mut self, table: &Arc<XdsResources>, ir: &Xds) -> WireXds {
-        if Arc::ptr_eq(&self.table, table) {
-            return self.result.clone();
+    /// Says which Backends have the endpoints of a Service, which a table doesn't show. The addresses of any other are part
+    /// of what its cluster means.
+    pub fn set_service_backends(&mut self, backends: &BTreeSet<ObjectKey>) {
+        if self.names.service_backends != *backends {
+            *self = Self::default();
+            self.names.service_backends.clone_from(backends);
         }
-        let previous = std::mem::replace(&mut self.table, Arc::clone(table));
-        for kind in ResourceType::ALL {
-            for change in previous.of(kind).changes(table.of(kind)) {
-                match change {
-                    XdsResourceChange::Updated(resource) => self.insert(kind, resource),
-                    XdsResourceChange::Removed(name) => self.remove(kind, name),
-                }
-            }
-        }
-        self.forget_deleted_route_configs(table);
+    }
 
-        let readers = self.listed_readers();
-        let resources = if readers.is_empty() {
-            Arc::new(with_udp_clusters_of(table, ir, self.stripped.clone()))
-        } else {
-            Arc::clone(table)
-        };
-        self.result = WireXds { resources, readers };
+    /// What proxies get of `table`, if nothing outside it can read the metadata. The result doesn't depend on the IR.
+    pub fn update(&mut self, table: &Arc<XdsResources>, _ir: &Xds) -> WireXds {
+        self.follow(table, None);
         self.result.clone()
     }
 
-    fn insert(&mut self, kind: ResourceType, resource: &Arc<Resource>) {
-        let (stripped, reader) = match kind {
-            ResourceType::Cluster => strip_resource(resource, MessageShape::Cluster),
-            ResourceType::Endpoints => strip_resource(resource, MessageShape::LoadAssignment),
-            ResourceType::Route => self.strip_route_config(resource),
-            ResourceType::Listener => {
-                let reader = metadata_access(&resource.body).map(|access| FoundReader { access, route: None });
-                (Arc::clone(resource), reader)
+    /// What proxies get of `table`, with all metadata. Clusters keep their usual names if these are in `bootstrap`, the
+    /// text of the user's changes to Envoy's bootstrap.
+    pub fn update_with_metadata(&mut self, table: &Arc<XdsResources>, bootstrap: &str) -> Arc<XdsResources> {
+        self.follow(table, Some(bootstrap));
+        Arc::clone(&self.result.resources)
+    }
+
+    fn follow(&mut self, table: &Arc<XdsResources>, bootstrap: Option<&str>) {
+        if Arc::ptr_eq(&self.table, table) && self.bootstrap.as_deref() == bootstrap {
+            return;
+        }
+        let previous = std::mem::replace(&mut self.table, Arc::clone(table));
+        let changed_uses = self.survey(&previous, bootstrap);
+        let readers = self.uses.metadata_readers();
+
+        let mut renamed = Renamed::default();
+        let keeps_metadata = bootstrap.is_some() || !readers.is_empty();
+        if std::mem::replace(&mut self.keeps_metadata, keeps_metadata) != keeps_metadata {
+            renamed.add_everything();
+        }
+
+        // Each type only refers to those before it, except that listeners name their route configurations.
+        let mut wire = XdsResources::clone(&self.result.resources);
+        for name in self.outdated(ResourceType::Secret, &previous, &changed_uses, &Renamed::default()) {
+            self.write_secret(name, &mut wire, &mut renamed);
+        }
+        let mut clusters = self.outdated(ResourceType::Cluster, &previous, &changed_uses, &renamed);
+        clusters.extend(changed_names(ResourceType::Endpoints, &previous, table).cloned());
+        for name in clusters {
+            self.write_cluster(name, &mut wire, &mut renamed);
+        }
+        for name in self.outdated(ResourceType::Listener, &previous, &[], &renamed) {
+            self.write_listener(&name, &mut wire);
+        }
+        *wire.of_mut(ResourceType::Route) = self.route_configs(&previous, &renamed);
+        *wire.of_mut(ResourceType::Runtime) = table.of(ResourceType::Runtime).clone();
+
+        let resources = Arc::new(wire);
+        self.result = WireXds { resources, readers };
+    }
+
+    /// Updates the uses, and returns those that have appeared or gone since the `previous` table.
+    fn survey(&mut self, previous: &XdsResources, bootstrap: Option<&str>) -> Vec<Use> {
+        let mut survey = Survey::default();
+        let old_bootstrap = std::mem::replace(&mut self.bootstrap, bootstrap.map(str::to_owned));
+        survey.compare_bootstraps(&old_bootstrap.unwrap_or_default(), bootstrap.unwrap_or_default());
+
+        for kind in [ResourceType::Cluster, ResourceType::Listener] {
+            for name in changed_names(kind, previous, &self.table) {
+                let old = body(previous.of(kind).get(name));
+                survey.compare(kind, name, old, body(self.table.of(kind).get(name)));
             }
-            ResourceType::Secret | ResourceType::Runtime => (Arc::clone(resource), None),
-        };
-        self.stripped.of_mut(kind).insert(stripped);
-
-        let key = (kind, Arc::clone(&resource.name));
-        match reader {
-            Some(reader) => self.readers.insert(key, reader),
-            None => self.readers.remove(&key),
-        };
-    }
-
-    fn remove(&mut self, kind: ResourceType, name: &Arc<str>) {
-        self.stripped.of_mut(kind).remove(name);
-        self.readers.remove(&(kind, Arc::clone(name)));
-    }
-
-    /// Like [`strip_resource`], but reuses the result for the previous version of the route configuration.
-    fn strip_route_config(&mut self, resource: &Arc<Resource>) -> (Arc<Resource>, Option<FoundReader>) {
-        let name = plain_name(&resource.name);
-        let config = match self.route_configs.remove(name) {
-            Some(previous) if previous.source.version == resource.version => previous,
-            previous => StrippedRouteConfig::new(resource, previous.as_ref()),
-        };
-        let stripped = Resource {
-            name: Arc::clone(&resource.name),
-            ..config.stripped.clone()
-        };
-        let reader = config.reader.clone();
-        self.route_configs.insert(name.to_owned(), config);
-        (Arc::new(stripped), reader)
-    }
-
-    fn forget_deleted_route_configs(&mut self, table: &XdsResources) {
-        let mut previous = std::mem::take(&mut self.route_configs);
-        for resource in table.of(ResourceType::Route).iter() {
-            self.route_configs
-                .extend(previous.remove_entry(plain_name(&resource.name)));
         }
-    }
 
-    fn listed_readers(&self) -> Arc<[MetadataReader]> {
-        let mut readers = Vec::new();
-        for ((kind, name), FoundReader { access, route }) in self.readers.iter().take(MAX_READERS) {
-            readers.push(MetadataReader::Resource {
-                kind: *kind,
-                name: Arc::clone(name),
-                route: route.clone(),
-                access: access.clone(),
-            });
+        let mut old_configs = distinct_route_configs(previous);
+        for (name, new) in distinct_route_configs(&self.table) {
+            let old = old_configs.remove(name);
+            if old.is_none_or(|old| old.version != new.version) {
+                survey.compare(ResourceType::Route, &name.into(), body(old), &new.body);
+            }
         }
-        readers.into()
+        for (name, old) in old_configs {
+            survey.compare(ResourceType::Route, &name.into(), &old.body, &[]);
+        }
+        self.uses.update(survey.added, survey.removed)
     }
-}
 
-impl StrippedRouteConfig {
-    fn new(source: &Arc<Resource>, previous: Option<&Self>) -> Self {
-        let earlier = previous.map(|previous| EarlierMessage {
-            source: &previous.source.body,
-            stripped: &previous.stripped.body,
+    /// The resources of `kind` that have changed, are used differently, or refer to something `renamed`.
+    fn outdated(
+        &self,
+        kind: ResourceType,
+        previous: &XdsResources,
+        changed_uses: &[Use],
+        renamed: &Renamed,
+    ) -> Outdated {
+        let resources = self.table.of(kind);
+        let mut concerned = Vec::new();
+        let mut prefixes = BTreeSet::new();
+        for changed in changed_uses {
+            match changed {
+                Use::Name(name, _) if name != ALL_DESTINATIONS => concerned.extend(resources.get(name)),
+                Use::Name(..) | Use::ReadingFilter(_) => prefixes.extend([""]),
+                Use::Prefix(prefix) => prefixes.extend([prefix.as_str()]),
+                Use::Metadata(..) => {}
+            }
+        }
+        for prefix in prefixes {
+            concerned.extend(resources.starting_with(prefix.to_owned()));
+        }
+        if !renamed.is_empty() {
+            concerned.extend(resources.iter().filter(|resource| renamed.may_be_in(&resource.body)));
+        }
+
+        let concerned = concerned.into_iter().map(|resource| &resource.name);
+        changed_names(kind, previous, &self.table)
+            .chain(concerned)
+            .cloned()
+            .collect()
+    }
+
+    fn write_secret(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut Renamed) {
+        let secret = self.table.of(ResourceType::Secret).get(&name);
+        let hash = secret.and_then(|secret| secret_hash(secret, &self.uses));
+        let old_hash = self.names.secrets.remove(&name);
+        if hash != old_hash {
+            renamed.add(&name);
+        }
+
+        let sent = secret.map(|secret| {
+            let body = self.rewriter().secret(&secret.body, hash);
+            sent_resource(secret, wire_name(&name, hash), &body)
         });
-        let StrippedMessage { body, reader } = strip(
-            &source.body,
-            MessageShape::RouteConfiguration,
-            earlier.unwrap_or_default(),
-        );
-        Self {
-            source: Arc::clone(source),
-            stripped: Resource::new(Arc::clone(&source.name), body.into_boxed_slice()),
-            reader,
+        replace(wire.of_mut(ResourceType::Secret), &wire_name(&name, old_hash), sent);
+        if let Some(hash) = hash {
+            self.names.secrets.insert(name, hash);
         }
+    }
+
+    /// Writes the cluster `name` and its endpoints.
+    fn write_cluster(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut Renamed) {
+        let cluster = self.table.of(ResourceType::Cluster).get(&name);
+        let endpoints = self.table.of(ResourceType::Endpoints).get(&name);
+        let old = self.names.clusters.remove(&name).unwrap_or_default();
+        let new = cluster.map(|cluster| cluster_naming(cluster, endpoints.map(Arc::as_ref), &self.uses, &self.names));
+        let new = new.unwrap_or_default();
+        if new != old {
+            renamed.add(&name);
+        }
+
+        // Whatever cluster it refers to keeps its name, though `names` may not say so yet.
+        let clusters = std::mem::take(&mut self.names.clusters);
+        let rewriter = || Rewriter::new(&self.names, self.keeps_metadata || new.keeps_metadata);
+        let sent_cluster = cluster.map(|cluster| {
+            let body = rewriter().cluster(&cluster.body, new);
+            sent_resource(cluster, wire_name(&name, new.cluster), &body)
+        });
+        let sent_endpoints = endpoints.map(|endpoints| {
+            let body = rewriter().endpoints(&endpoints.body, new);
+            sent_resource(endpoints, wire_name(&name, new.endpoints), &body)
+        });
+        self.names.clusters = clusters;
+
+        for (kind, old_hash, sent) in [
+            (ResourceType::Cluster, old.cluster, sent_cluster),
+            (ResourceType::Endpoints, old.endpoints, sent_endpoints),
+        ] {
+            replace(wire.of_mut(kind), &wire_name(&name, old_hash), sent);
+        }
+        if cluster.is_some() {
+            self.names.clusters.insert(name, new);
+        }
+    }
+
+    fn write_listener(&mut self, name: &Arc<str>, wire: &mut XdsResources) {
+        let mut sent = None;
+        if let Some(listener) = self.table.of(ResourceType::Listener).get(name) {
+            let (body, hashes) = self.rewriter().listener(&listener.body);
+            self.route_config_hashes.extend(hashes);
+            sent = Some(sent_resource(listener, Arc::clone(name), &body));
+        }
+        replace(wire.of_mut(ResourceType::Listener), name, sent);
+    }
+
+    /// The route configurations as they are sent.
+    fn route_configs(&mut self, previous: &XdsResources, renamed: &Renamed) -> ResourcesOfType {
+        let configs = self.table.of(ResourceType::Route);
+        self.route_config_hashes.retain(|name, _| configs.get(name).is_some());
+
+        let old_sources = distinct_route_configs(previous);
+        let mut bodies = BTreeMap::new();
+        let mut sent = ResourcesOfType::default();
+        for config in configs.iter() {
+            let name = plain_name(&config.name);
+            let shared = bodies.entry(name.to_owned()).or_insert_with(|| {
+                self.route_config(
+                    config,
+                    old_sources.get(name).copied(),
+                    self.route_config_bodies.get(name),
+                    renamed,
+                )
+            });
+            let hash = self.route_config_hashes.get(&config.name).copied().flatten();
+            sent.insert(Arc::new(Resource {
+                name: wire_name(&config.name, hash),
+                version: shared.version ^ hash.map_or(0, |NameHash(hash)| hash),
+                body: shared.body.clone(),
+            }));
+        }
+        self.route_config_bodies = bodies;
+        sent
+    }
+
+    fn route_config(
+        &self,
+        config: &Resource,
+        old_source: Option<&Arc<Resource>>,
+        old_result: Option<&Resource>,
+        renamed: &Renamed,
+    ) -> Resource {
+        let earlier = EarlierMessage {
+            source: body(old_source),
+            sent: old_result.map_or(&[], |old| &old.body),
+        };
+        let is_unchanged = old_source.is_some_and(|old| old.version == config.version);
+        if let Some(old_result) = old_result
+            && is_unchanged
+            && !renamed.may_be_in(earlier.sent)
+        {
+            return Resource::clone(old_result);
+        }
+        let body = self.rewriter().route_config(&config.body, earlier, renamed);
+        Resource::new(Arc::clone(&config.name), body.into_boxed_slice())
+    }
+
+    const fn rewriter(&self) -> Rewriter<'_> {
+        Rewriter::new(&self.names, self.keeps_metadata)
     }
 }
 
-/// `resource` without the metadata, and its first reader.
-fn strip_resource(resource: &Arc<Resource>, shape: MessageShape) -> (Arc<Resource>, Option<FoundReader>) {
-    let StrippedMessage { body, reader } = strip(&resource.body, shape, EarlierMessage::default());
-    if reader.is_some() || body.len() == resource.body.len() {
-        return (Arc::clone(resource), reader);
+fn changed_names<'t>(
+    kind: ResourceType,
+    old: &'t XdsResources,
+    new: &'t XdsResources,
+) -> impl Iterator<Item = &'t Arc<str>> {
+    old.of(kind).changes(new.of(kind)).map(|change| match change {
+        XdsResourceChange::Updated(resource) => &resource.name,
+        XdsResourceChange::Removed(name) => name,
+    })
+}
+
+/// The route configurations by plain name: those that differ only in their hashes share a body.
+fn distinct_route_configs(table: &XdsResources) -> BTreeMap<&str, &Arc<Resource>> {
+    let configs = table.of(ResourceType::Route).iter();
+    configs.map(|config| (plain_name(&config.name), config)).collect()
+}
+
+fn body(resource: Option<&Arc<Resource>>) -> &[u8] {
+    resource.map_or(&[], |resource| &resource.body)
+}
+
+fn wire_name(usual: &Arc<str>, hash: Option<NameHash>) -> Arc<str> {
+    match hash {
+        Some(hash) => format!("{usual}{hash}").into(),
+        None => Arc::clone(usual),
+    }
+}
+
+/// The resource that is sent for `source`. The two share their memory if they are equal.
+fn sent_resource(source: &Arc<Resource>, name: Arc<str>, body: &[u8]) -> Arc<Resource> {
+    if source.body == body {
+        return Arc::clone(source);
     }
     // A copy, because shrinking a small allocation rarely frees anything.
-    let stripped = Resource::new(Arc::clone(&resource.name), Bytes::copy_from_slice(&body));
-    (Arc::new(stripped), None)
+    Arc::new(Resource::new(name, Bytes::copy_from_slice(body)))
 }
 
-/// `stripped`, with the clusters of UDP routes and their endpoints as `table` has them. Envoy ends the UDP sessions of a
-/// cluster that it replaces, so a new reader must not change them.
-fn with_udp_clusters_of(table: &XdsResources, ir: &Xds, mut stripped: XdsResources) -> XdsResources {
-    let routes = ir.udp.iter().filter_map(|listener| listener.route.as_ref());
-    for destination in routes.filter_map(|route| route.destination.as_deref()) {
-        let name = single_cluster_name(destination);
-        for kind in [ResourceType::Cluster, ResourceType::Endpoints] {
-            if let Some(resource) = table.of(kind).get(&name) {
-                stripped.of_mut(kind).insert(Arc::clone(resource));
-            }
-        }
+/// Puts `new` in the place of the resource `old_name`.
+fn replace(resources: &mut ResourcesOfType, old_name: &str, new: Option<Arc<Resource>>) {
+    if new.as_ref().is_none_or(|new| *new.name != *old_name) {
+        resources.remove(old_name);
     }
-    stripped
+    if let Some(new) = new {
+        resources.insert(new);
+    }
 }

@@ -34,7 +34,7 @@ pub enum MetadataReader {
 }
 
 /// How a part of a resource can read the metadata.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum MetadataAccess {
     /// A format string with a command operator for metadata.
     FormatString,

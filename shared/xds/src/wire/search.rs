@@ -1,4 +1,4 @@
-//! Finds what can read the metadata in an encoded part of a resource.
+//! Finds what can read the metadata, or the name of a cluster, in an encoded part of a resource.
 //!
 //! The search reads bytes, not fields, so it covers every field that takes a format string or CEL, and an extension
 //! counts as a reader until it is listed here. Text that only looks like a reader costs performance, and breaks nothing.
@@ -104,6 +104,9 @@ const DYNAMIC_COMMANDS: [&[u8]; 2] = [b"%DYNAMIC_METADATA", b"%METADATA(DYNAMIC:
 /// The attributes below `xds` that contain no metadata of a route or cluster.
 const PLAIN_ATTRIBUTES: &str = "cluster_name|filter_chain_name|listener_direction|node|route_name|virtual_host_name";
 
+/// The beginnings of the attributes below `xds` other than the cluster's name.
+const NAMELESS_ATTRIBUTES: &str = "cluster_metadata|filter_chain_|listener_|node|route_|upstream_host_|virtual_host_";
+
 /// A test checks that the patterns compile.
 static PATTERNS: LazyLock<Result<Patterns, regex::Error>> = LazyLock::new(Patterns::new);
 
@@ -118,17 +121,24 @@ struct Patterns {
     cel: Regex,
     /// `xds`, with what follows if that makes it harmless. In parsed CEL, a key and a length replace the dot.
     xds: Regex,
+    /// The same, for the cluster's name.
+    nameless_xds: Regex,
+    /// The cluster's name as a command operator, or as an attribute that an extension asks for.
+    cluster_name: Regex,
 }
 
 impl Patterns {
     fn new() -> Result<Self, regex::Error> {
         let on_bytes = |pattern: &str| Regex::new(&format!("(?s-u){pattern}"));
+        let xds = |harmless: &str| on_bytes(&format!(r"xds(?:\w|\.type\.|(?:\.|\x12.)(?:{harmless}))?"));
         Ok(Self {
             type_url: on_bytes(r"\n..?type\.googleapis\.com/[\w.]+")?,
             command: on_bytes(r"%[A-Z_]*METADATA(?:\(DYNAMIC:)?|%COALESCE\([^\n]*(?:METADATA|CEL|\\u)")?,
             namespace: on_bytes(&format!(r"\xaa\x01.{NAMESPACE}|\n.{NAMESPACE}\x12.\n"))?,
             cel: on_bytes(r"CEL\(|ExpressionFilter|CelMatcher")?,
-            xds: on_bytes(&format!(r"xds(?:\w|\.type\.|(?:\.|\x12.)(?:{PLAIN_ATTRIBUTES}))?"))?,
+            xds: xds(PLAIN_ATTRIBUTES)?,
+            nameless_xds: xds(NAMELESS_ATTRIBUTES)?,
+            cluster_name: on_bytes(r"UPSTREAM_CLUSTER_RAW|xds\.cluster_name")?,
         })
     }
 
@@ -151,8 +161,8 @@ impl Patterns {
     }
 
     /// An expression can compute the name of an attribute, so every other use of `xds` counts.
-    fn has_reading_cel(&self, encoded: &[u8]) -> bool {
-        self.cel.is_match(encoded) && self.xds.find_iter(encoded).any(|found| found.as_bytes() == b"xds")
+    fn has_reading_cel(&self, xds: &Regex, encoded: &[u8]) -> bool {
+        self.cel.is_match(encoded) && xds.find_iter(encoded).any(|found| found.as_bytes() == b"xds")
     }
 }
 
@@ -165,13 +175,25 @@ pub(super) fn metadata_access(encoded: &[u8]) -> Option<MetadataAccess> {
         Some(MetadataAccess::Extension(message))
     } else if patterns.has_reading_command(encoded) {
         Some(MetadataAccess::FormatString)
-    } else if patterns.has_reading_cel(encoded) {
+    } else if patterns.has_reading_cel(&patterns.xds, encoded) {
         Some(MetadataAccess::Cel)
     } else if patterns.namespace.is_match(encoded) {
         Some(MetadataAccess::Namespace)
     } else {
         None
     }
+}
+
+/// Whether `encoded` can read the real name of a request's cluster.
+pub(super) fn reads_cluster_name(encoded: &[u8]) -> bool {
+    let Ok(patterns) = &*PATTERNS else { return true };
+    patterns.cluster_name.is_match(encoded) || patterns.has_reading_cel(&patterns.nameless_xds, encoded)
+}
+
+/// Whether `encoded` has an extension that may do anything with its configuration, such as a script.
+pub(super) fn has_unlisted_extension(encoded: &[u8]) -> bool {
+    let Ok(patterns) = &*PATTERNS else { return true };
+    patterns.reading_extension(encoded).is_some()
 }
 
 #[cfg(test)]

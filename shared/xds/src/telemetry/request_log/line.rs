@@ -1,5 +1,7 @@
 //! The formats of the log's entries, and their parsers. Only the last field of a format can contain spaces.
 
+use crate::table::hashed_name::usual_name;
+
 /// The name of the route for other listeners' names. It can't collide: names of routes made from objects have slashes.
 pub const MISDIRECTED_ROUTE: &str = "misdirected";
 
@@ -193,7 +195,7 @@ impl<'l> RequestLogLine<'l> {
             flags: next()?,
             milliseconds: next()?.parse().unwrap_or_default(),
             route: next()?,
-            cluster: next()?,
+            cluster: usual_name(next()?),
             endpoint: next()?,
             details: next()?,
             reason: next()?,
@@ -262,7 +264,7 @@ impl<'l> ConnectionLine<'l> {
             milliseconds: next()?.parse().unwrap_or_default(),
             received: next()?.parse().unwrap_or_default(),
             sent: next()?.parse().unwrap_or_default(),
-            cluster: next()?,
+            cluster: usual_name(next()?),
             endpoint: next()?,
             terminates_tls: !next()?.is_empty(),
             has_handshake: !next()?.is_empty(),

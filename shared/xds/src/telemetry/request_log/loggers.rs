@@ -86,6 +86,13 @@ pub(crate) fn unlimited_request_logs(cluster: &str) -> [AccessLog; 2] {
     ]
 }
 
+const STAT_PREFIX: &str = "gateway_agent.";
+
+/// Whether an encoded `AccessLog` is one of these.
+pub(crate) fn is_request_log(log: &[u8]) -> bool {
+    memchr::memmem::find(log, STAT_PREFIX.as_bytes()).is_some()
+}
+
 /// The access log that sends the entries that pass `filter` to the agent, through `cluster`.
 fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: AccessLogFilter) -> AccessLog {
     #[expect(
@@ -105,7 +112,7 @@ fn log(cluster: &str, name: &str, delay: Duration, format: &str, filter: AccessL
             ..CommonGrpcAccessLogConfig::default()
         }),
         body: Some(otlp_text(format)),
-        stat_prefix: "gateway_agent.".to_owned(),
+        stat_prefix: STAT_PREFIX.to_owned(),
         ..OpenTelemetryAccessLogConfig::default()
     });
     AccessLog {

@@ -16,5 +16,5 @@ pub use classes::SamplingClass;
 pub use ladder::{LogSource, SAMPLE_ONE_IN, SamplingLogger};
 pub use line::{ConnectionLine, MISDIRECTED_ROUTE, RequestLogLine};
 pub use loggers::{COMPLETE_REQUESTS, CONNECTION_SAMPLE, ERRORS, LogStream, OTHERS, REQUEST_SAMPLE};
-pub(crate) use loggers::{sampled_logs, unlimited_request_logs};
+pub(crate) use loggers::{is_request_log, sampled_logs, unlimited_request_logs};
 pub use runtime::{LogWeights, RUNTIME_LAYER};

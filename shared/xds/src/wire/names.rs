@@ -1,0 +1,216 @@
+//! The rules for names on the wire. A request that has chosen an old route must still find what that route meant.
+//!
+//! | Resource | Its name has a hash of |
+//! |---|---|
+//! | A cluster that routes refer to | Its backends, settings and secrets, and the addresses in a Backend. Not weights, or the endpoints of a Service |
+//! | A cluster that a listener's HTTP filter calls | The same without addresses, since a new name drains the listener |
+//! | The cluster of a TCP, TLS or UDP route | The filter chains that forward to it. It changes in place unless those change anyway |
+//! | Endpoints | The above and the cluster's settings, so that the two change together |
+//! | A secret that is named after its filter or policy | Its content |
+//! | A route configuration | The names that its listener's HTTP filters refer to |
+//! | A cluster or secret whose name is read | Nothing. Such a cluster gets a [guard](super::guard) |
+//!
+//! A name depends on the table alone, so every replica chooses the same, also after a restart.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
+use rustc_hash::FxHashMap;
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::guard::{Guard, can_be_guarded};
+use super::owners::{ClusterOwner, cluster_owner, is_injected_credential, is_named_after_referrer};
+use super::shapes::{self, NAME, Part, VALUE, content_at, contents, shaped_fields, text};
+use super::survey::secrets_of;
+use super::uses::{ALL_DESTINATIONS, NameUse, Uses};
+use crate::cluster::LOAD_ASSIGNMENT;
+use crate::cluster::endpoints::ENDPOINTS;
+use crate::message::metadata::{NAMESPACE, other_namespaces};
+use crate::table::Resource;
+use crate::table::hashed_name::NameHash;
+
+/// The path from a `Secret` to the file of its CA bundle.
+const CA_FILE: [u32; 3] = [4, 1, 1];
+/// The field number of the entries of `Metadata` and of `Struct`.
+const ENTRIES: u32 = 1;
+/// The path from our entry in `Metadata` to the `Struct` of its object.
+const METADATA_OBJECT: [u32; 6] = [VALUE, ENTRIES, VALUE, 6, 1, 5];
+
+/// The path from an entry of a `Struct` to its text.
+const STRING_VALUE: [u32; 2] = [VALUE, 3];
+
+/// How one cluster is sent. The default changes nothing.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct ClusterNaming {
+    pub(super) cluster: Option<NameHash>,
+    pub(super) endpoints: Option<NameHash>,
+    pub(super) guard: Option<Guard>,
+    /// Envoy ends the UDP sessions and the filters' calls of a cluster that it replaces, so a new reader of metadata must
+    /// not change such a cluster.
+    pub(super) keeps_metadata: bool,
+}
+
+/// How the resources of a fleet are sent, by their usual names.
+#[derive(Clone, Debug, Default)]
+pub(super) struct WireNames {
+    pub(super) clusters: FxHashMap<Arc<str>, ClusterNaming>,
+    pub(super) secrets: FxHashMap<Arc<str>, NameHash>,
+    /// The Backends whose addresses are those of a Service.
+    pub(super) service_backends: BTreeSet<ObjectKey>,
+}
+
+/// A hash of several values in their order.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+struct Meaning(u64);
+
+impl Meaning {
+    fn add(&mut self, bytes: &[u8]) {
+        self.0 = xxh3_64_with_seed(bytes, self.0);
+    }
+
+    fn add_hash(&mut self, hash: u64) {
+        self.add(&hash.to_le_bytes());
+    }
+}
+
+pub(super) fn secret_hash(secret: &Resource, uses: &Uses) -> Option<NameHash> {
+    let is_system_bundle = content_at(&secret.body, &CA_FILE).is_some();
+    let is_hashed = is_named_after_referrer(&secret.name) && !is_system_bundle && !uses.is_read(&secret.name);
+    is_hashed.then_some(NameHash(secret.version))
+}
+
+/// The hash for the route configuration of a connection manager, from its HTTP filters in the table and on the wire.
+pub(super) fn route_config_hash(filters: &[u8], sent_filters: &[u8]) -> Option<NameHash> {
+    (filters != sent_filters).then(|| NameHash(xxh3_64(sent_filters)))
+}
+
+/// How `cluster` and its `endpoints` are sent. `names` must have the secrets already.
+pub(super) fn cluster_naming(
+    cluster: &Resource,
+    endpoints: Option<&Resource>,
+    uses: &Uses,
+    names: &WireNames,
+) -> ClusterNaming {
+    let name = &*cluster.name;
+    let Some(owner) = cluster_owner(name) else {
+        return ClusterNaming::default();
+    };
+    let is_called_by_listener = uses.of(name).any(|how| how == NameUse::CalledByListener);
+    let is_called = is_called_by_listener || matches!(owner, ClusterOwner::Mirror | ClusterOwner::Policy);
+    let mut naming = ClusterNaming {
+        keeps_metadata: is_called || uses.of(name).any(|how| matches!(how, NameUse::Datagrams(_))),
+        ..ClusterNaming::default()
+    };
+
+    let secrets = secrets_of(&cluster.name, &cluster.body);
+    let proxies = forwarding_proxies(name, uses);
+    let identity = proxies.unwrap_or_else(|| backends(cluster, endpoints, &secrets));
+    // The usual name of a shared cluster can't come to mean another backend.
+    if is_read(name, owner, uses) || (owner == ClusterOwner::Backend && proxies.is_some()) {
+        let is_guarded = owner == ClusterOwner::Rule && can_be_guarded(&cluster.body);
+        naming.guard = is_guarded.then_some(Guard(identity.0));
+        return naming;
+    }
+
+    let mut whole = identity;
+    add_settings(&mut whole, &cluster.body, is_called);
+    for NameHash(content) in secrets.iter().filter_map(|secret| names.secrets.get(secret.as_str())) {
+        whole.add_hash(*content);
+    }
+    if proxies.is_none() && !is_called_by_listener {
+        for locality in localities(cluster, endpoints) {
+            add_written_addresses(&mut whole, locality, &names.service_backends);
+        }
+    }
+    naming.cluster = Some(NameHash(proxies.unwrap_or(whole).0));
+    naming.endpoints = Some(NameHash(whole.0));
+    naming
+}
+
+fn is_read(cluster: &str, owner: ClusterOwner, uses: &Uses) -> bool {
+    let is_destination = matches!(owner, ClusterOwner::Rule | ClusterOwner::Backend);
+    uses.is_read(cluster) || uses.has_prefix_of(cluster) || (is_destination && uses.is_read(ALL_DESTINATIONS))
+}
+
+/// The filter chains and listener filters that forward to `cluster`, if there are any.
+fn forwarding_proxies(cluster: &str, uses: &Uses) -> Option<Meaning> {
+    let mut proxies: Option<Meaning> = None;
+    for how in uses.of(cluster) {
+        if let NameUse::Connections(proxy) | NameUse::Datagrams(proxy) = how {
+            proxies.get_or_insert_default().add_hash(proxy);
+        }
+    }
+    proxies
+}
+
+fn localities<'r>(cluster: &'r Resource, endpoints: Option<&'r Resource>) -> impl Iterator<Item = &'r [u8]> {
+    let inline = content_at(&cluster.body, &[LOAD_ASSIGNMENT]);
+    let assignments = inline.into_iter().chain(endpoints.map(|endpoints| &*endpoints.body));
+    assignments.flat_map(|assignment| contents(assignment, ENDPOINTS))
+}
+
+/// Which backends `cluster` sends to, and with which of its `secrets` as the credential.
+fn backends(cluster: &Resource, endpoints: Option<&Resource>, secrets: &[String]) -> Meaning {
+    let mut backends = Meaning::default();
+    let mut previous = None;
+    for locality in localities(cluster, endpoints) {
+        // A backend may have a locality for each zone.
+        let backend = backend(locality);
+        if previous.replace(backend) != Some(backend) {
+            backends.add_hash(backend.0);
+        }
+    }
+    for credential in secrets.iter().filter(|secret| is_injected_credential(secret)) {
+        backends.add(credential.as_bytes());
+    }
+    backends
+}
+
+/// The object, port and priority of `locality`. Without an object, as after a patch, its addresses identify it.
+fn backend(locality: &[u8]) -> Meaning {
+    let object = backend_object(locality);
+    let mut backend = Meaning::default();
+    for entry in contents(object.unwrap_or_default(), ENTRIES) {
+        if content_at(entry, &[NAME]) != Some(b"annotations") {
+            backend.add(entry);
+        }
+    }
+    for field in shaped_fields(locality, shapes::LOCALITY) {
+        if field.number == shapes::PRIORITY || (field.number == shapes::LB_ENDPOINTS && object.is_none()) {
+            backend.add(field.whole);
+        }
+    }
+    backend
+}
+
+fn backend_object(locality: &[u8]) -> Option<&[u8]> {
+    let metadata = content_at(locality, &[shapes::LOCALITY_METADATA])?;
+    let ours = contents(metadata, ENTRIES).find(|entry| content_at(entry, &[NAME]) == Some(NAMESPACE.as_bytes()))?;
+    content_at(ours, &METADATA_OBJECT)
+}
+
+/// Adds the endpoints of `locality`, if a user wrote them into a Backend.
+fn add_written_addresses(meaning: &mut Meaning, locality: &[u8], service_backends: &BTreeSet<ObjectKey>) {
+    let object = backend_object(locality).unwrap_or_default();
+    let member = |key: &str| {
+        let entry = contents(object, ENTRIES).find(|entry| content_at(entry, &[NAME]) == Some(key.as_bytes()));
+        text(content_at(entry.unwrap_or_default(), &STRING_VALUE).unwrap_or_default())
+    };
+    if member("kind") == "Backend" && !service_backends.contains(&ObjectKey::new(member("namespace"), member("name"))) {
+        for endpoint in contents(locality, shapes::LB_ENDPOINTS) {
+            meaning.add(endpoint);
+        }
+    }
+}
+
+/// Adds `cluster` without our metadata and its endpoints. One that `is_called` must never change in place, so all of it counts.
+fn add_settings(meaning: &mut Meaning, cluster: &[u8], is_called: bool) {
+    for field in shaped_fields(cluster, shapes::CLUSTER) {
+        match field.part {
+            Some(Part::Metadata) if !is_called => meaning.add(&other_namespaces(field.content)),
+            Some(Part::Endpoints) if !is_called => {}
+            _ => meaning.add(field.whole),
+        }
+    }
+}

@@ -1,0 +1,104 @@
+//! Tells from its usual name what a cluster or secret belongs to, and finds such names in encoded fields and in text.
+
+use std::sync::LazyLock;
+
+use regex::bytes::Regex;
+
+use super::shapes::text;
+use crate::message::encode::fields;
+
+/// Messages nest about a dozen levels deep. Deeper ones are text that happens to parse.
+const MAX_DEPTH: u32 = 48;
+
+/// What a cluster is named after.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum ClusterOwner {
+    /// The position of a rule, or of a backend in it.
+    Rule,
+    /// The position of a mirror in a rule.
+    Mirror,
+    /// A policy, whose filters call it.
+    Policy,
+    /// Its backend: rules share it.
+    Backend,
+}
+
+const EXTENSION_POLICY: &str = "envoyextensionpolicy/";
+const INJECTED_CREDENTIAL: &str = "credential_injector/credential/";
+const OIDC_CLIENT_SECRET: &str = "oauth2/client_secret/";
+const BACKEND_CA_SUFFIX: &str = "-ca";
+
+const CLUSTER_PREFIXES: [(&str, ClusterOwner); 10] = [
+    ("httproute/", ClusterOwner::Rule),
+    ("grpcroute/", ClusterOwner::Rule),
+    ("tcproute/", ClusterOwner::Rule),
+    ("tlsroute/", ClusterOwner::Rule),
+    ("udproute/", ClusterOwner::Rule),
+    ("securitypolicy/", ClusterOwner::Policy),
+    (EXTENSION_POLICY, ClusterOwner::Policy),
+    ("service/", ClusterOwner::Backend),
+    ("serviceimport/", ClusterOwner::Backend),
+    ("backend/", ClusterOwner::Backend),
+];
+
+/// Matches a part of every such name, so that most fields need no walk.
+static NAME_PARTS: LazyLock<Result<Regex, regex::Error>> = LazyLock::new(|| {
+    let clusters = CLUSTER_PREFIXES.map(|(prefix, _)| prefix).join("|");
+    Regex::new(&[&clusters, INJECTED_CREDENTIAL, OIDC_CLIENT_SECRET, BACKEND_CA_SUFFIX].join("|"))
+});
+
+/// What the cluster `name` is named after. `None` for a cluster of the fleet itself, of a URL, or from a patch or hook.
+pub(super) fn cluster_owner(name: &str) -> Option<ClusterOwner> {
+    // The cluster of the fleet's own proxies is `NAMESPACE/NAME`, and the namespace may be `backend`.
+    let after_object = name.splitn(4, '/').nth(3)?;
+    match owner_by_prefix(name)? {
+        ClusterOwner::Rule if after_object.contains("-mirror-") => Some(ClusterOwner::Mirror),
+        owner => Some(owner),
+    }
+}
+
+fn owner_by_prefix(name: &str) -> Option<ClusterOwner> {
+    let (_, owner) = CLUSTER_PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix))?;
+    Some(*owner)
+}
+
+pub(super) fn is_extension_backend(cluster: &str) -> bool {
+    cluster.starts_with(EXTENSION_POLICY)
+}
+
+pub(super) fn is_injected_credential(secret: &str) -> bool {
+    secret.starts_with(INJECTED_CREDENTIAL)
+}
+
+/// Whether the `secret` is named after the filter or policy that refers to it. A certificate is named after its Secret.
+pub(super) fn is_named_after_referrer(secret: &str) -> bool {
+    is_injected_credential(secret) || secret.starts_with(OIDC_CLIENT_SECRET) || secret.ends_with(BACKEND_CA_SUFFIX)
+}
+
+/// Whether `text` has the form of the name of a cluster or secret that can get a hash.
+pub(super) fn is_owned_name(text: &str) -> bool {
+    (cluster_owner(text).is_some() || is_named_after_referrer(text)) && !text.contains(char::is_control)
+}
+
+/// The texts at any depth of the `encoded` fields that may contain such a name.
+pub(super) fn texts_with_names(encoded: &[u8]) -> Vec<&str> {
+    let mut texts = Vec::new();
+    add_texts(encoded, MAX_DEPTH, &mut texts);
+    texts
+}
+
+fn add_texts<'e>(encoded: &'e [u8], depth: u32, texts: &mut Vec<&'e str>) {
+    for content in fields(encoded).filter_map(|field| field.content_in(encoded)) {
+        let lacks_names = NAME_PARTS.as_ref().is_ok_and(|parts| !parts.is_match(content));
+        if depth > 0 && !lacks_names {
+            texts.push(text(content));
+            add_texts(content, depth - 1, texts);
+        }
+    }
+}
+
+/// The words of a script or a configuration that are the name of a cluster, or the start of one.
+pub(super) fn cluster_words(text: &str) -> impl Iterator<Item = &str> {
+    let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"/.-_".contains(letter));
+    words.filter(|word| owner_by_prefix(word).is_some())
+}

@@ -1,0 +1,388 @@
+//! Copies encoded resources with their names on the wire, and without our metadata if nothing reads it.
+//!
+//! Nothing is decoded, so unknown fields and types pass unchanged.
+
+use std::sync::Arc;
+
+use memchr::memmem::Finder;
+use prost::encoding::{encode_varint, encoded_len_varint};
+
+use super::guard::{Guard, guarded_policy};
+use super::items::EarlierItems;
+use super::names::{ClusterNaming, WireNames, route_config_hash};
+use super::shapes::{
+    self, ClusterRole, NAME, Part, Shape, ShapedField, VALUE, content_at, packed_part, shaped_fields, text,
+};
+use crate::cluster::LOAD_ASSIGNMENT;
+use crate::cluster::endpoints::ENDPOINTS;
+use crate::message::encode::{put_field, put_field_head};
+use crate::message::metadata::other_namespaces;
+use crate::table::hashed_name::NameHash;
+
+/// Spare bytes, so that the result rarely outgrows its buffer.
+const SPARE_CAPACITY: usize = 1024;
+/// How many changed names are searched for, before it is cheaper to copy everything again.
+const MAX_SEARCHES: usize = 16;
+/// The field number of `LbEndpoint.metadata`.
+const ENDPOINT_METADATA: u32 = 3;
+
+/// The usual names whose references have to be written again.
+#[derive(Debug, Default)]
+pub(super) struct Renamed {
+    names: Vec<Finder<'static>>,
+    is_everything: bool,
+}
+
+impl Renamed {
+    pub(super) fn add(&mut self, name: &str) {
+        if self.names.len() < MAX_SEARCHES {
+            self.names.push(Finder::new(name).into_owned());
+        } else {
+            self.add_everything();
+        }
+    }
+
+    pub(super) const fn add_everything(&mut self) {
+        self.is_everything = true;
+    }
+
+    pub(super) const fn is_empty(&self) -> bool {
+        self.names.is_empty() && !self.is_everything
+    }
+
+    pub(super) fn may_be_in(&self, encoded: &[u8]) -> bool {
+        self.is_everything || self.names.iter().any(|name| name.find(encoded).is_some())
+    }
+}
+
+/// An earlier version of a message, and how it was sent. Both are empty if there is none.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct EarlierMessage<'m> {
+    pub(super) source: &'m [u8],
+    pub(super) sent: &'m [u8],
+}
+
+/// The route configurations that a listener refers to, each with the hash in its name.
+pub(super) type RouteConfigHashes = Vec<(Arc<str>, Option<NameHash>)>;
+
+/// Writes one resource.
+pub(super) struct Rewriter<'n> {
+    names: &'n WireNames,
+    keeps_metadata: bool,
+    out: Vec<u8>,
+    /// The hash for the route configuration of the connection manager that is being written.
+    route_config: Option<NameHash>,
+    route_configs: RouteConfigHashes,
+}
+
+impl<'n> Rewriter<'n> {
+    pub(super) const fn new(names: &'n WireNames, keeps_metadata: bool) -> Self {
+        Self {
+            names,
+            keeps_metadata,
+            out: Vec::new(),
+            route_config: None,
+            route_configs: Vec::new(),
+        }
+    }
+
+    pub(super) fn listener(mut self, listener: &[u8]) -> (Vec<u8>, RouteConfigHashes) {
+        self.message(listener, shapes::LISTENER);
+        (self.out, self.route_configs)
+    }
+
+    /// A virtual host or route that `earlier` has too is copied from there, unless it refers to something `renamed`.
+    pub(super) fn route_config(mut self, config: &[u8], earlier: EarlierMessage<'_>, renamed: &Renamed) -> Vec<u8> {
+        let growth = config.len().saturating_sub(earlier.source.len());
+        self.out.reserve_exact(earlier.sent.len() + growth + SPARE_CAPACITY);
+        self.message_with_items(config, shapes::ROUTE_CONFIGURATION, earlier, renamed);
+        self.out
+    }
+
+    pub(super) fn secret(mut self, secret: &[u8], hash: Option<NameHash>) -> Vec<u8> {
+        self.named_message(secret, NAME, hash);
+        self.out
+    }
+
+    pub(super) fn cluster(mut self, cluster: &[u8], naming: ClusterNaming) -> Vec<u8> {
+        self.out.reserve(cluster.len());
+        for field in shaped_fields(cluster, shapes::CLUSTER) {
+            match field.number {
+                NAME => self.name(field, naming.cluster),
+                shapes::EDS_CONFIG => self.nested(field, |this| {
+                    this.named_message(field.content, shapes::SERVICE_NAME, naming.endpoints);
+                }),
+                LOAD_ASSIGNMENT => self.nested(field, |this| this.assignment(field.content, None, naming.guard)),
+                shapes::LOAD_BALANCING_POLICY if naming.guard.is_some() => {
+                    put_field(&mut self.out, field.number, &guarded_policy(field.content));
+                }
+                _ => self.field(field),
+            }
+        }
+
+        // Statistics and `%UPSTREAM_CLUSTER%` keep the usual name.
+        if naming.cluster.is_some() && content_at(cluster, &[shapes::STAT_NAME]).is_none() {
+            let usual_name = content_at(cluster, &[NAME]).unwrap_or_default();
+            put_field(&mut self.out, shapes::STAT_NAME, usual_name);
+        }
+        self.out
+    }
+
+    pub(super) fn endpoints(mut self, assignment: &[u8], naming: ClusterNaming) -> Vec<u8> {
+        self.out.reserve(assignment.len());
+        self.assignment(assignment, naming.endpoints, naming.guard);
+        self.out
+    }
+
+    fn assignment(&mut self, assignment: &[u8], hash: Option<NameHash>, guard: Option<Guard>) {
+        let label = guard.map(Guard::label);
+        for field in shaped_fields(assignment, &[]) {
+            match field.number {
+                NAME => self.name(field, hash),
+                ENDPOINTS => self.nested(field, |this| this.locality(field.content, label.as_deref())),
+                _ => self.copy(field),
+            }
+        }
+    }
+
+    fn locality(&mut self, locality: &[u8], label: Option<&[u8]>) {
+        for field in shaped_fields(locality, shapes::LOCALITY) {
+            match (field.number, label) {
+                // Protobuf merges the label with any metadata that the endpoint has.
+                (shapes::LB_ENDPOINTS, Some(label)) => self.nested(field, |this| {
+                    this.out.extend_from_slice(field.content);
+                    put_field(&mut this.out, ENDPOINT_METADATA, label);
+                }),
+                (shapes::LOCALITY_METADATA, _) => self.metadata(field, &[]),
+                _ => self.copy(field),
+            }
+        }
+    }
+
+    fn message_with_items(&mut self, message: &[u8], shape: Shape, earlier: EarlierMessage<'_>, renamed: &Renamed) {
+        let mut earlier_items = None;
+        for field in shaped_fields(message, shape) {
+            let Some(Part::Items(item_shape)) = field.part else {
+                self.field(field);
+                continue;
+            };
+            let items_of = |message| EarlierItems::new(message, field.number);
+            let (sources, sent) =
+                earlier_items.get_or_insert_with(|| (items_of(earlier.source), items_of(earlier.sent)));
+
+            let replaced = match take_unchanged(field.content, sources, sent) {
+                Some(unchanged) if !renamed.may_be_in(unchanged) => {
+                    put_field(&mut self.out, field.number, unchanged);
+                    continue;
+                }
+                Some(sent) => EarlierMessage {
+                    source: field.content,
+                    sent,
+                },
+                None => EarlierMessage {
+                    source: sources.peek(),
+                    sent: sent.peek(),
+                },
+            };
+            self.nested(field, |this| {
+                this.message_with_items(field.content, item_shape, replaced, renamed);
+            });
+        }
+    }
+
+    fn message(&mut self, message: &[u8], shape: Shape) {
+        for field in shaped_fields(message, shape) {
+            self.field(field);
+        }
+    }
+
+    fn field(&mut self, field: ShapedField<'_>) {
+        let Some(part) = field.part else {
+            return self.copy(field);
+        };
+        let content = field.content;
+        match part {
+            Part::Message(shape) | Part::Items(shape) | Part::Proxy(shape) => {
+                self.nested(field, |this| this.message(content, shape));
+            }
+            Part::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
+            Part::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
+            Part::Any(known) => self.nested(field, |this| this.any(content, packed_part(content, known))),
+            Part::Metadata => self.metadata(field, shapes::METADATA),
+            Part::Cluster(role) => self.cluster_reference(field, role),
+            Part::Secret => self.name(field, self.names.secrets.get(text(content)).copied()),
+            Part::RouteConfig => {
+                self.route_configs.push((text(content).into(), self.route_config));
+                self.name(field, self.route_config);
+            }
+            Part::AccessLog
+            | Part::Endpoints
+            | Part::FilterKey
+            | Part::Label
+            | Part::ReadsCluster
+            | Part::ChoosesCluster => self.copy(field),
+        }
+    }
+
+    fn any(&mut self, any: &[u8], value: Option<Part>) {
+        for mut field in shaped_fields(any, &[]) {
+            if field.number == VALUE {
+                field.part = value;
+            }
+            self.field(field);
+        }
+    }
+
+    fn connection_manager(&mut self, manager: &[u8]) {
+        let mut filters = Vec::new();
+        let mut sent_filters = Self::new(self.names, self.keeps_metadata);
+        for field in shaped_fields(manager, shapes::CONNECTION_MANAGER) {
+            if field.number == shapes::HTTP_FILTERS {
+                filters.extend_from_slice(field.whole);
+                sent_filters.field(field);
+            }
+        }
+        self.route_config = route_config_hash(&filters, &sent_filters.out);
+        self.message(manager, shapes::CONNECTION_MANAGER);
+    }
+
+    fn metadata(&mut self, field: ShapedField<'_>, shape: Shape) {
+        if self.keeps_metadata {
+            return self.nested(field, |this| this.message(field.content, shape));
+        }
+        let others = other_namespaces(field.content);
+        if !others.is_empty() {
+            self.nested(field, |this| this.message(&others, shape));
+        }
+    }
+
+    fn cluster_reference(&mut self, field: ShapedField<'_>, role: ClusterRole) {
+        let naming = self
+            .names
+            .clusters
+            .get(text(field.content))
+            .copied()
+            .unwrap_or_default();
+        self.name(field, naming.cluster);
+        if let Some(guard) = naming.guard
+            && let ClusterRole::Requests(metadata_match) | ClusterRole::Connections(metadata_match) = role
+        {
+            put_field(&mut self.out, metadata_match, &guard.label());
+        }
+    }
+
+    /// Copies `message`, with `hash` in the name that its field `number` has.
+    fn named_message(&mut self, message: &[u8], number: u32, hash: Option<NameHash>) {
+        for field in shaped_fields(message, &[]) {
+            if field.number == number {
+                self.name(field, hash);
+            } else {
+                self.copy(field);
+            }
+        }
+    }
+
+    fn name(&mut self, field: ShapedField<'_>, hash: Option<NameHash>) {
+        match hash {
+            Some(hash) => {
+                let name = format!("{}{hash}", text(field.content));
+                put_field(&mut self.out, field.number, name.as_bytes());
+            }
+            None => self.copy(field),
+        }
+    }
+
+    fn copy(&mut self, field: ShapedField<'_>) {
+        self.out.extend_from_slice(field.whole);
+    }
+
+    /// Writes `field` with the content that `put_content` appends.
+    fn nested(&mut self, field: ShapedField<'_>, put_content: impl FnOnce(&mut Self)) {
+        // The new length is only known afterwards. It mostly takes as many bytes as the old one.
+        put_field_head(&mut self.out, field.number, field.content.len());
+        let content_start = self.out.len();
+        put_content(self);
+
+        let mut length = [0; 10];
+        let content_len = (self.out.len() - content_start) as u64;
+        encode_varint(content_len, &mut length.as_mut_slice());
+        let length_start = content_start - encoded_len_varint(field.content.len() as u64);
+        let length_bytes = length.into_iter().take(encoded_len_varint(content_len));
+        self.out.splice(length_start..content_start, length_bytes);
+    }
+}
+
+/// How `item` was `sent`, if it is among the next few `sources`. The items up to it are then passed.
+fn take_unchanged<'m>(item: &[u8], sources: &mut EarlierItems<'_>, sent: &mut EarlierItems<'m>) -> Option<&'m [u8]> {
+    if sources.pass(item) {
+        return sent.next();
+    }
+    let distance = sources.distance_to(item)?;
+    sources.nth(distance);
+    sent.nth(distance)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::message::encode::encode;
+    use crate::message::metadata::NAMESPACE;
+    use crate::message::pb::core::Metadata;
+    use crate::message::pb::route::{Route, RouteConfiguration, VirtualHost};
+    use crate::message::values::{string_value, structure};
+
+    const OTHER: &str = "other";
+
+    /// A route configuration with routes of these names in each host. Hosts and routes have these `namespaces`.
+    fn configuration(hosts: &[&[&str]], namespaces: &[&str]) -> Vec<u8> {
+        let mut metadata = None;
+        for namespace in namespaces {
+            let content = structure([("key", string_value(&namespace.repeat(10)))]);
+            let Metadata { filter_metadata, .. } = metadata.get_or_insert_default();
+            filter_metadata.insert((*namespace).to_owned(), content);
+        }
+        let route = |name: &&str| Route {
+            name: (*name).to_owned(),
+            metadata: metadata.clone(),
+            ..Route::default()
+        };
+        let host = |names: &&[&str]| VirtualHost {
+            name: "host".to_owned(),
+            routes: names.iter().map(route).collect(),
+            metadata: metadata.clone(),
+            ..VirtualHost::default()
+        };
+        encode(&RouteConfiguration {
+            name: "edge".to_owned(),
+            virtual_hosts: hosts.iter().map(host).collect(),
+            ignore_port_in_host_matching: true,
+            ..RouteConfiguration::default()
+        })
+    }
+
+    fn strip_after(message: &[u8], source: &[u8], sent: &[u8]) -> Vec<u8> {
+        let earlier = EarlierMessage { source, sent };
+        Rewriter::new(&WireNames::default(), false).route_config(message, earlier, &Renamed::default())
+    }
+
+    #[test]
+    fn stripped_configuration_equals_one_encoded_without_our_namespace() {
+        let hosts: &[&[&str]] = &[&["a", "b"], &[], &["c"; 200]];
+        let ours = configuration(hosts, &[NAMESPACE]);
+        assert_eq!(strip_after(&ours, &[], &[]), configuration(hosts, &[]));
+        let both = configuration(hosts, &[NAMESPACE, OTHER]);
+        assert_eq!(strip_after(&both, &[], &[]), configuration(hosts, &[OTHER]));
+    }
+
+    #[test]
+    fn unchanged_hosts_and_routes_are_copied_from_the_earlier_result() {
+        let source = configuration(&[&["a"], &["b", "c", "d"], &["e"], &["f"]], &[NAMESPACE]);
+        // Capital letters mark what is copied.
+        let marked = configuration(&[&["A"], &["B", "C", "D"], &["E"], &["F"]], &[]);
+        let changed = configuration(&[&["new"], &["a"], &["b", "edited", "d"], &["f"]], &[NAMESPACE]);
+        assert_eq!(
+            strip_after(&changed, &source, &marked),
+            configuration(&[&["new"], &["A"], &["B", "edited", "D"], &["F"]], &[])
+        );
+    }
+}

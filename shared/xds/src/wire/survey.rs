@@ -1,0 +1,255 @@
+//! Finds the uses of names and metadata that a change adds to a fleet's resources, and those that it removes.
+
+use std::sync::Arc;
+
+use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
+
+use super::items::EarlierItems;
+use super::owners::{cluster_words, is_extension_backend, is_owned_name, texts_with_names};
+use super::search::{has_unlisted_extension, metadata_access, reads_cluster_name};
+use super::shapes::{
+    self, ClusterRole, NAME, Part, Shape, VALUE, content_at, contents, packed_part, shaped_fields, text,
+};
+use super::uses::{ALL_DESTINATIONS, NameUse, Use};
+use crate::message::encode::fields;
+use crate::message::metadata::other_namespaces;
+use crate::table::ResourceType;
+use crate::table::route_configuration::route_name;
+use crate::telemetry::request_log::is_request_log;
+
+/// The path from an `EdsClusterConfig` to `ConfigSource.ads`.
+const ADS_SOURCE: [u32; 2] = [1, 3];
+
+/// The uses in the parts that have changed.
+#[derive(Debug, Default)]
+pub(super) struct Survey {
+    pub(super) added: Vec<Use>,
+    pub(super) removed: Vec<Use>,
+}
+
+/// The resource that is being searched.
+#[derive(Clone, Copy)]
+struct Site<'n> {
+    kind: ResourceType,
+    name: &'n Arc<str>,
+}
+
+impl Survey {
+    /// Compares two bodies of a resource. One that doesn't exist is empty.
+    pub(super) fn compare(&mut self, kind: ResourceType, name: &Arc<str>, old: &[u8], new: &[u8]) {
+        let shape = match kind {
+            ResourceType::Cluster => shapes::CLUSTER,
+            ResourceType::Listener => shapes::LISTENER,
+            ResourceType::Route => shapes::ROUTE_CONFIGURATION,
+            ResourceType::Endpoints | ResourceType::Secret | ResourceType::Runtime => return,
+        };
+        self.compare_messages(Site { kind, name }, shape, old, new);
+    }
+
+    /// Compares two versions of the text that changes the proxies' bootstrap.
+    pub(super) fn compare_bootstraps(&mut self, old: &str, new: &str) {
+        let read = |name: &str| Use::Name(name.to_owned(), NameUse::Read);
+        self.removed.extend(cluster_words(old).map(read));
+        self.added.extend(cluster_words(new).map(read));
+    }
+
+    fn compare_messages(&mut self, site: Site<'_>, shape: Shape, old: &[u8], new: &[u8]) {
+        let items = shape.iter().find_map(|(number, _, part)| match part {
+            Part::Items(item_shape) => Some((*number, *item_shape)),
+            _ => None,
+        });
+        let is_route = site.kind == ResourceType::Route && items.is_none();
+        self.removed.extend(own_uses(site, shape, is_route, old));
+        self.added.extend(own_uses(site, shape, is_route, new));
+
+        let Some((number, item_shape)) = items else { return };
+        let mut old_items = EarlierItems::new(old, number);
+        for item in contents(new, number) {
+            if old_items.pass(item) {
+                continue;
+            }
+            if let Some(distance) = old_items.distance_to(item) {
+                for removed in old_items.by_ref().take(distance) {
+                    self.compare_messages(site, item_shape, removed, &[]);
+                }
+                old_items.next();
+            } else {
+                // The first field is the name of a host, or the match of a route.
+                let is_edited = content_at(old_items.peek(), &[NAME]) == content_at(item, &[NAME]);
+                let replaced = if is_edited { old_items.next() } else { None };
+                self.compare_messages(site, item_shape, replaced.unwrap_or_default(), item);
+            }
+        }
+        for removed in old_items {
+            self.compare_messages(site, item_shape, removed, &[]);
+        }
+    }
+}
+
+/// The secrets that the encoded `cluster` refers to in fields that are rewritten.
+pub(super) fn secrets_of(name: &Arc<str>, cluster: &[u8]) -> Vec<String> {
+    let kind = ResourceType::Cluster;
+    let mut walk = Walk::new(Site { kind, name });
+    walk.message(cluster, shapes::CLUSTER);
+    walk.secrets
+}
+
+/// The uses in `message`, without those in its virtual hosts or routes.
+fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec<Use> {
+    let mut walk = Walk::new(site);
+    let mut access = None;
+    for field in shaped_fields(message, shape) {
+        if access.is_none() && !matches!(field.part, Some(Part::Items(_) | Part::Metadata | Part::Endpoints)) {
+            access = metadata_access(field.whole);
+        }
+        walk.field(field.part, field.whole, field.content);
+    }
+    if let Some(access) = access {
+        let route = is_route.then(|| route_name(message).to_owned());
+        walk.uses
+            .push(Use::Metadata(site.kind, Arc::clone(site.name), route, access));
+    }
+
+    if site.kind == ResourceType::Cluster {
+        walk.endpoint_source(message);
+        walk.destinations.push(site.name.to_string());
+    } else if !is_route {
+        walk.destinations.push(ALL_DESTINATIONS.to_owned());
+    }
+    walk.finish()
+}
+
+/// The search of one listener, cluster, virtual host or route.
+struct Walk<'n> {
+    site: Site<'n>,
+    uses: Vec<Use>,
+    secrets: Vec<String>,
+    /// The clusters that its requests go to.
+    destinations: Vec<String>,
+    /// Whether it reads their names.
+    reads_cluster: bool,
+    /// The hashes of the names of the HTTP filters that it configures.
+    filters: Vec<u64>,
+    /// The hash of the filter chain or listener filter that is being searched.
+    proxy: u64,
+}
+
+impl<'n> Walk<'n> {
+    const fn new(site: Site<'n>) -> Self {
+        Self {
+            site,
+            uses: Vec::new(),
+            secrets: Vec::new(),
+            destinations: Vec::new(),
+            reads_cluster: false,
+            filters: Vec::new(),
+            proxy: 0,
+        }
+    }
+
+    fn finish(mut self) -> Vec<Use> {
+        for cluster in self.destinations {
+            for filter in &self.filters {
+                self.uses
+                    .push(Use::Name(cluster.clone(), NameUse::BehindFilter(*filter)));
+            }
+            if self.reads_cluster {
+                self.uses.push(Use::Name(cluster, NameUse::Read));
+            }
+        }
+        self.uses
+    }
+
+    fn add(&mut self, name: &str, how: NameUse) {
+        self.uses.push(Use::Name(name.to_owned(), how));
+    }
+
+    fn message(&mut self, message: &[u8], shape: Shape) {
+        for field in shaped_fields(message, shape) {
+            self.field(field.part, field.whole, field.content);
+        }
+    }
+
+    fn field(&mut self, part: Option<Part>, whole: &[u8], content: &[u8]) {
+        match part {
+            Some(Part::Message(shape)) => self.message(content, shape),
+            Some(Part::Proxy(shape)) => {
+                self.proxy = xxh3_64_with_seed(content, xxh3_64(self.site.name.as_bytes()));
+                self.message(content, shape);
+            }
+            Some(Part::ConnectionManager) => self.message(content, shapes::CONNECTION_MANAGER),
+            Some(Part::HttpFilter) => self.http_filter(content),
+            Some(Part::Any(known)) => {
+                let value = content_at(content, &[VALUE]).unwrap_or_default();
+                self.field(packed_part(content, known), whole, value);
+            }
+            Some(Part::Metadata) => self.message(&other_namespaces(content), shapes::METADATA),
+            Some(Part::Cluster(role)) => self.cluster(text(content), role),
+            Some(Part::Secret) => self.secrets.push(text(content).to_owned()),
+            Some(Part::FilterKey) => self.filters.push(xxh3_64(content)),
+            Some(Part::ReadsCluster) => self.reads_cluster = true,
+            Some(Part::ChoosesCluster) => self.uses.push(Use::Prefix(String::new())),
+            Some(Part::Items(_) | Part::Endpoints | Part::RouteConfig | Part::Label) => {}
+            // The agent removes the hashes from its own log.
+            Some(Part::AccessLog) if is_request_log(content) => {}
+            Some(Part::AccessLog) | None => self.unlisted(whole),
+        }
+    }
+
+    /// A disabled filter only reads the clusters of the routes that enable it.
+    fn http_filter(&mut self, filter: &[u8]) {
+        let was_reading = std::mem::take(&mut self.reads_cluster);
+        self.message(filter, shapes::HTTP_FILTER);
+        if self.reads_cluster && fields(filter).any(|field| field.number == shapes::FILTER_DISABLED) {
+            let name = content_at(filter, &[NAME]).unwrap_or_default();
+            self.uses.push(Use::ReadingFilter(xxh3_64(name)));
+            self.reads_cluster = false;
+        }
+        self.reads_cluster |= was_reading;
+    }
+
+    fn cluster(&mut self, name: &str, role: ClusterRole) {
+        match (role, self.site.kind) {
+            (ClusterRole::Requests(_), _) => self.destinations.push(name.to_owned()),
+            (ClusterRole::Connections(_), _) => self.add(name, NameUse::Connections(self.proxy)),
+            (ClusterRole::Datagrams, _) => self.add(name, NameUse::Datagrams(self.proxy)),
+            (ClusterRole::Calls, ResourceType::Listener) => self.add(name, NameUse::CalledByListener),
+            (ClusterRole::Calls, ResourceType::Route) => {}
+            (ClusterRole::ExtensionBackend, ResourceType::Route) if is_extension_backend(name) => {}
+            // This includes what a cluster refers to, so that the name of one cluster never depends on that of another.
+            (ClusterRole::Calls | ClusterRole::ExtensionBackend, _) => self.mention(name),
+        }
+    }
+
+    /// Keeps the names of a `cluster` and its endpoints, unless it asks the agent for those of its own name.
+    fn endpoint_source(&mut self, cluster: &[u8]) {
+        let Some(config) = content_at(cluster, &[shapes::EDS_CONFIG]) else {
+            return;
+        };
+        let endpoints = text(content_at(config, &[shapes::SERVICE_NAME]).unwrap_or_default());
+        if *endpoints != **self.site.name || content_at(config, &ADS_SOURCE).is_none() {
+            self.reads_cluster = true;
+            self.mention(endpoints);
+        }
+    }
+
+    fn mention(&mut self, text: &str) {
+        if is_owned_name(text) {
+            self.add(text, NameUse::Read);
+        }
+    }
+
+    /// Searches a `field` that is copied as it is.
+    fn unlisted(&mut self, field: &[u8]) {
+        self.reads_cluster |= reads_cluster_name(field);
+        let texts = texts_with_names(field);
+        let may_compute_names = !texts.is_empty() && has_unlisted_extension(field);
+        for text in texts {
+            self.mention(text);
+            if may_compute_names {
+                self.uses
+                    .extend(cluster_words(text).map(|word| Use::Prefix(word.to_owned())));
+            }
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! How a fleet's resources use names and metadata. Uses are counted, so a changed part only adds and removes its own.
+
+use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
+use std::sync::Arc;
+
+use super::reader::{MetadataAccess, MetadataReader};
+use crate::table::ResourceType;
+
+/// The most readers of metadata that are listed. One policy can add a reader to thousands of clusters.
+const MAX_READERS: usize = 10;
+
+/// In the place of a name: every cluster that a route or listener forwards to.
+pub(super) const ALL_DESTINATIONS: &str = "";
+
+/// One use.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Use {
+    /// A reader of metadata: the resource, the route in it, and the way of reading.
+    Metadata(ResourceType, Arc<str>, Option<String>, MetadataAccess),
+    /// A use of the cluster or secret with this name.
+    Name(String, NameUse),
+    /// An HTTP filter that reads the cluster's name on the routes that enable it, by the hash of its own name.
+    ReadingFilter(u64),
+    /// An extension may call any cluster whose name begins like this.
+    Prefix(String),
+}
+
+/// How one name is used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum NameUse {
+    /// Something reads it, or has it in a field that isn't rewritten.
+    Read,
+    /// A route to the cluster configures the HTTP filter whose name has this hash.
+    BehindFilter(u64),
+    /// An HTTP filter of a listener calls the cluster.
+    CalledByListener,
+    /// The filter chain with this hash forwards connections to the cluster.
+    Connections(u64),
+    /// The listener filter with this hash forwards datagrams to the cluster.
+    Datagrams(u64),
+}
+
+/// All uses in a fleet.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Uses(BTreeMap<Use, usize>);
+
+impl Uses {
+    /// Counts the changes, and returns the uses that have appeared or gone.
+    pub(super) fn update(&mut self, added: Vec<Use>, removed: Vec<Use>) -> Vec<Use> {
+        let mut changed = Vec::new();
+        for one in added {
+            let entry = self.0.entry(one);
+            if let Entry::Vacant(first) = &entry {
+                changed.push(first.key().clone());
+            }
+            *entry.or_default() += 1;
+        }
+        for one in removed {
+            if let Entry::Occupied(mut entry) = self.0.entry(one) {
+                *entry.get_mut() -= 1;
+                if *entry.get() == 0 {
+                    changed.push(entry.remove_entry().0);
+                }
+            }
+        }
+        changed
+    }
+
+    /// The uses of `name`, in order.
+    pub(super) fn of(&self, name: &str) -> impl Iterator<Item = NameUse> {
+        let from_first = self.0.range(Use::Name(name.to_owned(), NameUse::Read)..);
+        from_first.map_while(move |(one, _)| match one {
+            Use::Name(used, how) if used == name => Some(*how),
+            _ => None,
+        })
+    }
+
+    /// Whether something reads `name`.
+    pub(super) fn is_read(&self, name: &str) -> bool {
+        self.of(name).any(|how| match how {
+            NameUse::Read => true,
+            NameUse::BehindFilter(filter) => self.0.contains_key(&Use::ReadingFilter(filter)),
+            NameUse::CalledByListener | NameUse::Connections(_) | NameUse::Datagrams(_) => false,
+        })
+    }
+
+    /// Whether an extension may call the cluster `name`.
+    pub(super) fn has_prefix_of(&self, name: &str) -> bool {
+        let mut rest = name.to_owned();
+        // The nearest entry is a prefix, or no prefix is longer than what the two have in common.
+        while let Some((Use::Prefix(nearest), _)) = self.0.range(..=Use::Prefix(rest.clone())).next_back() {
+            if rest.starts_with(nearest) {
+                return true;
+            }
+            while !nearest.starts_with(&rest) {
+                rest.pop();
+            }
+        }
+        false
+    }
+
+    /// One reader of metadata for each resource that has any, up to a limit.
+    pub(super) fn metadata_readers(&self) -> Arc<[MetadataReader]> {
+        let mut readers = Vec::new();
+        let mut last_resource = None;
+        for one in self.0.keys() {
+            let Use::Metadata(kind, name, route, access) = one else {
+                break;
+            };
+            if last_resource.replace((kind, name)) != Some((kind, name)) {
+                readers.push(MetadataReader::Resource {
+                    kind: *kind,
+                    name: Arc::clone(name),
+                    route: route.clone(),
+                    access: access.clone(),
+                });
+            }
+            if readers.len() == MAX_READERS {
+                break;
+            }
+        }
+        readers.into()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn prefix_applies_until_its_last_use_is_removed() {
+        let prefixes = |texts: &[&str]| texts.iter().map(|text| Use::Prefix((*text).to_owned())).collect();
+        let mut uses = Uses::default();
+        uses.update(prefixes(&["a/", "a/", "a/b/c", "a/c"]), Vec::new());
+        assert_eq!(uses.update(Vec::new(), prefixes(&["a/"])), []);
+        assert!(uses.has_prefix_of("a/b/d"));
+        assert_eq!(uses.update(Vec::new(), prefixes(&["a/"])), prefixes(&["a/"]));
+        assert!(!uses.has_prefix_of("a/b/d"));
+    }
+}

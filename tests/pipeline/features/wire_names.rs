@@ -1,0 +1,281 @@
+//! The names that proxies get: which changes give a resource another one, and which readers keep the usual one.
+
+use gateway_pipeline_tests::certificates::{TestCa, secret};
+use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
+use gateway_pipeline_tests::pipeline::Pipeline;
+use gateway_pipeline_tests::wire;
+use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
+use gateway_shared::xds::table::{ResourceType, XdsResources};
+
+const RULE: &str = "httproute/shop/web/rule/0";
+const OTHER_RULE: &str = "httproute/shop/other/rule/0";
+
+/// A Gateway with the Services `cart` and `stock`, and the HTTPRoute `other`.
+struct Fleet(Pipeline);
+
+impl Fleet {
+    fn new() -> Self {
+        let other = http_route(
+            "other",
+            "  hostnames: [other.org]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]",
+        );
+        let cart = service("shop", "cart", &[("10.0.0.1", 80)]);
+        let stock = service("shop", "stock", &[("10.0.0.2", 80)]);
+        Self(Pipeline::new(&[GATEWAY, &other, &cart, &stock]))
+    }
+
+    fn write(&mut self, documents: &[&str]) -> XdsResources {
+        self.0.write("team.yaml", documents);
+        let snapshot = &self.0.output().snapshots["infra/edge"];
+        assert_eq!(
+            wire::violations(&snapshot.table, &snapshot.wire, &snapshot.metadata_readers),
+            [""; 0]
+        );
+        XdsResources::clone(&snapshot.wire)
+    }
+
+    /// What is sent after an edit. It must be what another replica sends that starts now.
+    fn sent(&mut self, documents: &[&str]) -> XdsResources {
+        let sent = self.write(documents);
+        assert!(sent == Self::new().write(documents), "the result depends on the cache");
+        sent
+    }
+}
+
+fn web(backend: &str, filters: &str) -> String {
+    http_route(
+        "web",
+        &format!("  rules: [{{filters: [{filters}], backendRefs: [{{port: 80, name: {backend}}}]}}]"),
+    )
+}
+
+fn policy(kind: &str, target_kind: &str, spec: &str) -> String {
+    let [namespace, name] = if target_kind == "Gateway" {
+        ["infra", "edge"]
+    } else {
+        ["shop", "web"]
+    };
+    format!(
+        "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: {kind}\nmetadata: {{name: policy, namespace: {namespace}}}\n\
+         spec: {{targetRefs: [{{group: gateway.networking.k8s.io, kind: {target_kind}, name: {name}}}], {spec}}}"
+    )
+}
+
+fn gateway(listener: &str) -> String {
+    GATEWAY.replace("protocol: HTTP", listener)
+}
+
+#[track_caller]
+fn name(sent: &XdsResources, kind: ResourceType, prefix: &str) -> String {
+    let found = sent.of(kind).iter().find(|resource| resource.name.starts_with(prefix));
+    found.unwrap().name.to_string()
+}
+
+#[test]
+fn cluster_is_renamed_for_other_backends_or_settings_but_not_for_endpoints_or_weights() {
+    let mut fleet = Fleet::new();
+    let first = fleet.sent(&[&web("cart", "")]);
+    let scaled = service("shop", "cart", &[("10.0.0.3", 80), ("10.0.0.4", 80)]);
+    let same = fleet.sent(&[&web("cart, weight: 5", ""), &scaled]);
+    assert_eq!(same.of(Route), first.of(Route));
+    assert_eq!(same.of(Cluster), first.of(Cluster));
+    assert_ne!(same.of(Endpoints), first.of(Endpoints));
+
+    let proxy_protocol = policy("BackendTrafficPolicy", "HTTPRoute", "proxyProtocol: {version: V2}");
+    for changed in [
+        fleet.sent(&[&web("stock", "")]),
+        fleet.sent(&[&web("cart", ""), &proxy_protocol]),
+    ] {
+        assert_ne!(name(&changed, Cluster, RULE), name(&first, Cluster, RULE));
+        assert_eq!(name(&changed, Cluster, OTHER_RULE), name(&first, Cluster, OTHER_RULE));
+        assert_eq!(changed.of(Listener), first.of(Listener));
+    }
+}
+
+#[test]
+fn injected_credential_is_renamed_with_its_content_and_so_is_its_user() {
+    let filter = route_filter("key", "credentialInjection: {credential: {valueRef: {name: key}}}");
+    let of_rule = web("cart", &filter_ref("key"));
+    let of_backend = web(&format!("cart, filters: [{}]", filter_ref("key")), "");
+    for (route, user, prefix) in [(of_rule, Route, ""), (of_backend, Cluster, RULE)] {
+        let mut fleet = Fleet::new();
+        let [old, new] = ["old", "new"].map(|value| {
+            let head = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}";
+            fleet.sent(&[&route, &filter, &format!("{head}\nstringData: {{credential: {value}}}")])
+        });
+        assert_ne!(name(&old, Secret, "credential"), name(&new, Secret, "credential"));
+        assert_ne!(name(&old, user, prefix), name(&new, user, prefix));
+    }
+}
+
+#[test]
+fn addresses_of_a_backend_rename_its_cluster_unless_they_are_those_of_a_service() {
+    let route = web("own, group: gateway.envoyproxy.io, kind: Backend", "");
+    let head = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: own, namespace: shop}";
+    let mut fleet = Fleet::new();
+    for (spec, is_renamed) in [
+        ("endpoints: [{ip: {address: ADDRESS, port: 80}}]", true),
+        (
+            "type: KubernetesService, kubernetesService: {name: cart, port: 80}",
+            false,
+        ),
+    ] {
+        let [old, new] = ["10.0.0.7", "10.0.0.8"].map(|address| {
+            let backend = format!("{head}\nspec: {{{spec}}}").replace("ADDRESS", address);
+            fleet.sent(&[&route, &backend, &service("shop", "cart", &[(address, 80)])])
+        });
+        assert_eq!(
+            name(&old, Cluster, RULE) != name(&new, Cluster, RULE),
+            is_renamed,
+            "{spec}"
+        );
+    }
+}
+
+/// Envoy fails the calls in flight when it replaces a cluster.
+#[test]
+fn cluster_of_an_authorizer_never_changes_in_place() {
+    let authorizer = |more: &str| {
+        let spec = format!("extAuth: {{grpc: {{backendRefs: [{{name: cart, port: 80}}]{more}}}}}");
+        policy("SecurityPolicy", "HTTPRoute", &spec)
+    };
+    let mut fleet = Fleet::new();
+    let first = fleet.sent(&[&web("cart", ""), &authorizer("")]);
+    let cluster = name(&first, Cluster, "securitypolicy");
+
+    let reader =
+        "{type: ResponseHeaderModifier, responseHeaderModifier: {set: [{name: a, value: '%METADATA(ROUTE:a)%'}]}}";
+    let with_reader = fleet.sent(&[&web("cart", reader), &authorizer("")]);
+    assert_ne!(with_reader.of(Cluster), first.of(Cluster));
+    assert_eq!(with_reader.of(Cluster).get(&cluster), first.of(Cluster).get(&cluster));
+
+    let limit = ", backendSettings: {circuitBreaker: {maxConnections: 5}}";
+    let limited = fleet.sent(&[&web("cart", ""), &authorizer(limit)]);
+    assert_ne!(name(&limited, Cluster, "securitypolicy"), cluster);
+    assert_ne!(name(&limited, Route, ""), name(&first, Route, ""));
+}
+
+#[test]
+fn cluster_of_a_tcp_route_is_only_renamed_with_its_filter_chain() {
+    let gateway = gateway("protocol: TCP");
+    let route = |backend| {
+        web(backend, "")
+            .replace("HTTPRoute", "TCPRoute")
+            .replace("filters: [], ", "")
+    };
+    let mut fleet = Fleet::new();
+    let first = fleet.sent(&[&gateway, &route("cart")]);
+    assert_eq!(
+        fleet.sent(&[&gateway, &route("stock")]).of(Listener),
+        first.of(Listener)
+    );
+
+    let denied = policy("SecurityPolicy", "TCPRoute", "authorization: {defaultAction: Deny}");
+    let protected = fleet.sent(&[&gateway, &route("stock"), &denied]);
+    assert_ne!(name(&protected, Cluster, "tcproute"), name(&first, Cluster, "tcproute"));
+}
+
+#[test]
+fn client_settings_rename_the_route_configuration_and_http3_shares_it() {
+    let gateway = gateway("protocol: HTTPS, tls: {certificateRefs: [{name: edge}]}");
+    let certificate = secret("infra", "edge", &TestCa::new().certificate("other.org"));
+    let ca = certificate
+        .replace("edge", "ca")
+        .replace("tls.crt", "ca.crt")
+        .replace("kubernetes.io/tls", "Opaque");
+    let mut fleet = Fleet::new();
+    let mut sent = |spec| {
+        fleet.sent(&[
+            &gateway,
+            &certificate,
+            &ca,
+            &policy("ClientTrafficPolicy", "Gateway", spec),
+        ])
+    };
+    let default = name(&sent("tcpKeepalive: {}"), Route, "");
+    for spec in [
+        "tls: {clientValidation: {caCertificateRefs: [{name: ca}]}}",
+        "clientIPDetection: {xForwardedFor: {numTrustedHops: 1}}",
+        "path: {disableMergeSlashes: true}",
+        "proxyProtocol: {}",
+        "tls: {minVersion: '1.3'}",
+    ] {
+        assert_ne!(name(&sent(spec), Route, ""), default, "{spec}");
+    }
+    assert_eq!(sent("http3: {}").of(Route).len(), 1);
+}
+
+#[test]
+fn reader_keeps_the_usual_names_of_only_the_clusters_that_it_can_read() {
+    let cel = |text: &str| {
+        policy(
+            "SecurityPolicy",
+            "HTTPRoute",
+            &format!("authorization: {{rules: [{{action: Deny, cel: \"{text}\"}}]}}"),
+        )
+    };
+    let extension = |spec: &str| policy("EnvoyExtensionPolicy", "HTTPRoute", spec);
+    let lua = |name: &str| {
+        extension(&format!(
+            "lua: [{{type: Inline, inline: \"function envoy_on_request(h) h:logInfo({name}) end\"}}]"
+        ))
+    };
+    let error_page = |value: &str| {
+        let response = format!("response: {{header: {{set: [{{name: a, value: '{value}'}}]}}}}");
+        let spec = format!("responseOverride: [{{match: {{statusCodes: [{{type: Value, value: 500}}]}}, {response}}}]");
+        policy("BackendTrafficPolicy", "HTTPRoute", &spec)
+    };
+    let header = |value: &str| {
+        policy(
+            "ClientTrafficPolicy",
+            "Gateway",
+            &format!("headers: {{lateResponseHeaders: {{set: [{{name: a, value: '{value}'}}]}}}}"),
+        )
+    };
+    let cases: [(String, &[&str]); 10] = [
+        (cel("xds.cluster_name == 'a'"), &[RULE]),
+        (cel("xds.route_name == 'a'"), &[]),
+        (cel("xds['cluster_' + 'name'] == 'a'"), &[RULE]),
+        (lua(&format!("'{OTHER_RULE}'")), &[OTHER_RULE]),
+        (lua("'httproute/shop/' .. 'web'"), &[OTHER_RULE, RULE]),
+        (lua("'/httproute/'"), &[]),
+        (error_page("%UPSTREAM_CLUSTER_RAW%"), &[RULE]),
+        (error_page("%ROUTE_NAME%"), &[]),
+        (header("%UPSTREAM_CLUSTER_RAW%"), &[OTHER_RULE, RULE]),
+        (header("%UPSTREAM_CLUSTER%"), &[]),
+    ];
+    let mut fleet = Fleet::new();
+    for (reader, expected) in cases {
+        assert_eq!(
+            wire::guarded_clusters(&fleet.sent(&[&web("cart", ""), &reader])),
+            expected,
+            "{reader}"
+        );
+    }
+}
+
+#[test]
+fn patch_addresses_a_cluster_by_its_usual_name_and_may_refer_to_it_anywhere() {
+    let patch = |name: &str, operation: &str| {
+        let spec = format!(
+            "type: JSONPatch, jsonPatches: [{{type: {}, name: {name}, operation: {{op: add, {operation}}}}}]",
+            Cluster.type_url()
+        );
+        policy("EnvoyPatchPolicy", "Gateway", &spec)
+            .replace("targetRefs: [", "targetRef: ")
+            .replace("edge}]", "edge}")
+    };
+    let mut fleet = Fleet::new();
+    let unpatched = name(&fleet.sent(&[&web("cart", "")]), Cluster, RULE);
+    let patched = fleet.sent(&[&web("cart", ""), &patch(RULE, "path: /connect_timeout, value: 3s")]);
+    assert!(![RULE, &unpatched].contains(&&*name(&patched, Cluster, RULE)));
+
+    let aggregate = "'@type': type.googleapis.com/envoy.extensions.clusters.aggregate.v3.ClusterConfig";
+    for fields in [
+        format!("type: EDS, eds_cluster_config: {{service_name: {RULE}, eds_config: {{ads: {{}}}}}}"),
+        format!("cluster_type: {{name: aggregate, typed_config: {{{aggregate}, clusters: [{RULE}]}}}}"),
+    ] {
+        let added = patch("mine", &format!("path: '', value: {{name: mine, {fields}}}"));
+        assert_eq!(wire::guarded_clusters(&fleet.sent(&[&web("cart", ""), &added])), [RULE]);
+    }
+}
