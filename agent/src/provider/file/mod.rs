@@ -7,6 +7,7 @@ mod scan;
 mod scans;
 mod store;
 mod watch;
+mod whole_edit;
 
 use std::path::PathBuf;
 use std::sync::Arc;

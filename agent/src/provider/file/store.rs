@@ -34,6 +34,8 @@ pub(super) struct FileStore {
     /// When the first file was read. Just after that, a file that is being written may still lack objects an earlier
     /// agent had.
     began: Instant,
+    /// How often an object of the merged set was added or changed.
+    edits: u64,
 }
 
 /// Whether the object is no longer in the file.
@@ -120,6 +122,7 @@ impl FileStore {
             origins: OrdMap::new(),
             extension_kinds,
             began: now,
+            edits: 0,
         }
     }
 
@@ -144,6 +147,20 @@ impl FileStore {
             .chain(start)
             .filter(|at| *at > now)
             .min()
+    }
+
+    /// How often an object of the merged set was added or changed.
+    pub(super) const fn edits(&self) -> u64 {
+        self.edits
+    }
+
+    /// When the last of the objects that have left all files is removed.
+    pub(super) fn last_removal(&self) -> Option<Instant> {
+        let objects = self.files.values().flat_map(|file| &file.objects);
+        let stale = objects.filter(|(_, entry)| entry.is_stale());
+        stale
+            .filter_map(|(identity, _)| self.effective_definition(identity)?.1.removal_due())
+            .max()
     }
 
     /// Whether the file at `path` is due for a reread even though it looks unchanged.
@@ -357,6 +374,10 @@ impl FileStore {
             is_kept: entry.presence == Presence::LastValid,
         };
         let object = entry.object.clone();
+        let (kind, key) = &identity;
+        if self.resources.get(kind, key).as_ref() != Some(&object) {
+            self.edits += 1;
+        }
         self.resources.insert(object);
         self.origins.insert(identity, origin);
     }

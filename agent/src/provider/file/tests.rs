@@ -444,6 +444,22 @@ fn object_moved_to_another_file_takes_effect_at_once() {
 }
 
 #[test]
+fn edit_that_removes_an_object_applies_as_a_whole_and_a_mere_removal_delays_nothing() {
+    let folder = tempfile::tempdir().unwrap();
+    let path = folder.path().join("a.yaml");
+    replace(&path, &namespace("old"));
+    let mut files = ScannedFiles::new(folder.path());
+    replace(&path, &namespace("renamed"));
+    assert_eq!(names(&files.after(REMOVAL_DELAY / 2)), ["old"]);
+    assert_eq!(names(&files.after(REMOVAL_DELAY / 2)), ["renamed"]);
+
+    std::fs::remove_file(&path).unwrap();
+    files.after(REMOVAL_DELAY / 2);
+    replace(&folder.path().join("b.yaml"), &namespace("other"));
+    assert_eq!(names(&files.scan()), ["other", "renamed"]);
+}
+
+#[test]
 fn object_with_mistyped_kind_keeps_its_previous_version() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("a.yaml");

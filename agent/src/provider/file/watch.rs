@@ -19,6 +19,7 @@ use super::last_valid::LastValidFiles;
 use super::scan::{self, FileListing, FileStamp, absolute_path, folders};
 use super::scans::{ScanRequests, ScanResult};
 use super::store::FileStore;
+use super::whole_edit::WholeEdit;
 use crate::program::clock::Clock;
 use crate::program::input_file;
 
@@ -274,6 +275,7 @@ pub(super) struct Scanner {
     rescan_at: Option<Instant>,
     /// A file that the last scan skipped because it is being written.
     skipped: Option<PathBuf>,
+    whole_edit: WholeEdit,
 }
 
 impl Scanner {
@@ -294,6 +296,7 @@ impl Scanner {
             complete: None,
             rescan_at: None,
             skipped: None,
+            whole_edit: WholeEdit::default(),
         }
     }
 
@@ -336,13 +339,14 @@ impl Scanner {
             self.earlier = None;
         }
 
-        if !has_changed {
+        if !has_changed && !self.whole_edit.is_waiting() {
             return None;
         }
-        Some(LoadedObjects {
+        let loaded = LoadedObjects {
             earlier: self.earlier.clone(),
             ..self.store.loaded(complete)
-        })
+        };
+        Some(self.whole_edit.publish(loaded, &self.store, now))
     }
 
     /// Reports the known files that are gone to the store. Returns whether anything changed.
