@@ -138,7 +138,6 @@ const EVALUATORS: &[(&str, Evaluator)] = &[
     ("api_key_auth", Evaluator::PerRoute(api_key)),
     ("basic_auth", Evaluator::PerRoute(basic_auth)),
     ("jwt_authn", Evaluator::PerRoute(token)),
-    ("lua", Evaluator::PerRoute(lua)),
     ("rbac", Evaluator::PerRoute(rbac)),
     ("pre_auth_rbac", Evaluator::PerRoute(pre_auth_rbac)),
     ("misdirected", Evaluator::Always(misdirected)),
@@ -318,24 +317,15 @@ fn effects(context: &FilterContext<'_>) -> Vec<FilterEffect> {
             Evaluator::PerRoute(_) | Evaluator::Unreported => Vec::new(),
         };
     }
-    described_effect(kind, has_route_config)
-}
-
-/// The effect of a filter of `kind` whose config says no more than its description.
-fn described_effect(kind: &str, has_route_config: bool) -> Vec<FilterEffect> {
+    if kind == "lua" && authentication::runs_forward_auth(context.filter_config(), context.route_config()) {
+        return vec![FilterEffect::unsure(authentication::FORWARD_AUTH)];
+    }
     match http_filter_effects().find(|(known, _)| *known == kind) {
         Some((_, does)) if has_route_config => vec![FilterEffect::unsure(does)],
         Some(_) => Vec::new(),
         // A custom filter, added by a patch.
         None => vec![FilterEffect::unsure("is unknown to this agent")],
     }
-}
-
-fn lua(context: &FilterContext<'_>) -> Vec<FilterEffect> {
-    if authentication::runs_forward_auth(context.filter_config(), context.route_config()) {
-        return vec![FilterEffect::unsure(authentication::FORWARD_AUTH)];
-    }
-    described_effect("lua", true)
 }
 
 fn health_check(context: &FilterContext<'_>) -> Vec<FilterEffect> {
