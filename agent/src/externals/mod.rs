@@ -205,7 +205,10 @@ impl<T> FetchState<T> {
     fn record_restore(&mut self, found: Option<T>) -> bool {
         self.restore = RestoreState::Idle;
         self.has_searched = true;
-        let Some(found) = found.filter(|_| !self.has_own_result()) else {
+        if self.has_own_result() {
+            return false;
+        }
+        let Some(found) = found else {
             return false;
         };
         self.is_inherited = false;

@@ -95,7 +95,11 @@ impl ServedData {
     pub(super) fn module(&self, source: &ModuleSource) -> Option<CachedModule> {
         let IrCode { sha256, url } = self.code.get(&*source.extension)?;
         // The checksum in a policy with an image is that of the image, which the IR doesn't have.
-        let required = source.sha256.as_deref().filter(|_| !url.starts_with(OCI_SCHEME));
+        let required = if url.starts_with(OCI_SCHEME) {
+            None
+        } else {
+            source.sha256.as_deref()
+        };
         let is_same = **url == *source.url && required.is_none_or(|required| required == sha256);
         is_same.then(|| CachedModule {
             sha256: sha256.clone(),

@@ -116,7 +116,10 @@ impl Restorer {
         if let Some(endpoints) = self.sources.discovery.find(issuer).await? {
             return Ok(Some(endpoints));
         }
-        let Some(peers) = self.sources.peers.as_ref().filter(|_| self.is_starting()) else {
+        if !self.is_starting() {
+            return Ok(None);
+        }
+        let Some(peers) = &self.sources.peers else {
             return Ok(None);
         };
         let served = at_any_replica(peers, |replica| self.served_endpoints(peers, replica, issuer)).await?;

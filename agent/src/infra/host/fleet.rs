@@ -154,10 +154,10 @@ impl Instances {
     fn ready_process(&self, digest: &str) -> Option<u32> {
         let instance = self.running.get(digest)?;
         let status = instance.status.borrow();
-        status
-            .state
-            .pid
-            .filter(|_| status.ready && !instance.stop.is_cancelled())
+        if !status.ready || instance.stop.is_cancelled() {
+            return None;
+        }
+        status.state.pid
     }
 
     fn status(&self) -> FleetStatus {
