@@ -42,9 +42,13 @@ pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsiz
             }
             on_request(&mut stream, kind, &request, Instant::now());
         }
-        while !stream.is_quiet() {
+        loop {
             // All that can be sent goes out before any ACK, so that routes have to wait for their clusters.
-            for push in std::iter::from_fn(|| stream.poll(Instant::now())).collect::<Vec<_>>() {
+            let pushes: Vec<_> = std::iter::from_fn(|| stream.poll(Instant::now())).collect();
+            if pushes.is_empty() {
+                break;
+            }
+            for push in pushes {
                 let ack = DeltaDiscoveryRequest {
                     response_nonce: push.nonce.clone(),
                     ..Default::default()
@@ -59,6 +63,6 @@ pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsiz
                 );
             }
         }
-        assert_eq!(stream.poll(Instant::now()), None);
+        assert!(stream.is_quiet());
     }
 }

@@ -202,10 +202,10 @@ async fn a_slow_dns_server_fails_no_request_at_the_start_or_when_the_cluster_cha
         "  circuitBreaker: {maxConnections: 77}",
     );
     setup.host.write("policy.yaml", &[&limit]);
-    wait::until("the changed cluster", async || {
+    wait::until("the end of the replaced cluster", async || {
         let state = setup.host.state();
-        let modified = stat(&state, "cluster_manager.cluster_modified").await?;
-        anyhow::ensure!(modified > 0 && stat(&state, "cluster_manager.warming_clusters").await? == 0);
+        let removed = stat(&state, "cluster_manager.cluster_removed").await?;
+        anyhow::ensure!(removed > 0 && stat(&state, "cluster_manager.warming_clusters").await? == 0);
         Ok(())
     })
     .await;

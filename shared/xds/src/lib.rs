@@ -41,5 +41,6 @@ pub use telemetry::log_cluster::NAME as LOG_CLUSTER;
 pub use telemetry::request_log;
 pub use telemetry::request_log::MISDIRECTED_ROUTE;
 pub use translate::{DraftXds, TranslatedXds, translate};
+pub use wire::owners::can_be_rebuilt;
 pub use wire::reader::{MetadataAccess, MetadataReader};
 pub use wire::{WireCache, WireXds};

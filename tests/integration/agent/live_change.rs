@@ -10,7 +10,8 @@ const RULE: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 #[tokio::test]
 async fn cluster_is_sent_before_a_new_route_and_removed_after_a_deleted_one() {
     let cart = service("shop", "cart", &[("10.0.0.1", 8080)]);
-    let agent = Agent::start(&[GATEWAY, &cart, &http_route("checkout", RULE)]).await;
+    let config = "envoyProxy: {shutdown: {drainTimeout: 1s, minDrainDuration: 0s}}\n";
+    let agent = Agent::start_with_config(config, &[GATEWAY, &cart, &http_route("checkout", RULE)]).await;
     let mut client = agent.client("infra/edge");
     let routes = |received: &ReceivedResources| {
         received

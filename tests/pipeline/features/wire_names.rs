@@ -109,6 +109,26 @@ fn injected_credential_is_renamed_with_its_content_and_so_is_its_user() {
 }
 
 #[test]
+fn oidc_client_secret_is_renamed_for_another_provider_but_not_for_a_rotation() {
+    let mut fleet = Fleet::new();
+    let mut secret_name = |host: &str, value: &str| {
+        let url = format!("'https://{host}/'");
+        let provider = format!("issuer: {url}, authorizationEndpoint: {url}, tokenEndpoint: {url}");
+        let spec = format!("oidc: {{provider: {{{provider}}}, clientID: web, clientSecret: {{name: key}}}}");
+        let head = "apiVersion: v1\nkind: Secret\nmetadata: {name: key, namespace: shop}";
+        let key = format!("{head}\nstringData: {{client-secret: {value}}}");
+        name(
+            &fleet.sent(&[&web("cart", ""), &policy("SecurityPolicy", "HTTPRoute", &spec), &key]),
+            Secret,
+            "oauth2/client",
+        )
+    };
+    let first = secret_name("a.example.com", "old");
+    assert_eq!(secret_name("a.example.com", "new"), first);
+    assert_ne!(secret_name("b.example.com", "new"), first);
+}
+
+#[test]
 fn addresses_of_a_backend_rename_its_cluster_unless_they_are_those_of_a_service() {
     let route = web("own, group: gateway.envoyproxy.io, kind: Backend", "");
     let head = "apiVersion: gateway.envoyproxy.io/v1alpha1\nkind: Backend\nmetadata: {name: own, namespace: shop}";

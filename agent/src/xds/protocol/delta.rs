@@ -47,6 +47,9 @@ pub fn on_request(
         state.rejected.remove(name);
     }
     if is_reconnect {
+        if kind == ResourceType::Cluster {
+            stream.retention.reported = Some(state.known.clone());
+        }
         stream.resumed_at.get_or_insert(now);
     }
 

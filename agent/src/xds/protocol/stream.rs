@@ -227,6 +227,8 @@ pub(super) struct Retention {
     pub(super) drain_time: Duration,
     /// Earlier versions of listeners, which serve or drain while the proxy subscribes to their routes.
     pub(super) replaced_listeners: Vec<Arc<Resource>>,
+    /// The clusters that the proxy reconnected with, until it has no listener or routes of unknown content.
+    pub(super) reported: Option<ResourcesOfType>,
     /// A cache of the clusters that old listeners and route configurations mention, by their versions.
     pub(super) mentions: BTreeMap<u64, Names>,
     /// The retained clusters that can overwrite the gauges of their replacements.

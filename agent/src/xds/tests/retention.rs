@@ -127,3 +127,13 @@ fn reconnected_proxy_gets_no_routes_before_it_has_asked_for_clusters() {
     assert_eq!(proxy.ack(Cluster), ["route +r~1"]);
     assert_eq!(proxy.subscribe(Listener, &[]), ["listener"]);
 }
+
+#[test]
+fn routes_of_unknown_content_keep_only_the_clusters_of_their_stream() {
+    let mut proxy = running();
+    proxy.reconnect_to(&lines(&version("r~2", B)));
+    switch(&mut proxy, "r~2", B);
+    proxy.wait(HOLD_LIMIT);
+    switch(&mut proxy, "r~2", "other");
+    assert_eq!(proxy.wait(RETENTION), [format!("cluster -{B}")]);
+}

@@ -10,7 +10,7 @@
 mod guard;
 mod items;
 mod names;
-mod owners;
+pub(crate) mod owners;
 pub(crate) mod reader;
 mod rewrite;
 mod search;

@@ -6,7 +6,8 @@
 //! | A cluster that a listener's HTTP filter calls | The same without addresses, since a new name drains the listener |
 //! | The cluster of a TCP, TLS or UDP route | The filter chains that forward to it. It changes in place unless those change anyway |
 //! | Endpoints | The above and the cluster's settings, so that the two change together |
-//! | A secret that is named after its filter or policy | Its content |
+//! | An injected credential, or the CA of a backend | Its content |
+//! | An OIDC client secret | The client and its provider. Envoy 1.39 doesn't wait for a route's new secret, so it rotates in place |
 //! | A route configuration | The names that its listener's HTTP filters refer to |
 //! | A cluster or secret whose name is read | Nothing. Such a cluster gets a [guard](super::guard) |
 //!
@@ -77,7 +78,13 @@ impl Meaning {
 pub(super) fn secret_hash(secret: &Resource, uses: &Uses) -> Option<NameHash> {
     let is_system_bundle = content_at(&secret.body, &CA_FILE).is_some();
     let is_hashed = is_named_after_referrer(&secret.name) && !is_system_bundle && !uses.is_read(&secret.name);
-    is_hashed.then_some(NameHash(secret.version))
+    let mut clients: Option<Meaning> = None;
+    for how in uses.of(&secret.name) {
+        if let NameUse::OidcClient(client) = how {
+            clients.get_or_insert_default().add_hash(client);
+        }
+    }
+    is_hashed.then_some(NameHash(clients.map_or(secret.version, |clients| clients.0)))
 }
 
 /// The hash for the route configuration of a connection manager, from its HTTP filters in the table and on the wire.

@@ -17,7 +17,7 @@ pub(super) enum ClusterOwner {
     Rule,
     /// The position of a mirror in a rule.
     Mirror,
-    /// A policy, whose filters call it.
+    /// A policy or an ExternalAuth filter, whose HTTP filters call it.
     Policy,
     /// Its backend: rules share it.
     Backend,
@@ -53,8 +53,14 @@ pub(super) fn cluster_owner(name: &str) -> Option<ClusterOwner> {
     let after_object = name.splitn(4, '/').nth(3)?;
     match owner_by_prefix(name)? {
         ClusterOwner::Rule if after_object.contains("-mirror-") => Some(ClusterOwner::Mirror),
+        ClusterOwner::Rule if after_object.starts_with("external-auth/") => Some(ClusterOwner::Policy),
         owner => Some(owner),
     }
+}
+
+/// Whether Envoy can build the cluster `name` again without harm. That ends UDP sessions, and the calls of filters and mirrors.
+pub fn can_be_rebuilt(name: &str) -> bool {
+    matches!(cluster_owner(name), Some(ClusterOwner::Rule | ClusterOwner::Backend)) && !name.starts_with("udproute/")
 }
 
 fn owner_by_prefix(name: &str) -> Option<ClusterOwner> {
@@ -101,4 +107,22 @@ fn add_texts<'e>(encoded: &'e [u8], depth: u32, texts: &mut Vec<&'e str>) {
 pub(super) fn cluster_words(text: &str) -> impl Iterator<Item = &str> {
     let words = text.split(|letter: char| !letter.is_ascii_alphanumeric() && !"/.-_".contains(letter));
     words.filter(|word| owner_by_prefix(word).is_some())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_clusters_without_calls_and_sessions_can_be_rebuilt() {
+        assert!(can_be_rebuilt("httproute/shop/my-mirror-site/rule/0"));
+        for name in [
+            "httproute/shop/web/rule/0-mirror-1",
+            "httproute/shop/web/external-auth/1a2b/0",
+            "securitypolicy/shop/web/extauth/0",
+            "udproute/shop/dns/rule/-1",
+        ] {
+            assert!(!can_be_rebuilt(name), "{name}");
+        }
+    }
 }

@@ -25,6 +25,8 @@ const SPARE_CAPACITY: usize = 1024;
 const MAX_SEARCHES: usize = 16;
 /// The field number of `LbEndpoint.metadata`.
 const ENDPOINT_METADATA: u32 = 3;
+/// The field numbers of `http_health_check.host` and `grpc_health_check.authority`.
+const CHECKED_HOSTS: [(u32, u32); 2] = [(8, 1), (11, 2)];
 
 /// The usual names whose references have to be written again.
 #[derive(Debug, Default)]
@@ -105,6 +107,7 @@ impl<'n> Rewriter<'n> {
     }
 
     pub(super) fn cluster(mut self, cluster: &[u8], naming: ClusterNaming) -> Vec<u8> {
+        let usual_name = content_at(cluster, &[NAME]).unwrap_or_default();
         self.out.reserve(cluster.len());
         for field in shaped_fields(cluster, shapes::CLUSTER) {
             match field.number {
@@ -113,6 +116,9 @@ impl<'n> Rewriter<'n> {
                     this.named_message(field.content, shapes::SERVICE_NAME, naming.endpoints);
                 }),
                 LOAD_ASSIGNMENT => self.nested(field, |this| this.assignment(field.content, None, naming.guard)),
+                shapes::HEALTH_CHECKS if naming.cluster.is_some() => {
+                    self.nested(field, |this| this.health_check(field.content, usual_name));
+                }
                 shapes::LOAD_BALANCING_POLICY if naming.guard.is_some() => {
                     put_field(&mut self.out, field.number, &guarded_policy(field.content));
                 }
@@ -122,7 +128,6 @@ impl<'n> Rewriter<'n> {
 
         // Statistics and `%UPSTREAM_CLUSTER%` keep the usual name.
         if naming.cluster.is_some() && content_at(cluster, &[shapes::STAT_NAME]).is_none() {
-            let usual_name = content_at(cluster, &[NAME]).unwrap_or_default();
             put_field(&mut self.out, shapes::STAT_NAME, usual_name);
         }
         self.out
@@ -132,6 +137,19 @@ impl<'n> Rewriter<'n> {
         self.out.reserve(assignment.len());
         self.assignment(assignment, naming.endpoints, naming.guard);
         self.out
+    }
+
+    /// Without a host, Envoy would send the cluster's real name.
+    fn health_check(&mut self, check: &[u8], usual_name: &[u8]) {
+        for field in shaped_fields(check, &[]) {
+            match CHECKED_HOSTS.iter().find(|(checker, _)| *checker == field.number) {
+                Some(&(_, host)) if content_at(field.content, &[host]).is_none() => self.nested(field, |this| {
+                    this.out.extend_from_slice(field.content);
+                    put_field(&mut this.out, host, usual_name);
+                }),
+                _ => self.copy(field),
+            }
+        }
     }
 
     fn assignment(&mut self, assignment: &[u8], hash: Option<NameHash>, guard: Option<Guard>) {
@@ -207,6 +225,7 @@ impl<'n> Rewriter<'n> {
             }
             Part::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
             Part::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
+            Part::Oidc => self.nested(field, |this| this.message(content, shapes::OIDC)),
             Part::Any(known) => self.nested(field, |this| this.any(content, packed_part(content, known))),
             Part::Metadata => self.metadata(field, shapes::METADATA),
             Part::Cluster(role) => self.cluster_reference(field, role),

@@ -4,7 +4,7 @@
 
 use Part::{
     AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, FilterKey, HttpFilter, Items, Label,
-    Message, Metadata, Proxy, ReadsCluster, RouteConfig, Secret,
+    Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret,
 };
 
 use crate::message::encode::fields;
@@ -25,6 +25,8 @@ pub(super) enum Part {
     Proxy(Shape),
     ConnectionManager,
     HttpFilter,
+    /// An `OAuth2Config`.
+    Oidc,
     AccessLog,
     Any(KnownTypes),
     Metadata,
@@ -141,7 +143,7 @@ const FILTER_CONFIGS: KnownTypes = &[
     ),
     (
         "extensions.filters.http.oauth2.v3.OAuth2PerRoute",
-        Message(&[(1, "config", Message(OIDC))]),
+        Message(&[(1, "config", Oidc)]),
     ),
     (
         "extensions.filters.http.credential_injector.v3.CredentialInjector",
@@ -160,7 +162,9 @@ const EXT_AUTH: Shape = &[
     (13, "stat_prefix", Label),
 ];
 const JWT_PROVIDER: Part = Message(&[(3, "remote_jwks", Message(&[(1, "http_uri", HTTP_URI)]))]);
-const OIDC: Shape = &[
+/// The paths from an `OAuth2Config` to the URL of its token endpoint, and to its client ID.
+pub(super) const OIDC_CLIENT: [[u32; 2]; 2] = [[1, 1], [3, 1]];
+pub(super) const OIDC: Shape = &[
     (1, "token_endpoint", HTTP_URI),
     (3, "credentials", Message(&[(2, "token_secret", SDS_SECRET)])),
 ];
@@ -219,6 +223,7 @@ const METADATA_VALUE: Part = Message(&[(3, "string_value", Cluster(ClusterRole::
 
 /// Field numbers of `Cluster`.
 pub(super) const EDS_CONFIG: u32 = 3;
+pub(super) const HEALTH_CHECKS: u32 = 8;
 pub(super) const STAT_NAME: u32 = 28;
 pub(super) const LOAD_BALANCING_POLICY: u32 = 41;
 /// The field number of `EdsClusterConfig.service_name`.
@@ -227,7 +232,7 @@ pub(super) const SERVICE_NAME: u32 = 2;
 pub(super) const CLUSTER: Shape = &[
     (NAME, "name", Label),
     (EDS_CONFIG, "eds_cluster_config", Label),
-    (8, "health_checks", Message(HEALTH_CHECK)),
+    (HEALTH_CHECKS, "health_checks", Message(HEALTH_CHECK)),
     (24, "transport_socket", TRANSPORT_SOCKET),
     (25, "metadata", Metadata),
     (STAT_NAME, "alt_stat_name", Label),
@@ -343,6 +348,7 @@ mod tests {
             Message(shape) | Items(shape) | Proxy(shape) => shape,
             ConnectionManager => CONNECTION_MANAGER,
             HttpFilter => HTTP_FILTER,
+            Oidc => OIDC,
             Metadata => METADATA,
             Any(known) => return check_types(known),
             _ => return,

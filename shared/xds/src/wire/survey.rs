@@ -179,6 +179,7 @@ impl<'n> Walk<'n> {
             }
             Some(Part::ConnectionManager) => self.message(content, shapes::CONNECTION_MANAGER),
             Some(Part::HttpFilter) => self.http_filter(content),
+            Some(Part::Oidc) => self.oidc(content),
             Some(Part::Any(known)) => {
                 let value = content_at(content, &[VALUE]).unwrap_or_default();
                 self.field(packed_part(content, known), whole, value);
@@ -206,6 +207,18 @@ impl<'n> Walk<'n> {
             self.reads_cluster = false;
         }
         self.reads_cluster |= was_reading;
+    }
+
+    fn oidc(&mut self, config: &[u8]) {
+        let [provider, client] = shapes::OIDC_CLIENT.map(|path| content_at(config, &path).unwrap_or_default());
+        let other_secrets = self.secrets.len();
+        self.message(config, shapes::OIDC);
+        for secret in self.secrets.split_off(other_secrets) {
+            self.add(
+                &secret,
+                NameUse::OidcClient(xxh3_64_with_seed(client, xxh3_64(provider))),
+            );
+        }
     }
 
     fn cluster(&mut self, name: &str, role: ClusterRole) {

@@ -39,6 +39,8 @@ pub(super) enum NameUse {
     Connections(u64),
     /// The listener filter with this hash forwards datagrams to the cluster.
     Datagrams(u64),
+    /// The secret belongs to the OIDC client and provider with this hash.
+    OidcClient(u64),
 }
 
 /// All uses in a fleet.
@@ -81,7 +83,9 @@ impl Uses {
         self.of(name).any(|how| match how {
             NameUse::Read => true,
             NameUse::BehindFilter(filter) => self.0.contains_key(&Use::ReadingFilter(filter)),
-            NameUse::CalledByListener | NameUse::Connections(_) | NameUse::Datagrams(_) => false,
+            NameUse::CalledByListener | NameUse::Connections(_) | NameUse::Datagrams(_) | NameUse::OidcClient(_) => {
+                false
+            }
         })
     }
 

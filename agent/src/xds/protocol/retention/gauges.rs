@@ -14,7 +14,7 @@ use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::envoy::config::endpoint::v3::cluster_load_assignment::Policy;
 use envoy_types::pb::google::protobuf::Struct;
 use gateway_shared::xds::table::{Resource, ResourceType};
-use gateway_shared::xds::usual_name;
+use gateway_shared::xds::{can_be_rebuilt, usual_name};
 use prost::Message as _;
 
 use crate::xds::protocol::stream::XdsStream;
@@ -65,7 +65,7 @@ impl XdsStream {
             }
             if self.current(ResourceType::Endpoints, usual).is_some() {
                 self.retention.stale_gauges.insert(usual.to_owned());
-            } else {
+            } else if can_be_rebuilt(usual) {
                 clusters.extend(self.current(ResourceType::Cluster, usual).map(changed_cluster));
             }
         }

@@ -52,6 +52,15 @@ impl XdsStream {
             routes.is_some_and(|routes| routes.retained.keys().any(|name| may_mention(&listener.body, name)))
         });
 
+        let is_unknown = |state: &TypeState| state.known.iter().any(|user| user.body.is_empty());
+        if self.retention.reported.is_some()
+            && routes.is_some()
+            && !self.is_switching()
+            && !self.user_types().any(is_unknown)
+        {
+            self.retention.reported = None;
+        }
+
         if !self.retention.mentions.is_empty() {
             let users = [self.unreplaced_users(), self.draining_users()].concat();
             self.retention
@@ -67,9 +76,14 @@ impl XdsStream {
         };
         let known_name = |name: &str| Some(Arc::clone(&state.known.get(name)?.name));
         for user in users {
-            // The content of a version from an earlier stream is unknown.
-            if clusters.is_empty() || user.body.is_empty() {
-                return Vec::new();
+            if clusters.is_empty() {
+                break;
+            }
+            // A version from an earlier stream may refer to any cluster of that stream.
+            if user.body.is_empty() {
+                let reported = self.retention.reported.as_ref();
+                clusters.retain(|cluster| reported.is_some_and(|reported| reported.get(cluster).is_none()));
+                continue;
             }
             let cached = self.retention.mentions.entry(user.version);
             let used = cached.or_insert_with(|| mentioned(&user.body, known_name).into());
