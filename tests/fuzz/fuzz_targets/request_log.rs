@@ -14,6 +14,11 @@ mod login_failure;
 #[expect(dead_code, reason = "the formats are for Envoy")]
 #[path = "../../../shared/xds/src/telemetry/request_log/line.rs"]
 mod request_log;
+#[path = "../../../shared/xds/src/table"]
+mod table {
+    #[expect(dead_code, reason = "a line only loses its hashes")]
+    pub(crate) mod hashed_name;
+}
 
 extern crate self as gateway_xds;
 
