@@ -6,7 +6,7 @@ use futures::future::join_all;
 use gateway_shared::inspect::admin::stats::{StatType, text_path};
 use tracing::warn;
 
-use super::steering::Steering;
+use super::steering::ConnectionSteering;
 use crate::infra::admin_client::{AdminAddress, AdminClient, pause_after_query};
 
 /// How long Envoy may take to respond.
@@ -28,13 +28,13 @@ const OPEN_CONNECTIONS: &str = "listener%5C..*%5C.downstream_cx_active%7Clistene
 
 /// Closes the ports of the `outdated` Envoys, after their new connections have been steered to the process `successor`.
 pub(super) async fn hand_over_ports(outdated: Vec<AdminAddress>, successor: u32) {
-    let steering = Steering::to(successor).unwrap_or_else(|error| {
+    let steering = ConnectionSteering::to(successor).unwrap_or_else(|error| {
         warn!(
             %error,
             "can't steer connections to the new Envoy; set the sysctl net.ipv4.tcp_migrate_req=1, or connections \
              that arrive while the old Envoy closes its ports are reset"
         );
-        Steering::default()
+        ConnectionSteering::default()
     });
     if steering.is_needed() {
         tokio::time::sleep(HANDSHAKE_TIME).await;

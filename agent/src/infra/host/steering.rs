@@ -20,14 +20,14 @@ const NO_SOCKET: u32 = u32::MAX;
 
 /// While it exists, one process gets all new connections of the ports that it shares with older processes.
 #[derive(Default)]
-pub(super) struct Steering {
+pub(super) struct ConnectionSteering {
     /// One socket of the process for each such port.
     sockets: Vec<OwnedFd>,
     /// The inodes of the older processes' sockets.
     bypassed: Vec<String>,
 }
 
-impl Steering {
+impl ConnectionSteering {
     /// Steers connections to the process `pid`.
     ///
     /// # Errors
@@ -64,7 +64,7 @@ impl Steering {
     }
 }
 
-impl Drop for Steering {
+impl Drop for ConnectionSteering {
     fn drop(&mut self) {
         for socket in &self.sockets {
             if let Err(error) = select_socket(socket, NO_SOCKET) {

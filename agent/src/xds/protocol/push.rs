@@ -10,7 +10,7 @@ use crate::xds::protocol::addresses::{AddressConflicts, address_conflicts};
 use crate::xds::protocol::gate::PushGate;
 use crate::xds::protocol::hold::{Hold, HoldReason};
 use crate::xds::protocol::references::mentioned;
-use crate::xds::protocol::stream::{InFlightResponse, Retained, SentChange, TypeState, XdsStream, XdsVariant};
+use crate::xds::protocol::stream::{InFlightResponse, RetentionPhase, SentChange, TypeState, XdsStream, XdsVariant};
 
 /// A response to send.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -293,10 +293,10 @@ impl TypeState {
                 }
             } else if known_version.is_some() {
                 // The proxy has a resource that the snapshot doesn't.
-                if gate.retains && !is_requested && self.retained.get(&name) != Some(&Retained::Expired) {
+                if gate.retains && !is_requested && self.retained.get(&name) != Some(&RetentionPhase::Expired) {
                     self.rejected.remove(&name);
                     self.settle(&name);
-                    self.retained.entry(name).or_insert(Retained::InUse);
+                    self.retained.entry(name).or_insert(RetentionPhase::InUse);
                 } else {
                     changes.removals.push(name);
                 }

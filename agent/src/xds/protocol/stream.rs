@@ -177,7 +177,7 @@ pub(super) struct TypeState {
     pub(super) suspects: VecDeque<Suspects>,
     pub(super) held: BTreeMap<Arc<str>, Hold>,
     /// The part of `known` that the snapshot no longer has. It doesn't make the proxy count as behind.
-    pub(super) retained: BTreeMap<Arc<str>, Retained>,
+    pub(super) retained: BTreeMap<Arc<str>, RetentionPhase>,
     /// The retained clusters that the snapshot has again.
     pub(super) revived: BTreeSet<Arc<str>>,
     /// The version a SotW wildcard client reconnected with, until it has been compared with a snapshot.
@@ -209,7 +209,7 @@ pub(super) struct ReaderDeparture {
 
 /// Why the proxy keeps a resource that the snapshot no longer has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Retained {
+pub(super) enum RetentionPhase {
     /// The proxy may still give it new requests.
     InUse,
     /// Its replacement has served since then. Earlier requests and draining connections may use it.
@@ -220,7 +220,7 @@ pub(super) enum Retained {
 
 /// What a stream knows about the clusters that its proxy retains.
 #[derive(Debug, Default)]
-pub(super) struct Retention {
+pub(super) struct ClusterRetention {
     /// When the next of them may move on.
     pub(super) deadline: Option<Instant>,
     /// The longest drain time that the proxy may have been started with.
@@ -257,7 +257,7 @@ pub struct XdsStream {
     /// Whether a resource that the proxy got on an earlier stream was replaced.
     pub(super) has_replaced_unknown: bool,
     pub(super) responses: u64,
-    pub(super) retention: Retention,
+    pub(super) retention: ClusterRetention,
     pub(super) startup: Startup,
 }
 
@@ -275,7 +275,7 @@ impl XdsStream {
             resumed_at: None,
             has_replaced_unknown: false,
             responses: 0,
-            retention: Retention::default(),
+            retention: ClusterRetention::default(),
             startup: if options.ordered {
                 Startup::Loading
             } else {

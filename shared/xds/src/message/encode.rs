@@ -178,6 +178,12 @@ impl EncodedField {
     }
 }
 
+/// The contents of the fields of `message` with this `number`.
+pub(crate) fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
+    let numbered = fields(message).filter(move |field| field.number == number);
+    numbered.filter_map(|field| field.content_in(message))
+}
+
 /// The fields of an encoded message, one after the other.
 pub(crate) fn fields(message: &[u8]) -> impl Iterator<Item = EncodedField> {
     let mut position = 0;

@@ -2,7 +2,7 @@
 //! that needs a few out of thousands doesn't decode the rest.
 
 use super::virtual_hosts::{ROUTES, VIRTUAL_HOSTS};
-use crate::message::encode::{encode, fields, put_field};
+use crate::message::encode::{contents, encode, fields, put_field};
 use crate::message::pb::route::RouteConfiguration;
 use crate::message::values::uint32;
 
@@ -87,12 +87,6 @@ pub fn with_hosts<'b>(configuration: &'b [u8], mut wanted: impl FnMut(EncodedHos
 /// The name of an encoded route.
 pub(crate) fn route_name(route: &[u8]) -> &str {
     texts(route, ROUTE_NAME).next().unwrap_or_default()
-}
-
-fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
-    fields(message)
-        .filter(move |field| field.number == number)
-        .filter_map(|field| field.content_in(message))
 }
 
 fn texts(message: &[u8], number: u32) -> impl Iterator<Item = &str> {

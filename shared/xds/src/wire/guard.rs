@@ -4,9 +4,9 @@
 //! balancer finds no endpoint for a route of another version, so that request gets 503. A call without a label, such
 //! as that of a script, may use any endpoint.
 
-use super::shapes::{LOAD_BALANCING_POLICY, content_at, contents, text};
+use super::shapes::{LOAD_BALANCING_POLICY, content_at, text};
 use crate::cluster::load_balancing::packed_policy;
-use crate::message::encode::{encode, pack, put_field};
+use crate::message::encode::{contents, encode, pack, put_field};
 use crate::message::pb::core::Metadata;
 use crate::message::pb::lb::subset::v3::Subset;
 use crate::message::pb::lb::subset::v3::subset::lb_subset_selector::LbSubsetSelectorFallbackPolicy;
@@ -36,9 +36,9 @@ const NESTED_POLICY: u32 = 9;
 
 /// The hash of what a cluster means.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Guard(pub(super) u64);
+pub(super) struct BackendsLabel(pub(super) u64);
 
-impl Guard {
+impl BackendsLabel {
     /// The encoded `Metadata` for endpoints, and for the `metadata_match` of routes.
     pub(super) fn label(self) -> Vec<u8> {
         let label = structure([(LABEL, string_value(&format!("{:016x}", self.0)))]);

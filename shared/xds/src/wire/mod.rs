@@ -26,9 +26,9 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use gateway_ir::xds::Xds;
 use names::{WireNames, cluster_naming, secret_hash};
 use reader::MetadataReader;
-use rewrite::{EarlierMessage, Renamed, Rewriter};
-use survey::Survey;
-use uses::{ALL_DESTINATIONS, Use, Uses};
+use rewrite::{EarlierMessage, RenamedResources, WireRewriter};
+use survey::UseChanges;
+use uses::{ALL_DESTINATIONS, ResourceUse, ResourceUses};
 
 use crate::filter_hash::plain_name;
 use crate::table::hashed_name::NameHash;
@@ -50,7 +50,7 @@ pub struct WireCache {
     table: Arc<XdsResources>,
     bootstrap: Option<String>,
     result: WireXds,
-    uses: Uses,
+    uses: ResourceUses,
     names: WireNames,
     keeps_metadata: bool,
     /// The hashes that listeners have added to the names of route configurations.
@@ -93,7 +93,7 @@ impl WireCache {
         let changed_uses = self.survey(&previous, bootstrap);
         let readers = self.uses.metadata_readers();
 
-        let mut renamed = Renamed::default();
+        let mut renamed = RenamedResources::default();
         let keeps_metadata = bootstrap.is_some() || !readers.is_empty();
         if std::mem::replace(&mut self.keeps_metadata, keeps_metadata) != keeps_metadata {
             renamed.add_everything();
@@ -101,7 +101,12 @@ impl WireCache {
 
         // Each type only refers to those before it, except that listeners name their route configurations.
         let mut wire = XdsResources::clone(&self.result.resources);
-        for name in self.outdated(ResourceType::Secret, &previous, &changed_uses, &Renamed::default()) {
+        for name in self.outdated(
+            ResourceType::Secret,
+            &previous,
+            &changed_uses,
+            &RenamedResources::default(),
+        ) {
             self.write_secret(name, &mut wire, &mut renamed);
         }
         let mut clusters = self.outdated(ResourceType::Cluster, &previous, &changed_uses, &renamed);
@@ -120,8 +125,8 @@ impl WireCache {
     }
 
     /// Updates the uses, and returns those that have appeared or gone since the `previous` table.
-    fn survey(&mut self, previous: &XdsResources, bootstrap: Option<&str>) -> Vec<Use> {
-        let mut survey = Survey::default();
+    fn survey(&mut self, previous: &XdsResources, bootstrap: Option<&str>) -> Vec<ResourceUse> {
+        let mut survey = UseChanges::default();
         let old_bootstrap = std::mem::replace(&mut self.bootstrap, bootstrap.map(str::to_owned));
         survey.compare_bootstraps(&old_bootstrap.unwrap_or_default(), bootstrap.unwrap_or_default());
 
@@ -150,18 +155,18 @@ impl WireCache {
         &self,
         kind: ResourceType,
         previous: &XdsResources,
-        changed_uses: &[Use],
-        renamed: &Renamed,
+        changed_uses: &[ResourceUse],
+        renamed: &RenamedResources,
     ) -> Outdated {
         let resources = self.table.of(kind);
         let mut concerned = Vec::new();
         let mut prefixes = BTreeSet::new();
         for changed in changed_uses {
             match changed {
-                Use::Name(name, _) if name != ALL_DESTINATIONS => concerned.extend(resources.get(name)),
-                Use::Name(..) | Use::ReadingFilter(_) => prefixes.extend([""]),
-                Use::Prefix(prefix) => prefixes.extend([prefix.as_str()]),
-                Use::Metadata(..) => {}
+                ResourceUse::Name(name, _) if name != ALL_DESTINATIONS => concerned.extend(resources.get(name)),
+                ResourceUse::Name(..) | ResourceUse::ReadingFilter(_) => prefixes.extend([""]),
+                ResourceUse::Prefix(prefix) => prefixes.extend([prefix.as_str()]),
+                ResourceUse::Metadata(..) => {}
             }
         }
         for prefix in prefixes {
@@ -178,7 +183,7 @@ impl WireCache {
             .collect()
     }
 
-    fn write_secret(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut Renamed) {
+    fn write_secret(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut RenamedResources) {
         let secret = self.table.of(ResourceType::Secret).get(&name);
         let hash = secret.and_then(|secret| secret_hash(secret, &self.uses));
         let old_hash = self.names.secrets.remove(&name);
@@ -197,7 +202,7 @@ impl WireCache {
     }
 
     /// Writes the cluster `name` and its endpoints.
-    fn write_cluster(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut Renamed) {
+    fn write_cluster(&mut self, name: Arc<str>, wire: &mut XdsResources, renamed: &mut RenamedResources) {
         let cluster = self.table.of(ResourceType::Cluster).get(&name);
         let endpoints = self.table.of(ResourceType::Endpoints).get(&name);
         let old = self.names.clusters.remove(&name).unwrap_or_default();
@@ -209,7 +214,7 @@ impl WireCache {
 
         // Whatever cluster it refers to keeps its name, though `names` may not say so yet.
         let clusters = std::mem::take(&mut self.names.clusters);
-        let rewriter = || Rewriter::new(&self.names, self.keeps_metadata || new.keeps_metadata);
+        let rewriter = || WireRewriter::new(&self.names, self.keeps_metadata || new.keeps_metadata);
         let sent_cluster = cluster.map(|cluster| {
             let body = rewriter().cluster(&cluster.body, new);
             sent_resource(cluster, wire_name(&name, new.cluster), &body)
@@ -242,7 +247,7 @@ impl WireCache {
     }
 
     /// The route configurations as they are sent.
-    fn route_configs(&mut self, previous: &XdsResources, renamed: &Renamed) -> ResourcesOfType {
+    fn route_configs(&mut self, previous: &XdsResources, renamed: &RenamedResources) -> ResourcesOfType {
         let configs = self.table.of(ResourceType::Route);
         self.route_config_hashes.retain(|name, _| configs.get(name).is_some());
 
@@ -275,7 +280,7 @@ impl WireCache {
         config: &Resource,
         old_source: Option<&Arc<Resource>>,
         old_result: Option<&Resource>,
-        renamed: &Renamed,
+        renamed: &RenamedResources,
     ) -> Resource {
         let earlier = EarlierMessage {
             source: body(old_source),
@@ -292,8 +297,8 @@ impl WireCache {
         Resource::new(Arc::clone(&config.name), body.into_boxed_slice())
     }
 
-    const fn rewriter(&self) -> Rewriter<'_> {
-        Rewriter::new(&self.names, self.keeps_metadata)
+    const fn rewriter(&self) -> WireRewriter<'_> {
+        WireRewriter::new(&self.names, self.keeps_metadata)
     }
 }
 

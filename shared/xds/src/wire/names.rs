@@ -11,7 +11,8 @@
 //! | A route configuration | The names that its listener's HTTP filters refer to |
 //! | A cluster or secret whose name is read | Nothing. Such a cluster gets a [guard](super::guard) |
 //!
-//! A name depends on the table alone, so every replica chooses the same, also after a restart.
+//! A name depends on the table, the bootstrap and which Backends stand for a Service, and on no earlier version. So every
+//! replica chooses the same, also after a restart.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,13 +21,14 @@ use gateway_api::kubernetes::metadata::ObjectKey;
 use rustc_hash::FxHashMap;
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
-use super::guard::{Guard, can_be_guarded};
+use super::guard::{BackendsLabel, can_be_guarded};
 use super::owners::{ClusterOwner, cluster_owner, is_injected_credential, is_named_after_referrer};
-use super::shapes::{self, NAME, Part, VALUE, content_at, contents, shaped_fields, text};
+use super::shapes::{self, FieldContent, NAME, VALUE, content_at, shaped_fields, text};
 use super::survey::secrets_of;
-use super::uses::{ALL_DESTINATIONS, NameUse, Uses};
+use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUses};
 use crate::cluster::LOAD_ASSIGNMENT;
 use crate::cluster::endpoints::ENDPOINTS;
+use crate::message::encode::contents;
 use crate::message::metadata::{NAMESPACE, other_namespaces};
 use crate::table::Resource;
 use crate::table::hashed_name::NameHash;
@@ -46,7 +48,7 @@ const STRING_VALUE: [u32; 2] = [VALUE, 3];
 pub(super) struct ClusterNaming {
     pub(super) cluster: Option<NameHash>,
     pub(super) endpoints: Option<NameHash>,
-    pub(super) guard: Option<Guard>,
+    pub(super) guard: Option<BackendsLabel>,
     /// Envoy ends the UDP sessions and the filters' calls of a cluster that it replaces, so a new reader of metadata must
     /// not change such a cluster.
     pub(super) keeps_metadata: bool,
@@ -75,7 +77,7 @@ impl Meaning {
     }
 }
 
-pub(super) fn secret_hash(secret: &Resource, uses: &Uses) -> Option<NameHash> {
+pub(super) fn secret_hash(secret: &Resource, uses: &ResourceUses) -> Option<NameHash> {
     let is_system_bundle = content_at(&secret.body, &CA_FILE).is_some();
     let is_hashed = is_named_after_referrer(&secret.name) && !is_system_bundle && !uses.is_read(&secret.name);
     let mut clients: Option<Meaning> = None;
@@ -96,7 +98,7 @@ pub(super) fn route_config_hash(filters: &[u8], sent_filters: &[u8]) -> Option<N
 pub(super) fn cluster_naming(
     cluster: &Resource,
     endpoints: Option<&Resource>,
-    uses: &Uses,
+    uses: &ResourceUses,
     names: &WireNames,
 ) -> ClusterNaming {
     let name = &*cluster.name;
@@ -116,7 +118,7 @@ pub(super) fn cluster_naming(
     // The usual name of a shared cluster can't come to mean another backend.
     if is_read(name, owner, uses) || (owner == ClusterOwner::Backend && proxies.is_some()) {
         let is_guarded = owner == ClusterOwner::Rule && can_be_guarded(&cluster.body);
-        naming.guard = is_guarded.then_some(Guard(identity.0));
+        naming.guard = is_guarded.then_some(BackendsLabel(identity.0));
         return naming;
     }
 
@@ -135,13 +137,13 @@ pub(super) fn cluster_naming(
     naming
 }
 
-fn is_read(cluster: &str, owner: ClusterOwner, uses: &Uses) -> bool {
+fn is_read(cluster: &str, owner: ClusterOwner, uses: &ResourceUses) -> bool {
     let is_destination = matches!(owner, ClusterOwner::Rule | ClusterOwner::Backend);
     uses.is_read(cluster) || uses.has_prefix_of(cluster) || (is_destination && uses.is_read(ALL_DESTINATIONS))
 }
 
 /// The filter chains and listener filters that forward to `cluster`, if there are any.
-fn forwarding_proxies(cluster: &str, uses: &Uses) -> Option<Meaning> {
+fn forwarding_proxies(cluster: &str, uses: &ResourceUses) -> Option<Meaning> {
     let mut proxies: Option<Meaning> = None;
     for how in uses.of(cluster) {
         if let NameUse::Connections(proxy) | NameUse::Datagrams(proxy) = how {
@@ -215,8 +217,8 @@ fn add_written_addresses(meaning: &mut Meaning, locality: &[u8], service_backend
 fn add_settings(meaning: &mut Meaning, cluster: &[u8], is_called: bool) {
     for field in shaped_fields(cluster, shapes::CLUSTER) {
         match field.part {
-            Some(Part::Metadata) if !is_called => meaning.add(&other_namespaces(field.content)),
-            Some(Part::Endpoints) if !is_called => {}
+            Some(FieldContent::Metadata) if !is_called => meaning.add(&other_namespaces(field.content)),
+            Some(FieldContent::Endpoints) if !is_called => {}
             _ => meaning.add(field.whole),
         }
     }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use memchr::memmem::Finder;
 use prost::encoding::{encode_varint, encoded_len_varint};
 
-use super::guard::{Guard, guarded_policy};
+use super::guard::{BackendsLabel, guarded_policy};
 use super::items::EarlierItems;
 use super::names::{ClusterNaming, WireNames, route_config_hash};
 use super::shapes::{
-    self, ClusterRole, NAME, Part, Shape, ShapedField, VALUE, content_at, packed_part, shaped_fields, text,
+    self, ClusterRole, FieldContent, NAME, Shape, ShapedField, VALUE, content_at, packed_part, shaped_fields, text,
 };
 use crate::cluster::LOAD_ASSIGNMENT;
 use crate::cluster::endpoints::ENDPOINTS;
@@ -30,12 +30,12 @@ const CHECKED_HOSTS: [(u32, u32); 2] = [(8, 1), (11, 2)];
 
 /// The usual names whose references have to be written again.
 #[derive(Debug, Default)]
-pub(super) struct Renamed {
+pub(super) struct RenamedResources {
     names: Vec<Finder<'static>>,
     is_everything: bool,
 }
 
-impl Renamed {
+impl RenamedResources {
     pub(super) fn add(&mut self, name: &str) {
         if self.names.len() < MAX_SEARCHES {
             self.names.push(Finder::new(name).into_owned());
@@ -68,7 +68,7 @@ pub(super) struct EarlierMessage<'m> {
 pub(super) type RouteConfigHashes = Vec<(Arc<str>, Option<NameHash>)>;
 
 /// Writes one resource.
-pub(super) struct Rewriter<'n> {
+pub(super) struct WireRewriter<'n> {
     names: &'n WireNames,
     keeps_metadata: bool,
     out: Vec<u8>,
@@ -77,7 +77,7 @@ pub(super) struct Rewriter<'n> {
     route_configs: RouteConfigHashes,
 }
 
-impl<'n> Rewriter<'n> {
+impl<'n> WireRewriter<'n> {
     pub(super) const fn new(names: &'n WireNames, keeps_metadata: bool) -> Self {
         Self {
             names,
@@ -94,7 +94,12 @@ impl<'n> Rewriter<'n> {
     }
 
     /// A virtual host or route that `earlier` has too is copied from there, unless it refers to something `renamed`.
-    pub(super) fn route_config(mut self, config: &[u8], earlier: EarlierMessage<'_>, renamed: &Renamed) -> Vec<u8> {
+    pub(super) fn route_config(
+        mut self,
+        config: &[u8],
+        earlier: EarlierMessage<'_>,
+        renamed: &RenamedResources,
+    ) -> Vec<u8> {
         let growth = config.len().saturating_sub(earlier.source.len());
         self.out.reserve_exact(earlier.sent.len() + growth + SPARE_CAPACITY);
         self.message_with_items(config, shapes::ROUTE_CONFIGURATION, earlier, renamed);
@@ -152,8 +157,8 @@ impl<'n> Rewriter<'n> {
         }
     }
 
-    fn assignment(&mut self, assignment: &[u8], hash: Option<NameHash>, guard: Option<Guard>) {
-        let label = guard.map(Guard::label);
+    fn assignment(&mut self, assignment: &[u8], hash: Option<NameHash>, guard: Option<BackendsLabel>) {
+        let label = guard.map(BackendsLabel::label);
         for field in shaped_fields(assignment, &[]) {
             match field.number {
                 NAME => self.name(field, hash),
@@ -177,10 +182,16 @@ impl<'n> Rewriter<'n> {
         }
     }
 
-    fn message_with_items(&mut self, message: &[u8], shape: Shape, earlier: EarlierMessage<'_>, renamed: &Renamed) {
+    fn message_with_items(
+        &mut self,
+        message: &[u8],
+        shape: Shape,
+        earlier: EarlierMessage<'_>,
+        renamed: &RenamedResources,
+    ) {
         let mut earlier_items = None;
         for field in shaped_fields(message, shape) {
-            let Some(Part::Items(item_shape)) = field.part else {
+            let Some(FieldContent::Items(item_shape)) = field.part else {
                 self.field(field);
                 continue;
             };
@@ -220,30 +231,30 @@ impl<'n> Rewriter<'n> {
         };
         let content = field.content;
         match part {
-            Part::Message(shape) | Part::Items(shape) | Part::Proxy(shape) => {
+            FieldContent::Message(shape) | FieldContent::Items(shape) | FieldContent::Proxy(shape) => {
                 self.nested(field, |this| this.message(content, shape));
             }
-            Part::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
-            Part::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
-            Part::Oidc => self.nested(field, |this| this.message(content, shapes::OIDC)),
-            Part::Any(known) => self.nested(field, |this| this.any(content, packed_part(content, known))),
-            Part::Metadata => self.metadata(field, shapes::METADATA),
-            Part::Cluster(role) => self.cluster_reference(field, role),
-            Part::Secret => self.name(field, self.names.secrets.get(text(content)).copied()),
-            Part::RouteConfig => {
+            FieldContent::ConnectionManager => self.nested(field, |this| this.connection_manager(content)),
+            FieldContent::HttpFilter => self.nested(field, |this| this.message(content, shapes::HTTP_FILTER)),
+            FieldContent::Oidc => self.nested(field, |this| this.message(content, shapes::OIDC)),
+            FieldContent::Any(known) => self.nested(field, |this| this.any(content, packed_part(content, known))),
+            FieldContent::Metadata => self.metadata(field, shapes::METADATA),
+            FieldContent::Cluster(role) => self.cluster_reference(field, role),
+            FieldContent::Secret => self.name(field, self.names.secrets.get(text(content)).copied()),
+            FieldContent::RouteConfig => {
                 self.route_configs.push((text(content).into(), self.route_config));
                 self.name(field, self.route_config);
             }
-            Part::AccessLog
-            | Part::Endpoints
-            | Part::FilterKey
-            | Part::Label
-            | Part::ReadsCluster
-            | Part::ChoosesCluster => self.copy(field),
+            FieldContent::AccessLog
+            | FieldContent::Endpoints
+            | FieldContent::FilterKey
+            | FieldContent::Label
+            | FieldContent::ReadsCluster
+            | FieldContent::ChoosesCluster => self.copy(field),
         }
     }
 
-    fn any(&mut self, any: &[u8], value: Option<Part>) {
+    fn any(&mut self, any: &[u8], value: Option<FieldContent>) {
         for mut field in shaped_fields(any, &[]) {
             if field.number == VALUE {
                 field.part = value;
@@ -381,7 +392,7 @@ mod tests {
 
     fn strip_after(message: &[u8], source: &[u8], sent: &[u8]) -> Vec<u8> {
         let earlier = EarlierMessage { source, sent };
-        Rewriter::new(&WireNames::default(), false).route_config(message, earlier, &Renamed::default())
+        WireRewriter::new(&WireNames::default(), false).route_config(message, earlier, &RenamedResources::default())
     }
 
     #[test]

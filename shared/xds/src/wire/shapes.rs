@@ -2,22 +2,22 @@
 //!
 //! The tables need only list what translation writes. A name in any other field counts as read, and so it stays as it is.
 
-use Part::{
+use FieldContent::{
     AccessLog, Any, ChoosesCluster, Cluster, ConnectionManager, Endpoints, FilterKey, HttpFilter, Items, Label,
     Message, Metadata, Oidc, Proxy, ReadsCluster, RouteConfig, Secret,
 };
 
-use crate::message::encode::fields;
+use crate::message::encode::{contents, fields};
 
 /// The fields of a message that matter: the number, the name in Envoy's API, and the content.
-pub(super) type Shape = &'static [(u32, &'static str, Part)];
+pub(super) type Shape = &'static [(u32, &'static str, FieldContent)];
 
 /// The messages that an `Any` is known to hold, each by its name without `envoy.`.
-pub(super) type KnownTypes = &'static [(&'static str, Part)];
+pub(super) type KnownTypes = &'static [(&'static str, FieldContent)];
 
 /// What a field holds.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Part {
+pub(super) enum FieldContent {
     Message(Shape),
     /// Virtual hosts or routes: there are many, and few of them change.
     Items(Shape),
@@ -102,7 +102,7 @@ const UDP_MATCHER: Shape = &[
     (3, "on_no_match", UDP_ON_MATCH),
 ];
 const UDP_MATCHER_LIST: Shape = &[(1, "matchers", Message(&[(2, "on_match", UDP_ON_MATCH)]))];
-const UDP_ON_MATCH: Part = Message(&[(2, "action", Message(&[(2, "typed_config", Any(UDP_ROUTE))]))]);
+const UDP_ON_MATCH: FieldContent = Message(&[(2, "action", Message(&[(2, "typed_config", Any(UDP_ROUTE))]))]);
 const UDP_ROUTE: KnownTypes = &[(
     "extensions.filters.udp.udp_proxy.v3.Route",
     Message(&[(1, "cluster", Cluster(ClusterRole::Datagrams))]),
@@ -117,8 +117,8 @@ pub(super) const CONNECTION_MANAGER: Shape = &[
 ];
 
 /// Routes inside a listener aren't rewritten, so the clusters that they name keep their names.
-const INLINE_HOST: Part = Message(&[(3, "routes", Message(&[(2, "route", INLINE_ACTION)]))]);
-const INLINE_ACTION: Part = Message(&[
+const INLINE_HOST: FieldContent = Message(&[(3, "routes", Message(&[(2, "route", INLINE_ACTION)]))]);
+const INLINE_ACTION: FieldContent = Message(&[
     (2, "cluster_header", ChoosesCluster),
     (37, "cluster_specifier_plugin", ChoosesCluster),
     (39, "inline_cluster_specifier_plugin", ChoosesCluster),
@@ -151,17 +151,17 @@ const FILTER_CONFIGS: KnownTypes = &[
     ),
 ];
 
-const CALLED_CLUSTER: Part = Cluster(ClusterRole::Calls);
-const GRPC_SERVICE: Part = Message(&[(1, "envoy_grpc", Message(&[(1, "cluster_name", CALLED_CLUSTER)]))]);
-const HTTP_URI: Part = Message(&[(2, "cluster", CALLED_CLUSTER)]);
-const SDS_SECRET: Part = Message(&[(NAME, "name", Secret)]);
+const CALLED_CLUSTER: FieldContent = Cluster(ClusterRole::Calls);
+const GRPC_SERVICE: FieldContent = Message(&[(1, "envoy_grpc", Message(&[(1, "cluster_name", CALLED_CLUSTER)]))]);
+const HTTP_URI: FieldContent = Message(&[(2, "cluster", CALLED_CLUSTER)]);
+const SDS_SECRET: FieldContent = Message(&[(NAME, "name", Secret)]);
 
 const EXT_AUTH: Shape = &[
     (1, "grpc_service", GRPC_SERVICE),
     (3, "http_service", Message(&[(1, "server_uri", HTTP_URI)])),
     (13, "stat_prefix", Label),
 ];
-const JWT_PROVIDER: Part = Message(&[(3, "remote_jwks", Message(&[(1, "http_uri", HTTP_URI)]))]);
+const JWT_PROVIDER: FieldContent = Message(&[(3, "remote_jwks", Message(&[(1, "http_uri", HTTP_URI)]))]);
 /// The paths from an `OAuth2Config` to the URL of its token endpoint, and to its client ID.
 pub(super) const OIDC_CLIENT: [[u32; 2]; 2] = [[1, 1], [3, 1]];
 pub(super) const OIDC: Shape = &[
@@ -207,19 +207,19 @@ const ROUTE_ACTION: Shape = &[
     (39, "inline_cluster_specifier_plugin", ChoosesCluster),
 ];
 
-const CLUSTER_WEIGHT: Part = Message(&[
+const CLUSTER_WEIGHT: FieldContent = Message(&[
     (NAME, "name", Cluster(ClusterRole::Requests(3))),
     (10, "typed_per_filter_config", PER_FILTER_CONFIG),
     (12, "cluster_header", ChoosesCluster),
 ]);
-const MIRROR: Part = Message(&[(1, "cluster", CALLED_CLUSTER), (5, "cluster_header", ChoosesCluster)]);
-const PER_FILTER_CONFIG: Part = Message(&[(1, "key", FilterKey), (VALUE, "value", Any(FILTER_CONFIGS))]);
-const RATE_LIMIT: Part = Message(&[(3, "actions", Message(RATE_LIMIT_ACTION))]);
+const MIRROR: FieldContent = Message(&[(1, "cluster", CALLED_CLUSTER), (5, "cluster_header", ChoosesCluster)]);
+const PER_FILTER_CONFIG: FieldContent = Message(&[(1, "key", FilterKey), (VALUE, "value", Any(FILTER_CONFIGS))]);
+const RATE_LIMIT: FieldContent = Message(&[(3, "actions", Message(RATE_LIMIT_ACTION))]);
 const RATE_LIMIT_ACTION: Shape = &[(2, "destination_cluster", ReadsCluster), (5, "generic_key", Label)];
 
 pub(super) const METADATA: Shape = &[(1, "filter_metadata", Message(&[(VALUE, "value", METADATA_STRUCT)]))];
-const METADATA_STRUCT: Part = Message(&[(1, "fields", Message(&[(VALUE, "value", METADATA_VALUE)]))]);
-const METADATA_VALUE: Part = Message(&[(3, "string_value", Cluster(ClusterRole::ExtensionBackend))]);
+const METADATA_STRUCT: FieldContent = Message(&[(1, "fields", Message(&[(VALUE, "value", METADATA_VALUE)]))]);
+const METADATA_VALUE: FieldContent = Message(&[(3, "string_value", Cluster(ClusterRole::ExtensionBackend))]);
 
 /// Field numbers of `Cluster`.
 pub(super) const EDS_CONFIG: u32 = 3;
@@ -242,7 +242,7 @@ pub(super) const CLUSTER: Shape = &[
 ];
 
 const HEALTH_CHECK: Shape = &[(17, "event_log_path", ReadsCluster), (25, "event_logger", ReadsCluster)];
-const PROTOCOL_OPTIONS: Part = Message(&[(VALUE, "value", Any(HTTP_OPTIONS))]);
+const PROTOCOL_OPTIONS: FieldContent = Message(&[(VALUE, "value", Any(HTTP_OPTIONS))]);
 const HTTP_OPTIONS: KnownTypes = &[(
     "extensions.upstreams.http.v3.HttpProtocolOptions",
     Message(&[(5, "auto_config", Label), (6, "http_filters", Message(HTTP_FILTER))]),
@@ -253,7 +253,7 @@ const SOCKET_MATCH: Shape = &[
     (2, "match", Label),
     (3, "transport_socket", TRANSPORT_SOCKET),
 ];
-const TRANSPORT_SOCKET: Part = Message(&[(3, "typed_config", Any(SOCKETS))]);
+const TRANSPORT_SOCKET: FieldContent = Message(&[(3, "typed_config", Any(SOCKETS))]);
 const SOCKETS: KnownTypes = &[
     TLS_SOCKET,
     (
@@ -265,9 +265,9 @@ const SOCKETS: KnownTypes = &[
         Message(&[(1, "upstream_tls_context", TLS_CONTEXT)]),
     ),
 ];
-const INNER_SOCKET: Part = Message(&[(3, "typed_config", Any(&[TLS_SOCKET]))]);
-const TLS_SOCKET: (&str, Part) = ("extensions.transport_sockets.tls.v3.UpstreamTlsContext", TLS_CONTEXT);
-const TLS_CONTEXT: Part = Message(&[(1, "common_tls_context", Message(COMMON_TLS))]);
+const INNER_SOCKET: FieldContent = Message(&[(3, "typed_config", Any(&[TLS_SOCKET]))]);
+const TLS_SOCKET: (&str, FieldContent) = ("extensions.transport_sockets.tls.v3.UpstreamTlsContext", TLS_CONTEXT);
+const TLS_CONTEXT: FieldContent = Message(&[(1, "common_tls_context", Message(COMMON_TLS))]);
 const COMMON_TLS: Shape = &[(
     8,
     "combined_validation_context",
@@ -294,7 +294,7 @@ pub(super) struct ShapedField<'m> {
     /// Empty unless the field is text or a message.
     pub(super) content: &'m [u8],
     /// `None` if the shape doesn't list it.
-    pub(super) part: Option<Part>,
+    pub(super) part: Option<FieldContent>,
 }
 
 /// The fields of `message`.
@@ -308,12 +308,6 @@ pub(super) fn shaped_fields(message: &[u8], shape: Shape) -> impl Iterator<Item 
             part: listed.map(|(_, _, part)| *part),
         }
     })
-}
-
-/// The contents of the fields of `message` with this `number`.
-pub(super) fn contents(message: &[u8], number: u32) -> impl Iterator<Item = &[u8]> {
-    let numbered = fields(message).filter(move |field| field.number == number);
-    numbered.filter_map(|field| field.content_in(message))
 }
 
 /// The content of the first field at this `path` of field numbers.
@@ -330,7 +324,7 @@ pub(super) fn text(content: &[u8]) -> &str {
 }
 
 /// What the value of an encoded `Any` is, if it has one of the `known` types.
-pub(super) fn packed_part(any: &[u8], known: KnownTypes) -> Option<Part> {
+pub(super) fn packed_part(any: &[u8], known: KnownTypes) -> Option<FieldContent> {
     let name = content_at(any, &[NAME])?.strip_prefix(b"type.googleapis.com/envoy.")?;
     let (_, part) = known.iter().find(|(known, _)| known.as_bytes() == name)?;
     Some(*part)
@@ -343,7 +337,7 @@ mod tests {
     use super::*;
     use crate::message::json::message_descriptor;
 
-    fn check(part: Part, message: &MessageDescriptor) {
+    fn check(part: FieldContent, message: &MessageDescriptor) {
         let shape = match part {
             Message(shape) | Items(shape) | Proxy(shape) => shape,
             ConnectionManager => CONNECTION_MANAGER,

@@ -8,10 +8,10 @@ use super::items::EarlierItems;
 use super::owners::{cluster_words, is_extension_backend, is_owned_name, texts_with_names};
 use super::search::{has_unlisted_extension, metadata_access, reads_cluster_name};
 use super::shapes::{
-    self, ClusterRole, NAME, Part, Shape, VALUE, content_at, contents, packed_part, shaped_fields, text,
+    self, ClusterRole, FieldContent, NAME, Shape, VALUE, content_at, packed_part, shaped_fields, text,
 };
-use super::uses::{ALL_DESTINATIONS, NameUse, Use};
-use crate::message::encode::fields;
+use super::uses::{ALL_DESTINATIONS, NameUse, ResourceUse};
+use crate::message::encode::{contents, fields};
 use crate::message::metadata::other_namespaces;
 use crate::table::ResourceType;
 use crate::table::route_configuration::route_name;
@@ -22,9 +22,9 @@ const ADS_SOURCE: [u32; 2] = [1, 3];
 
 /// The uses in the parts that have changed.
 #[derive(Debug, Default)]
-pub(super) struct Survey {
-    pub(super) added: Vec<Use>,
-    pub(super) removed: Vec<Use>,
+pub(super) struct UseChanges {
+    pub(super) added: Vec<ResourceUse>,
+    pub(super) removed: Vec<ResourceUse>,
 }
 
 /// The resource that is being searched.
@@ -34,7 +34,7 @@ struct Site<'n> {
     name: &'n Arc<str>,
 }
 
-impl Survey {
+impl UseChanges {
     /// Compares two bodies of a resource. One that doesn't exist is empty.
     pub(super) fn compare(&mut self, kind: ResourceType, name: &Arc<str>, old: &[u8], new: &[u8]) {
         let shape = match kind {
@@ -48,14 +48,14 @@ impl Survey {
 
     /// Compares two versions of the text that changes the proxies' bootstrap.
     pub(super) fn compare_bootstraps(&mut self, old: &str, new: &str) {
-        let read = |name: &str| Use::Name(name.to_owned(), NameUse::Read);
+        let read = |name: &str| ResourceUse::Name(name.to_owned(), NameUse::Read);
         self.removed.extend(cluster_words(old).map(read));
         self.added.extend(cluster_words(new).map(read));
     }
 
     fn compare_messages(&mut self, site: Site<'_>, shape: Shape, old: &[u8], new: &[u8]) {
         let items = shape.iter().find_map(|(number, _, part)| match part {
-            Part::Items(item_shape) => Some((*number, *item_shape)),
+            FieldContent::Items(item_shape) => Some((*number, *item_shape)),
             _ => None,
         });
         let is_route = site.kind == ResourceType::Route && items.is_none();
@@ -95,11 +95,16 @@ pub(super) fn secrets_of(name: &Arc<str>, cluster: &[u8]) -> Vec<String> {
 }
 
 /// The uses in `message`, without those in its virtual hosts or routes.
-fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec<Use> {
+fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec<ResourceUse> {
     let mut walk = Walk::new(site);
     let mut access = None;
     for field in shaped_fields(message, shape) {
-        if access.is_none() && !matches!(field.part, Some(Part::Items(_) | Part::Metadata | Part::Endpoints)) {
+        if access.is_none()
+            && !matches!(
+                field.part,
+                Some(FieldContent::Items(_) | FieldContent::Metadata | FieldContent::Endpoints)
+            )
+        {
             access = metadata_access(field.whole);
         }
         walk.field(field.part, field.whole, field.content);
@@ -107,7 +112,7 @@ fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec
     if let Some(access) = access {
         let route = is_route.then(|| route_name(message).to_owned());
         walk.uses
-            .push(Use::Metadata(site.kind, Arc::clone(site.name), route, access));
+            .push(ResourceUse::Metadata(site.kind, Arc::clone(site.name), route, access));
     }
 
     if site.kind == ResourceType::Cluster {
@@ -122,7 +127,7 @@ fn own_uses(site: Site<'_>, shape: Shape, is_route: bool, message: &[u8]) -> Vec
 /// The search of one listener, cluster, virtual host or route.
 struct Walk<'n> {
     site: Site<'n>,
-    uses: Vec<Use>,
+    uses: Vec<ResourceUse>,
     secrets: Vec<String>,
     /// The clusters that its requests go to.
     destinations: Vec<String>,
@@ -147,21 +152,21 @@ impl<'n> Walk<'n> {
         }
     }
 
-    fn finish(mut self) -> Vec<Use> {
+    fn finish(mut self) -> Vec<ResourceUse> {
         for cluster in self.destinations {
             for filter in &self.filters {
                 self.uses
-                    .push(Use::Name(cluster.clone(), NameUse::BehindFilter(*filter)));
+                    .push(ResourceUse::Name(cluster.clone(), NameUse::BehindFilter(*filter)));
             }
             if self.reads_cluster {
-                self.uses.push(Use::Name(cluster, NameUse::Read));
+                self.uses.push(ResourceUse::Name(cluster, NameUse::Read));
             }
         }
         self.uses
     }
 
     fn add(&mut self, name: &str, how: NameUse) {
-        self.uses.push(Use::Name(name.to_owned(), how));
+        self.uses.push(ResourceUse::Name(name.to_owned(), how));
     }
 
     fn message(&mut self, message: &[u8], shape: Shape) {
@@ -170,30 +175,32 @@ impl<'n> Walk<'n> {
         }
     }
 
-    fn field(&mut self, part: Option<Part>, whole: &[u8], content: &[u8]) {
+    fn field(&mut self, part: Option<FieldContent>, whole: &[u8], content: &[u8]) {
         match part {
-            Some(Part::Message(shape)) => self.message(content, shape),
-            Some(Part::Proxy(shape)) => {
+            Some(FieldContent::Message(shape)) => self.message(content, shape),
+            Some(FieldContent::Proxy(shape)) => {
                 self.proxy = xxh3_64_with_seed(content, xxh3_64(self.site.name.as_bytes()));
                 self.message(content, shape);
             }
-            Some(Part::ConnectionManager) => self.message(content, shapes::CONNECTION_MANAGER),
-            Some(Part::HttpFilter) => self.http_filter(content),
-            Some(Part::Oidc) => self.oidc(content),
-            Some(Part::Any(known)) => {
+            Some(FieldContent::ConnectionManager) => self.message(content, shapes::CONNECTION_MANAGER),
+            Some(FieldContent::HttpFilter) => self.http_filter(content),
+            Some(FieldContent::Oidc) => self.oidc(content),
+            Some(FieldContent::Any(known)) => {
                 let value = content_at(content, &[VALUE]).unwrap_or_default();
                 self.field(packed_part(content, known), whole, value);
             }
-            Some(Part::Metadata) => self.message(&other_namespaces(content), shapes::METADATA),
-            Some(Part::Cluster(role)) => self.cluster(text(content), role),
-            Some(Part::Secret) => self.secrets.push(text(content).to_owned()),
-            Some(Part::FilterKey) => self.filters.push(xxh3_64(content)),
-            Some(Part::ReadsCluster) => self.reads_cluster = true,
-            Some(Part::ChoosesCluster) => self.uses.push(Use::Prefix(String::new())),
-            Some(Part::Items(_) | Part::Endpoints | Part::RouteConfig | Part::Label) => {}
+            Some(FieldContent::Metadata) => self.message(&other_namespaces(content), shapes::METADATA),
+            Some(FieldContent::Cluster(role)) => self.cluster(text(content), role),
+            Some(FieldContent::Secret) => self.secrets.push(text(content).to_owned()),
+            Some(FieldContent::FilterKey) => self.filters.push(xxh3_64(content)),
+            Some(FieldContent::ReadsCluster) => self.reads_cluster = true,
+            Some(FieldContent::ChoosesCluster) => self.uses.push(ResourceUse::Prefix(String::new())),
+            Some(
+                FieldContent::Items(_) | FieldContent::Endpoints | FieldContent::RouteConfig | FieldContent::Label,
+            ) => {}
             // The agent removes the hashes from its own log.
-            Some(Part::AccessLog) if is_request_log(content) => {}
-            Some(Part::AccessLog) | None => self.unlisted(whole),
+            Some(FieldContent::AccessLog) if is_request_log(content) => {}
+            Some(FieldContent::AccessLog) | None => self.unlisted(whole),
         }
     }
 
@@ -203,7 +210,7 @@ impl<'n> Walk<'n> {
         self.message(filter, shapes::HTTP_FILTER);
         if self.reads_cluster && fields(filter).any(|field| field.number == shapes::FILTER_DISABLED) {
             let name = content_at(filter, &[NAME]).unwrap_or_default();
-            self.uses.push(Use::ReadingFilter(xxh3_64(name)));
+            self.uses.push(ResourceUse::ReadingFilter(xxh3_64(name)));
             self.reads_cluster = false;
         }
         self.reads_cluster |= was_reading;
@@ -261,7 +268,7 @@ impl<'n> Walk<'n> {
             self.mention(text);
             if may_compute_names {
                 self.uses
-                    .extend(cluster_words(text).map(|word| Use::Prefix(word.to_owned())));
+                    .extend(cluster_words(text).map(|word| ResourceUse::Prefix(word.to_owned())));
             }
         }
     }

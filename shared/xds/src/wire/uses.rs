@@ -15,7 +15,7 @@ pub(super) const ALL_DESTINATIONS: &str = "";
 
 /// One use.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Use {
+pub(super) enum ResourceUse {
     /// A reader of metadata: the resource, the route in it, and the way of reading.
     Metadata(ResourceType, Arc<str>, Option<String>, MetadataAccess),
     /// A use of the cluster or secret with this name.
@@ -45,11 +45,11 @@ pub(super) enum NameUse {
 
 /// All uses in a fleet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Uses(BTreeMap<Use, usize>);
+pub(super) struct ResourceUses(BTreeMap<ResourceUse, usize>);
 
-impl Uses {
+impl ResourceUses {
     /// Counts the changes, and returns the uses that have appeared or gone.
-    pub(super) fn update(&mut self, added: Vec<Use>, removed: Vec<Use>) -> Vec<Use> {
+    pub(super) fn update(&mut self, added: Vec<ResourceUse>, removed: Vec<ResourceUse>) -> Vec<ResourceUse> {
         let mut changed = Vec::new();
         for one in added {
             let entry = self.0.entry(one);
@@ -71,9 +71,9 @@ impl Uses {
 
     /// The uses of `name`, in order.
     pub(super) fn of(&self, name: &str) -> impl Iterator<Item = NameUse> {
-        let from_first = self.0.range(Use::Name(name.to_owned(), NameUse::Read)..);
+        let from_first = self.0.range(ResourceUse::Name(name.to_owned(), NameUse::Read)..);
         from_first.map_while(move |(one, _)| match one {
-            Use::Name(used, how) if used == name => Some(*how),
+            ResourceUse::Name(used, how) if used == name => Some(*how),
             _ => None,
         })
     }
@@ -82,7 +82,7 @@ impl Uses {
     pub(super) fn is_read(&self, name: &str) -> bool {
         self.of(name).any(|how| match how {
             NameUse::Read => true,
-            NameUse::BehindFilter(filter) => self.0.contains_key(&Use::ReadingFilter(filter)),
+            NameUse::BehindFilter(filter) => self.0.contains_key(&ResourceUse::ReadingFilter(filter)),
             NameUse::CalledByListener | NameUse::Connections(_) | NameUse::Datagrams(_) | NameUse::OidcClient(_) => {
                 false
             }
@@ -93,7 +93,9 @@ impl Uses {
     pub(super) fn has_prefix_of(&self, name: &str) -> bool {
         let mut rest = name.to_owned();
         // The nearest entry is a prefix, or no prefix is longer than what the two have in common.
-        while let Some((Use::Prefix(nearest), _)) = self.0.range(..=Use::Prefix(rest.clone())).next_back() {
+        while let Some((ResourceUse::Prefix(nearest), _)) =
+            self.0.range(..=ResourceUse::Prefix(rest.clone())).next_back()
+        {
             if rest.starts_with(nearest) {
                 return true;
             }
@@ -109,7 +111,7 @@ impl Uses {
         let mut readers = Vec::new();
         let mut last_resource = None;
         for one in self.0.keys() {
-            let Use::Metadata(kind, name, route, access) = one else {
+            let ResourceUse::Metadata(kind, name, route, access) = one else {
                 break;
             };
             if last_resource.replace((kind, name)) != Some((kind, name)) {
@@ -134,8 +136,13 @@ mod tests {
 
     #[test]
     fn prefix_applies_until_its_last_use_is_removed() {
-        let prefixes = |texts: &[&str]| texts.iter().map(|text| Use::Prefix((*text).to_owned())).collect();
-        let mut uses = Uses::default();
+        let prefixes = |texts: &[&str]| {
+            texts
+                .iter()
+                .map(|text| ResourceUse::Prefix((*text).to_owned()))
+                .collect()
+        };
+        let mut uses = ResourceUses::default();
         uses.update(prefixes(&["a/", "a/", "a/b/c", "a/c"]), Vec::new());
         assert_eq!(uses.update(Vec::new(), prefixes(&["a/"])), []);
         assert!(uses.has_prefix_of("a/b/d"));

@@ -16,7 +16,7 @@ use gateway_shared::xds::table::ResourceType;
 use gateway_shared::xds::usual_name;
 
 use crate::xds::protocol::metadata::DRAIN_MARGIN;
-use crate::xds::protocol::stream::{RESUME_PAUSE, Retained, XdsStream};
+use crate::xds::protocol::stream::{RESUME_PAUSE, RetentionPhase, XdsStream};
 
 /// A proxy drains as many clusters as its snapshot has, and this many more. Older ones only get [`DRAIN_MARGIN`].
 pub(in crate::xds) const SPARE_CLUSTERS: usize = 256;
@@ -55,20 +55,22 @@ impl XdsStream {
             return false;
         };
         for name in &expired {
-            clusters.retained.insert(Arc::clone(name), Retained::Expired);
+            clusters.retained.insert(Arc::clone(name), RetentionPhase::Expired);
             clusters.dirty.insert(Arc::clone(name));
         }
         !expired.is_empty()
     }
 
-    fn retained_clusters(&self) -> impl Iterator<Item = (&Arc<str>, &Retained)> {
+    fn retained_clusters(&self) -> impl Iterator<Item = (&Arc<str>, &RetentionPhase)> {
         let clusters = self.types.get(&ResourceType::Cluster);
         clusters.into_iter().flat_map(|clusters| &clusters.retained)
     }
 
     /// Starts the drain time of the clusters that get no new requests.
     fn start_draining(&mut self, now: Instant) {
-        let in_use = self.retained_clusters().filter(|(_, state)| **state == Retained::InUse);
+        let in_use = self
+            .retained_clusters()
+            .filter(|(_, state)| **state == RetentionPhase::InUse);
         let in_use: Vec<_> = in_use.map(|(name, _)| Arc::clone(name)).collect();
         if in_use.is_empty() {
             return;
@@ -87,7 +89,7 @@ impl XdsStream {
         for name in self.unused_by(&self.unreplaced_users(), in_use) {
             self.note_gauge_writer(&name);
             if let Some(clusters) = self.types.get_mut(&ResourceType::Cluster) {
-                clusters.retained.insert(name, Retained::Draining(now));
+                clusters.retained.insert(name, RetentionPhase::Draining(now));
             }
         }
     }
@@ -96,7 +98,7 @@ impl XdsStream {
     fn due_clusters(&mut self, now: Instant) -> Vec<Arc<str>> {
         let mut draining = Vec::new();
         for (name, state) in self.retained_clusters() {
-            if let Retained::Draining(since) = state {
+            if let RetentionPhase::Draining(since) = state {
                 draining.push((*since, name));
             }
         }
