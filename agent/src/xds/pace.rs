@@ -200,18 +200,17 @@ fn has_changed_user(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
     false
 }
 
-/// Whether the endpoints `name` are for the same cluster and backends in both snapshots. A hash in the name says so.
+/// Whether the endpoints `name` are for the same cluster and backends in both snapshots. An equal hash in the name
+/// doesn't prove that: the one of a TCP, TLS or UDP route leaves out the backends.
 fn keeps_its_backends(old: &Snapshot, new: &Snapshot, name: &str) -> bool {
-    if usual_name(name) != name {
-        return true;
-    }
     let cluster_version = |snapshot: &Snapshot| Some(snapshot.table.of(ResourceType::Cluster).get(name)?.version);
     if cluster_version(old) != cluster_version(new) {
         return false;
     }
 
     let localities = |snapshot: &Snapshot| {
-        let resource = snapshot.metadata.translated.of(ResourceType::Endpoints).get(name)?;
+        let endpoints = snapshot.metadata.translated.of(ResourceType::Endpoints);
+        let resource = endpoints.get(usual_name(name))?;
         Some(ClusterLoadAssignment::decode(&*resource.body).ok()?.endpoints)
     };
     let Some(old_localities) = localities(old) else {

@@ -68,12 +68,18 @@ fn certificate(name: &str, version: &str) -> Resource {
 
 /// A proxy that has acknowledged [`BASE`].
 fn running() -> FakeEnvoy {
+    running_with_cluster("c")
+}
+
+/// The same with another `name` for its cluster.
+fn running_with_cluster(name: &str) -> FakeEnvoy {
+    let base = BASE.map(|line| line.replace(" c", &format!(" {name}")));
     let mut proxy = FakeEnvoy::new(XdsVariant::Delta);
     proxy.pacer = Some(Pacer::default());
-    proxy.publish_table(real_table(&BASE));
+    proxy.publish_table(real_table(&base.each_ref().map(String::as_str)));
     for (kind, names) in [
         (Cluster, &[][..]),
-        (Endpoints, &["c"]),
+        (Endpoints, &[name]),
         (Secret, &["s"]),
         (Route, &["r"]),
     ] {
@@ -215,6 +221,16 @@ fn endpoints_and_secrets_that_do_not_decode_wait_with_the_routes() {
 
 #[test]
 fn endpoints_of_another_backend_wait_with_the_routes() {
+    assert_backend_switch_waits("c");
+}
+
+#[test]
+fn endpoints_of_another_backend_wait_although_their_hashed_name_is_the_same() {
+    assert_backend_switch_waits("c~~3fa1c09be27d");
+}
+
+/// `sent` is the name of the cluster `c` on the wire.
+fn assert_backend_switch_waits(sent: &str) {
     let publish = |proxy: &mut FakeEnvoy, version: u8, backend: &str, zone: &str| {
         let locality = LocalityLbEndpoints {
             locality: Some(Locality {
@@ -231,8 +247,13 @@ fn endpoints_of_another_backend_wait_with_the_routes() {
             endpoints: vec![locality],
             ..ClusterLoadAssignment::default()
         };
-        let route = format!("route r {version} c");
-        let wire = real_table(&["cluster c 1", &format!("endpoints c {version}"), "secret s 1", &route]);
+        let route = format!("route r {version} {sent}");
+        let wire = real_table(&[
+            &format!("cluster {sent} 1"),
+            &format!("endpoints {sent} {version}"),
+            "secret s 1",
+            &route,
+        ]);
         let mut translated = wire.clone();
         let endpoints = Resource::new("c", assignment.encode_to_vec());
         translated.of_mut(Endpoints).insert(Arc::new(endpoints));
@@ -240,9 +261,9 @@ fn endpoints_of_another_backend_wait_with_the_routes() {
         snapshot.metadata.translated = Arc::new(translated);
         proxy.publish_snapshot(snapshot)
     };
-    let mut proxy = running();
+    let mut proxy = running_with_cluster(sent);
     assert_eq!(publish(&mut proxy, 1, "cart", "a"), ["route +r"]);
-    assert_eq!(publish(&mut proxy, 2, "cart", "a"), ["endpoints +c"]);
+    assert_eq!(publish(&mut proxy, 2, "cart", "a"), [format!("endpoints +{sent}")]);
     assert_eq!(publish(&mut proxy, 3, "admin", "a"), NOTHING);
     assert_eq!(publish(&mut proxy, 4, "admin", "b"), NOTHING);
 }
