@@ -1,10 +1,12 @@
 //! Persists the results of OIDC discovery: in the state directory, or in a ConfigMap that all replicas share.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::path::PathBuf;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use anyhow::Context as _;
 use gateway_shared::names::DISCOVERY_CONFIG_MAP;
 use gateway_shared::resources::externals::{FetchRequests, OidcEndpoints};
 use gateway_shared::resources::fetch_requests::Issuer;
@@ -44,12 +46,19 @@ pub enum DiscoveryStore {
 }
 
 impl DiscoveryStore {
-    /// The stored endpoints of `issuer`. An invalid entry counts as none, and the next discovery replaces it.
+    /// The stored endpoints of `issuer`. An invalid entry is logged, and the next discovery replaces it.
     pub(super) async fn find(&self, issuer: &Issuer) -> anyhow::Result<Option<OidcEndpoints>> {
         let entries = self.read().await?.data.unwrap_or_default();
-        Ok(entries
-            .get(&key(issuer))
-            .and_then(|json| serde_json::from_str(json).ok()))
+        let Some(json) = entries.get(&key(issuer)) else {
+            return Ok(None);
+        };
+        match serde_json::from_str(json) {
+            Ok(endpoints) => Ok(Some(endpoints)),
+            Err(error) => {
+                warn!(url = &*issuer.url, %error, "the stored endpoints of an OIDC issuer are invalid; discovering them again");
+                Ok(None)
+            }
+        }
     }
 
     /// Stores `endpoints` for an issuer that has none.
@@ -145,14 +154,22 @@ impl DiscoveryStore {
     async fn read(&self) -> anyhow::Result<ConfigMap> {
         match self {
             Self::Nowhere => Ok(ConfigMap::default()),
-            // A file that is missing or can't be used is written again.
-            Self::Folder(folder) => {
-                let json = std::fs::read(folder.join(FILE)).unwrap_or_default();
-                Ok(serde_json::from_slice(&json).unwrap_or_default())
-            }
+            Self::Folder(folder) => read_file(&folder.join(FILE)),
             Self::Cluster(maps) => Ok(maps.get_opt(DISCOVERY_CONFIG_MAP).await?.unwrap_or_default()),
         }
     }
+}
+
+/// The ConfigMap in the file at `path`. Invalid content is logged, and the next discovery replaces it.
+fn read_file(path: &Path) -> anyhow::Result<ConfigMap> {
+    let json = match std::fs::read(path) {
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(ConfigMap::default()),
+        read => read.with_context(|| format!("can't read {}", path.display()))?,
+    };
+    Ok(serde_json::from_slice(&json).unwrap_or_else(|error| {
+        warn!(file = %path.display(), %error, "the stored results of OIDC discovery are invalid; discovering them again");
+        ConfigMap::default()
+    }))
 }
 
 /// The key of an issuer. A result holds only for the CAs that it was fetched with.
@@ -187,6 +204,15 @@ fn entry(issuer: &Issuer, endpoints: &OidcEndpoints) -> Option<(String, String)>
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn unreadable_file_is_an_error_and_missing_one_is_empty() {
+        let folder = tempfile::tempdir().unwrap();
+        let path = folder.path().join(FILE);
+        assert_eq!(read_file(&path).unwrap(), ConfigMap::default());
+        std::fs::create_dir(&path).unwrap();
+        assert!(read_file(&path).unwrap_err().to_string().contains(FILE));
+    }
 
     #[tokio::test]
     async fn stored_endpoints_are_found_only_with_the_same_cas_and_while_wanted() {
