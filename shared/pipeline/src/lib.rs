@@ -63,6 +63,15 @@ impl PipelineOutput {
         of_services.map(|backend| backend.key()).collect()
     }
 
+    /// The resources of the fleet `ir_key` under the names that its proxies get, for an output of [`run`].
+    pub fn with_wire_names(&self, ir_key: &str) -> Option<Arc<XdsResources>> {
+        let snapshot = self.snapshots.get(ir_key)?;
+        let infra = self.translation.fleets.get(ir_key).map(|fleet| &*fleet.infra);
+        let mut wire = xds::WireCache::default();
+        wire.set_service_backends(&self.service_backends());
+        Some(wire.update_with_metadata(&snapshot.table, &bootstrap_text(infra)))
+    }
+
     /// The results of the xDS patches of all fleets.
     pub fn patch_results(&self) -> impl Iterator<Item = &ir::patch::PatchResult> {
         self.snapshots.values().flat_map(|snapshot| snapshot.patched.iter())

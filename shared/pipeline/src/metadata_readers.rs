@@ -5,6 +5,7 @@ use gateway_api::envoy_proxy::EnvoyProxySpec;
 use gateway_ir::infra::Infra;
 use gateway_ir::patch::PatchResult;
 use gateway_xds::MetadataReader;
+use serde_json::Value;
 
 /// What can give the fleet's proxies configuration that the agent didn't write, or asks for the metadata.
 pub(crate) fn configured_readers(
@@ -47,7 +48,17 @@ pub(crate) fn bootstrap_text(infra: Option<&Infra>) -> String {
         return String::new();
     }
     // It was decoded from JSON.
-    serde_json::to_string(&envoy_proxy.spec).unwrap_or_default()
+    string_values(&serde_json::to_value(&envoy_proxy.spec).unwrap_or_default())
+}
+
+/// The strings in `value`, each on its own lines. In JSON text, an escaped line break would join the next word.
+fn string_values(value: &Value) -> String {
+    match value {
+        Value::String(text) => format!("{text}\n"),
+        Value::Array(items) => items.iter().map(string_values).collect(),
+        Value::Object(fields) => fields.values().map(string_values).collect(),
+        Value::Null | Value::Bool(_) | Value::Number(_) => String::new(),
+    }
 }
 
 /// The fields of `spec` that are set and can change the bootstrap.
@@ -79,4 +90,15 @@ fn bootstrap_changes(spec: &EnvoyProxySpec) -> Vec<&'static str> {
 /// Whether this argument of Envoy is `-c`, `--config-path` or `--config-yaml`.
 fn names_a_bootstrap(argument: &str) -> bool {
     argument.starts_with("-c") || argument.starts_with("--config")
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn cluster_name_after_a_tab_or_line_break_stays_a_word() {
+        let spec = serde_json::json!({"bootstrap": {"value": "a:\thttproute/a"}, "extraArgs": ["b:\nhttproute/b"]});
+        assert_eq!(string_values(&spec), "a:\thttproute/a\nb:\nhttproute/b\n");
+    }
 }

@@ -1,7 +1,6 @@
 //! Finds the pods of a fleet, and reads their admin interfaces through a port-forward. It only sends GET requests.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 use std::time::Duration;
 
 use gateway_shared::api::kinds::ObjectKind;
@@ -20,7 +19,6 @@ use gateway_shared::reports::facts::evidence::{AdminFacts, DetachedProxy, InfraF
 use gateway_shared::reports::facts::requests::RuleId;
 use gateway_shared::status::live::unapplied_change;
 use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::xds::WireCache;
 use gateway_shared::xds::table::{ResourceType, XdsResources};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Bytes;
@@ -92,6 +90,8 @@ pub(super) async fn query_fleet(
 
     // Ready pods come first. A pod that is starting has no configuration yet, and gets no traffic.
     let queried_pods = ready.clamp(1, MAX_QUERIED_PROXIES);
+    let wire = loaded.outcome.with_wire_names(&fleet.ir_key);
+    let wire = wire.ok_or("the Gateway has no xDS snapshot")?;
     let mut proxies = Vec::new();
     for (index, pod) in pods.iter().enumerate() {
         let key = ObjectKey::new(
@@ -104,7 +104,7 @@ pub(super) async fn query_fleet(
             ..ProxyFacts::default()
         };
         if index < queried_pods {
-            match query_by_port_forward(cluster, &key, table, has_agent).await {
+            match query_by_port_forward(cluster, &key, table, &wire, has_agent).await {
                 Ok((admin, detached)) => {
                     proxy.admin = Some(MaybeKnown::Is(admin));
                     proxy.detached = detached;
@@ -268,6 +268,7 @@ async fn query_by_port_forward(
     cluster: &Cluster,
     pod: &ObjectKey,
     table: &XdsResources,
+    wire: &XdsResources,
     has_agent: bool,
 ) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
     let query = async {
@@ -275,7 +276,7 @@ async fn query_by_port_forward(
         let forwarded = pods.portforward(&pod.name, &[ADMIN_PORT]).await;
         let mut forwarder = forwarded.map_err(|error| port_forward_error(pod, &error))?;
         let stream = forwarder.take_stream(ADMIN_PORT).ok_or("the port wasn't forwarded")?;
-        let facts = query_admin(Box::new(stream), table, has_agent).await;
+        let facts = query_admin(Box::new(stream), table, wire, has_agent).await;
         forwarder.abort();
         facts.map_err(|why| format!("can't query Envoy's admin interface on port {ADMIN_PORT}: {why}"))
     };
@@ -299,6 +300,7 @@ fn port_forward_error(pod: &ObjectKey, error: &kube::Error) -> String {
 async fn query_admin(
     stream: Box<dyn Bidirectional>,
     table: &XdsResources,
+    wire: &XdsResources,
     has_agent: bool,
 ) -> Result<(AdminFacts, Option<DetachedProxy>), String> {
     let (mut sender, connection) = handshake(TokioIo::new(stream))
@@ -314,7 +316,6 @@ async fn query_admin(
     for line in get(&mut sender, "/clusters").await?.lines() {
         statuses.read(line);
     }
-    let wire = WireCache::default().update_with_metadata(&Arc::new(table.clone()), "");
     let statuses = statuses.serving(wire.of(ResourceType::Cluster));
     let listener_addresses = get(&mut sender, "/listeners").await?;
 
