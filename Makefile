@@ -60,7 +60,7 @@ test: ## Run all tests that need no golden cases or cluster; gets their tools an
 	@echo "not run: golden cases (make score), generated files (make crds schemas protos), tests that need root or a cluster (make test-root test-cluster)"
 
 # gateway-tools has no library, so nothing of it is built. It stays selected to keep the features of `--workspace`.
-OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-explain gateway-core gateway-shared
+OTHER_CRATES := gateway-agent kubectl-gateway gateway-tests gateway-demo gateway-convert gateway-install gateway-proto gateway-probe gateway-shared
 .PHONY: test-fast test-root
 test-fast: ## Run the tests from manifests to xDS and reports; needs no Envoy or other tool ([ONLY=cors])
 	$(THREADS) cargo test --quiet --locked --workspace $(OTHER_CRATES:%=--exclude %) --lib --test pipeline $(ONLY)
@@ -73,7 +73,7 @@ crds: ## Check that the CRD files match the Rust types; BLESS=1 regenerates them
 
 .PHONY: schemas
 schemas: ## Check that the JSON schemas of the commands' output match the Rust types; BLESS=1 regenerates them
-	cargo test --locked --workspace --features gateway-explain/schemas --test schemas
+	cargo test --locked --workspace --features gateway-shared/schemas --test schemas
 
 # The generator runs once, so optimizing these costs more than it saves.
 UNOPTIMIZED := prost-reflect prost-types regex-automata

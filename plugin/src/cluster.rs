@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::values::http_proxy::HttpProxies;
+use gateway_findings::query::ExplainKind;
+use gateway_ir::values::http_proxy::HttpProxies;
 use hyper::header::{AUTHORIZATION, HeaderValue};
 use hyper::{Request, Uri};
 use hyper_util::client::legacy;

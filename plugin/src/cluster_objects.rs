@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use futures::StreamExt as _;
-use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
-use gateway_shared::reports::direct::reading::{ObjectId, UnlistedKind, UnreadObjects};
-use gateway_shared::reports::direct::translation::key_of;
-use gateway_shared::resources::references::{referenced_by_manifest, referenced_by_value};
+use gateway_api::kinds::{Capability, ObjectKind};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_install::{CONFIG_KEY, CONFIG_MAP, SECRETS};
+use gateway_offline::cluster::translation::key_of;
+use gateway_reports::direct::reading::{ObjectId, UnlistedKind, UnreadObjects};
+use gateway_resources::references::{referenced_by_manifest, referenced_by_value};
 use serde_json::{Map, Value};
 
 use crate::cluster::Cluster;

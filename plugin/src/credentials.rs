@@ -132,7 +132,7 @@ fn run(plugin: &ExecConfig) -> Result<Credentials, String> {
         return Err(format!("failed with {}", output.status));
     }
 
-    match gateway_shared::yaml::file::<ExecCredential>(&String::from_utf8_lossy(&output.stdout)) {
+    match gateway_documents::yaml::file::<ExecCredential>(&String::from_utf8_lossy(&output.stdout)) {
         Ok(credential) => Ok(credential.status),
         // The parser's message could quote a secret.
         Err(_) => Err("printed no valid ExecCredential".to_owned()),

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::process::ExitCode;
 
-use gateway_shared::reports::status::ObjectState;
+use gateway_reports::status::ObjectState;
 
 /// The exit codes, the same for every command and output format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,7 +1,7 @@
 //! What every way to apply a fix shares: the fixes to apply, and how the result of their check is reported.
 
-use gateway_shared::reports::fix::{Action, Fix};
-use gateway_shared::reports::report::ReportedObject;
+use gateway_findings::fix::{Action, Fix};
+use gateway_findings::report::ReportedObject;
 
 use crate::render::printer::Printer;
 

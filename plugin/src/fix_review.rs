@@ -1,8 +1,8 @@
 //! Decides from its changes whether a fix may be applied.
 
-use gateway_shared::preview::access::{AccessChange, AccessEffect, Protection};
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::words::list;
+use gateway_findings::report::ReportedObject;
+use gateway_findings::words::list;
+use gateway_preview::access::{AccessChange, AccessEffect, Protection};
 
 /// The requests that a fix with `changes` makes reachable, one line each. `own` are the objects that it is meant for.
 ///

@@ -8,8 +8,8 @@ use std::fmt;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use gateway_shared::resources::decode;
-use gateway_shared::yaml::{FILE_BYTES, Limit};
+use gateway_documents::yaml::{FILE_BYTES, Limit};
+use gateway_resources::decode;
 
 use crate::exit::{Exit, Failure};
 

@@ -29,7 +29,7 @@ pub mod tunnel;
 use std::ffi::OsString;
 use std::io::{IsTerminal, Write, stderr, stdin, stdout};
 
-use gateway_shared::reports::escape::{is_printable, one_line};
+use gateway_findings::escape::{is_printable, one_line};
 
 use crate::exit::{Exit, Failure};
 use crate::render::escape::with_own_colors;

@@ -5,21 +5,19 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::config::Config;
-use gateway_shared::infra;
-use gateway_shared::pipeline::{self, PipelineOutput};
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{
-    self, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding,
-};
-use gateway_shared::resources::externals::Externals;
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::defaults::SHUTDOWN_MANAGER_IMAGE;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_findings::shell::ShellCommand;
+use gateway_infra as infra;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_reports::facts::sources::Sources;
+use gateway_resources::Resources;
+use gateway_resources::decode::{self, DecodedConfig, DecodedFile, DecodedObject, FoundConfig, ManifestFinding};
+use gateway_resources::externals::Externals;
 use serde_json::Value;
 
 use crate::args::source::FileFlags;

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use gateway_shared::install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, InstallKind, NAME};
 use hyper::header::{AUTHORIZATION, CONNECTION, HeaderValue, UPGRADE};
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::TokioIo;

@@ -1,60 +1,33 @@
-//! The pure core of the gateway: no IO, no clock, no randomness. This crate only re-exports its layers.
+//! The released Rust API of the pure core, for programs outside this workspace. It re-exports the crates below `shared/`
+//! under stable paths, and keeps the earlier names of renamed items. `make released-api` checks that none is lost.
 //!
-//! It is `gateway-core` with the crates that only the plugin uses.
+//! The workspace itself imports the crates that define the items.
+
+#![expect(missing_docs, reason = "the modules only repeat those of the other crates")]
+
+pub mod api;
+pub mod assumed;
+pub mod infra;
+pub mod inspect;
+pub mod install;
+pub mod ir;
+pub mod pipeline;
+pub mod preview;
+pub mod reading;
+pub mod redaction;
+pub mod reports;
+pub mod resources;
+pub mod trace;
+pub mod translate;
+pub mod xds;
 
 pub use gateway_convert as convert;
-pub use gateway_core::*;
+pub use gateway_documents::{archive_headers, similar, yaml};
+pub use gateway_proto as proto;
 
+pub use self::api::{config, diagnostic, extension_server, isolation, names, status};
+pub use self::ir::{merge, values};
+pub use self::resources::{crds, schema};
 #[deprecated]
 #[doc(hidden)]
-pub use self::reports as explain;
-
-/// The effect of applying manifests.
-pub mod preview {
-    pub use gateway_core::preview::*;
-    pub use gateway_offline::revisions;
-}
-
-/// Why an object does or doesn't serve traffic.
-pub mod reports {
-    pub use gateway_core::reports::*;
-    pub use gateway_offline::other_controllers;
-
-    /// Answers without an agent.
-    pub mod direct {
-        pub use gateway_core::reports::direct::*;
-        pub use gateway_offline::cluster::preview;
-
-        /// Translates a cluster's objects.
-        pub mod translation {
-            pub use gateway_offline::cluster::translation::*;
-
-            #[deprecated]
-            #[doc(hidden)]
-            pub use self::decode_cluster_objects as decoded;
-            #[deprecated]
-            #[doc(hidden)]
-            pub use self::translate_cluster as translated;
-        }
-    }
-
-    /// Fixes as data, and the editor that applies them to a manifest.
-    pub mod fix {
-        pub use gateway_core::reports::fix::*;
-        pub use gateway_yaml_edit as edit;
-    }
-}
-
-/// The way of one request through the proxies, and of one change to them.
-pub mod trace {
-    pub use gateway_core::trace::*;
-
-    /// How far a trace without an agent describes the running proxies.
-    pub mod direct {
-        pub use gateway_offline::cluster::trace::*;
-
-        #[deprecated]
-        #[doc(hidden)]
-        pub use self::with_uncertainty as qualified;
-    }
-}
+pub use self::{reports as explain, translate as gatewayapi};

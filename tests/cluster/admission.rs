@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::schema::CrdSchema;
+use gateway_resources::schema::CrdSchema;
 use kube::api::PostParams;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};
 use kube::{Api, Client};

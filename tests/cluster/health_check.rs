@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::install::MANAGER;
-use gateway_shared::reports::installation_check::{CheckResultState, InstallationCheck};
-
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::installation_check::{CheckResultState, InstallationCheck};
+use gateway_install::MANAGER;
 use gateway_tests::wait;
 use serde_json::json;
 

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, ensure};
-use gateway_shared::reports::report::Report;
+use gateway_findings::report::Report;
 use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::loopback;

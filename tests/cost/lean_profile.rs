@@ -1,9 +1,9 @@
 //! What a change allocates when each route has the shared cluster of its own backend.
 
-use gateway_shared::api::envoy_proxy::profile::ProxyProfile;
-use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache};
-use gateway_shared::resources::{Resources, decode};
+use gateway_api::config::Config;
+use gateway_api::envoy_proxy::profile::ProxyProfile;
+use gateway_pipeline::{self as pipeline, Cache};
+use gateway_resources::{Resources, decode};
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
 
 use crate::FLEET;

@@ -30,11 +30,11 @@ use gateway_agent::translation::{
 use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
 use gateway_agent::xds::metrics::XdsMetrics;
-use gateway_shared::config::Config;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_api::config::Config;
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, route, service};
 use gateway_tests::certificates::{self, TestCa};
 use gateway_tests::wait;
+use gateway_xds::table::{ResourceType, XdsResources};
 use serde_json::{Value, json};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;

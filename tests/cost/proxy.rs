@@ -9,7 +9,7 @@ use gateway_agent::xds::cache::SnapshotWatch;
 use gateway_agent::xds::protocol::delta::on_request;
 use gateway_agent::xds::protocol::stream::{StreamOptions, XdsStream, XdsVariant};
 use gateway_agent::xds::protocol::wire::ResponseChunks;
-use gateway_shared::xds::table::{ResourceType, XdsResourceChange, XdsResources};
+use gateway_xds::table::{ResourceType, XdsResourceChange, XdsResources};
 
 /// Follows the snapshots, and adds the bytes that it is sent to `received`.
 pub(crate) async fn follow(mut follower: SnapshotWatch, received: Arc<AtomicUsize>) {

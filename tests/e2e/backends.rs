@@ -1,8 +1,8 @@
 //! What is spoken with backends, and what becomes of requests they fail.
 
-use gateway_shared::xds::table::ResourceType;
 use gateway_tests::client::get;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
+use gateway_xds::table::ResourceType;
 
 use crate::GatewayFixture;
 

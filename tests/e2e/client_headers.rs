@@ -2,18 +2,18 @@
 
 use std::time::{Duration, Instant};
 
-use gateway_shared::config::Config;
-use gateway_shared::pipeline;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::resources::decode;
-use gateway_shared::trace::request::Request;
-use gateway_shared::trace::trace;
+use gateway_api::config::Config;
+use gateway_pipeline as pipeline;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_resources::decode;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::{get, raw};
 use gateway_tests::manifests::{GATEWAY, file, http_route};
 use gateway_tests::policies::referenced_objects;
 use gateway_tests::wait;
+use gateway_trace::request::Request;
+use gateway_trace::trace;
 use tokio::task::JoinSet;
 
 use crate::client_traffic_policy::{HTTP, HTTPS, URL, require_200, start_with_client_policies};

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
-use gateway_shared::xds::table::ResourceType;
 use gateway_tests::browser::{self, Browser};
 use gateway_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_tests::client::{Connection, TestResponse, get, loopback, raw};
@@ -12,6 +11,7 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
 use gateway_tests::ports;
 use gateway_tests::wait;
+use gateway_xds::table::ResourceType;
 use rcgen::{KeyPair, PublicKeyData as _};
 use ring::digest::{SHA256, digest};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

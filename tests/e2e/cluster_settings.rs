@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 
 use axum::Router;
 use axum::extract::Request;
-use gateway_shared::infra::bootstrap::{AdminListener, BootstrapOptions};
+use gateway_infra::bootstrap::{AdminListener, BootstrapOptions};
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map, secret, tls_terminator};

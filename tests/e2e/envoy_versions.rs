@@ -1,6 +1,6 @@
 //! A fleet with proxies of both supported Envoy versions.
 
-use gateway_shared::infra::bootstrap::BootstrapOptions;
+use gateway_infra::bootstrap::BootstrapOptions;
 use gateway_tests::client::{TestResponse, get};
 use gateway_tests::envoy::{self, Envoy};
 use gateway_tests::oidc::{ANN_TOKEN, JWKS};

@@ -1,8 +1,8 @@
 //! Lua in numbered filters, Wasm modules from the proxy's files, shared VMs, and the backends that scripts call.
 
-use gateway_shared::xds::table::ResourceType::Listener;
 use gateway_tests::client::get;
 use gateway_tests::manifests::http_route;
+use gateway_xds::table::ResourceType::Listener;
 
 use crate::{GatewayFixture, gateway_with_envoy_proxy, policy, route_with_policy};
 

@@ -1,6 +1,5 @@
 //! Extension servers: each hook shows in a request, and one that fails closes what it is about, or nothing.
 
-use gateway_shared::xds::table::ResourceType;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;
 use gateway_tests::extension_server::{ExtensionServer, NEWER_FIELD, ServerMode};
@@ -8,6 +7,7 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::plugin::plugin;
 use gateway_tests::ports;
 use gateway_tests::wait;
+use gateway_xds::table::ResourceType;
 use kubectl_gateway::exit::Exit;
 
 use crate::GatewayFixture;

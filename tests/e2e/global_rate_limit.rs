@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 use std::process::Stdio;
 use std::time::{Duration, Instant};
 
-use gateway_shared::reports::report::Severity;
+use gateway_findings::report::Severity;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::{TestRequest, get};

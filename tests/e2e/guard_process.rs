@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 use gateway_agent::infra::host::envoy_binary::EnvoyBinary;
 use gateway_agent::infra::host::guard_protocol::Phase;
 use gateway_agent::infra::host::{DesiredFleets, Host, HostConfig, HostProxy, HostStatus};
-use gateway_shared::infra::bootstrap::BootstrapOptions;
+use gateway_infra::bootstrap::BootstrapOptions;
 use gateway_tests::wait;
 
 const KEY: &str = "default/eg";

@@ -8,12 +8,9 @@ use gateway_agent::request_log::store::RequestLog;
 use gateway_agent::translation::journal::Journal;
 use gateway_agent::xds::authentication::{BoxedFuture, ProxyAuthenticator, TokenError, TokenIdentity};
 use gateway_agent::xds::service::XdsOptions;
-use gateway_shared::config::Config;
-use gateway_shared::infra::bootstrap::{AdminListener, BootstrapOptions, XdsTransport};
-use gateway_shared::pipeline;
-use gateway_shared::xds::LOG_CLUSTER;
-use gateway_shared::xds::message::json::{from_json, to_json};
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_api::config::Config;
+use gateway_infra::bootstrap::{AdminListener, BootstrapOptions, XdsTransport};
+use gateway_pipeline as pipeline;
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{TestCa, tls_terminator};
 use gateway_tests::client::{get, loopback};
@@ -22,6 +19,9 @@ use gateway_tests::load::Load;
 use gateway_tests::manifests::GATEWAY;
 use gateway_tests::ports;
 use gateway_tests::xds_server::TestXdsServer;
+use gateway_xds::LOG_CLUSTER;
+use gateway_xds::message::json::{from_json, to_json};
+use gateway_xds::table::{ResourceType, XdsResources};
 use serde_json::json;
 
 /// Writes the SDS files of a proxy pod to `folder`, and returns their paths: CA, certificate and token.

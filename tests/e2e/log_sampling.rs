@@ -3,12 +3,12 @@
 use std::path::Path;
 
 use anyhow::Context as _;
-use gateway_shared::xds::request_log::RUNTIME_LAYER;
 use gateway_tests::client::{Connection, get, loopback};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::manifests::{http_route, route_filter};
 use gateway_tests::plugin::plugin;
 use gateway_tests::{envoy, host_admin, ports, wait};
+use gateway_xds::request_log::RUNTIME_LAYER;
 use serde_json::Value;
 
 use crate::gateway_with_envoy_proxy;

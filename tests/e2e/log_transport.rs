@@ -3,7 +3,6 @@
 use std::path::Path;
 use std::time::Duration;
 
-use gateway_shared::xds::LOG_CLUSTER;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
@@ -15,6 +14,7 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::rng::SeededRng;
 use gateway_tests::wait;
+use gateway_xds::LOG_CLUSTER;
 use rustix::process::{Pid, Signal, kill_process};
 
 use crate::gateway_with_envoy_proxy;

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use envoy_types::pb::envoy::config::route::v3::RouteConfiguration;
-use gateway_shared::xds::table::{Resource, ResourceType};
 use gateway_tests::client::get;
 use gateway_tests::wait;
+use gateway_xds::table::{Resource, ResourceType};
 use prost::Message as _;
 
 use crate::GatewayFixture;

@@ -1,6 +1,6 @@
 //! What `explain` reports when a service that a policy depends on is down.
 
-use gateway_shared::reports::report::{Report, Severity, Verdict};
+use gateway_findings::report::{Report, Severity, Verdict};
 use gateway_tests::client::get;
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;

@@ -1,6 +1,5 @@
 //! Ports that are in use: `explain` names them, and the listener binds when they are free.
 
-use gateway_shared::xds::table::ResourceType;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy;
@@ -9,6 +8,7 @@ use gateway_tests::load::Load;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::wait;
+use gateway_xds::table::ResourceType;
 
 use crate::GatewayFixture;
 use crate::restart::{wait_for_more_responses, wait_until_explained_as_serving};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use gateway_shared::infra::bootstrap::{AdminListener, BootstrapOptions, bootstrap, to_yaml};
+use gateway_infra::bootstrap::{AdminListener, BootstrapOptions, bootstrap, to_yaml};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, config_map};
 use gateway_tests::client::get;

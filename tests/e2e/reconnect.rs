@@ -13,8 +13,7 @@ use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::DownstreamTl
 use envoy_types::pb::google::protobuf::Duration as WireDuration;
 use gateway_agent::xds::ledger::NodeDelivery;
 use gateway_agent::xds::service::XdsOptions;
-use gateway_shared::infra::bootstrap::BootstrapOptions;
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_infra::bootstrap::BootstrapOptions;
 use gateway_tests::agent::Agent;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
@@ -25,6 +24,7 @@ use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::ports;
 use gateway_tests::wait::{self, WAIT_TIMEOUT};
 use gateway_tests::xds_server::TestXdsServer;
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prost::Message as _;
 use tokio::net::TcpListener;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use gateway_shared::proto::remote_infra::envoy_gateway_remote_infrastructure_provider_server::{
+use gateway_proto::remote_infra::envoy_gateway_remote_infrastructure_provider_server::{
     EnvoyGatewayRemoteInfrastructureProvider, EnvoyGatewayRemoteInfrastructureProviderServer,
 };
-use gateway_shared::proto::remote_infra::{
+use gateway_proto::remote_infra::{
     CreateOrUpdateProxyInfraRequest, CreateOrUpdateProxyInfraResponse, CreateOrUpdateRateLimitInfraRequest,
     CreateOrUpdateRateLimitInfraResponse, DeleteProxyInfraRequest, DeleteProxyInfraResponse,
     DeleteRateLimitInfraRequest, DeleteRateLimitInfraResponse, Infra, ProxyInfra,

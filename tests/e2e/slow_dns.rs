@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::reports::report::{Report, Verdict};
+use gateway_findings::report::{Report, Verdict};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::get;
 use gateway_tests::envoy;

@@ -1,9 +1,9 @@
 //! Converts Ingresses in the test's own process.
 
-use gateway_shared::convert::conversion::{Conversion, convert};
-use gateway_shared::convert::input::{Input, SelectionError};
-use gateway_shared::convert::options::Options;
-use gateway_shared::convert::proof::stand_ins::StandInCertificate;
+use gateway_convert::conversion::{Conversion, convert};
+use gateway_convert::input::{Input, SelectionError};
+use gateway_convert::options::Options;
+use gateway_convert::proof::stand_ins::StandInCertificate;
 
 use crate::certificates::{CertAndKey, TestCa};
 

@@ -4,11 +4,11 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 
-use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::config::Config;
-use gateway_shared::infra::bootstrap::tuning::ProxyTuning;
-use gateway_shared::infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
+use gateway_api::config::Config;
+use gateway_api::envoy_proxy::EnvoyProxySpec;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_infra::bootstrap::tuning::ProxyTuning;
+use gateway_infra::bootstrap::{BootstrapOptions, XdsTransport, bootstrap, to_yaml};
 use tempfile::TempDir;
 
 /// The Envoy program: `ENVOY_BINARY`, or `.envoy/envoy` in the root of the repository, where `hack/get-envoy.sh` puts it.

@@ -10,7 +10,7 @@ use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::{Ledger, NodeDelivery, TypeDelivery};
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prometheus_client::registry::Registry;
 use tempfile::TempDir;
 use tokio_stream::wrappers::UnixListenerStream;

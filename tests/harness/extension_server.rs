@@ -22,17 +22,15 @@ use envoy_types::pb::envoy::config::route::v3::{Route, RouteConfiguration, Virtu
 use envoy_types::pb::envoy::extensions::filters::network::http_connection_manager::v3::HttpConnectionManager;
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{SdsSecretConfig, Secret, TlsCertificate, secret};
 use envoy_types::pb::google::protobuf::Any;
-use gateway_shared::proto::extension::envoy_gateway_extension_server::{
-    EnvoyGatewayExtension, EnvoyGatewayExtensionServer,
-};
-use gateway_shared::proto::extension::{
+use gateway_proto::extension::envoy_gateway_extension_server::{EnvoyGatewayExtension, EnvoyGatewayExtensionServer};
+use gateway_proto::extension::{
     ExtensionResource, PostClusterModifyRequest, PostClusterModifyResponse, PostEndpointsModifyRequest,
     PostEndpointsModifyResponse, PostHttpListenerModifyRequest, PostHttpListenerModifyResponse, PostRouteModifyRequest,
     PostRouteModifyResponse, PostTlsCertificateResolveRequest, PostTlsCertificateResolveResponse,
     PostTranslateModifyRequest, PostTranslateModifyResponse, PostVirtualHostModifyRequest,
     PostVirtualHostModifyResponse,
 };
-use gateway_shared::xds::message::encode::put_field;
+use gateway_xds::message::encode::put_field;
 use hyper::body::Bytes;
 use prost::Message;
 use serde_json::Value;

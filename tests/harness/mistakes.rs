@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severity, Verdict};
+use gateway_findings::report::{Finding, Layer, LayerName, Report, Severity, Verdict};
 use serde::Deserialize;
 use serde_yaml::Value;
 

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::sync::mpsc::{Sender, channel};
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::names::HOST_API_SOCKET;
+use gateway_api::names::HOST_API_SOCKET;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 

@@ -2,7 +2,7 @@
 
 use gateway_pipeline_tests::proxy_config::DecodedResources;
 pub use gateway_pipeline_tests::proxy_config::ProxyConfig;
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 
 use crate::xds_client::ReceivedResources;
 

@@ -12,9 +12,9 @@ use envoy_types::pb::envoy::service::discovery::v3::aggregated_discovery_service
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DeltaDiscoveryResponse};
 use envoy_types::pb::google::rpc::Status;
 use gateway_pipeline_tests::proxy_config::referenced_names;
-use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
-use gateway_shared::xds::usual_name;
+use gateway_xds::message::json::to_json;
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
+use gateway_xds::usual_name;
 use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinHandle;

@@ -8,7 +8,7 @@ use gateway_agent::xds::cache::SnapshotCache;
 use gateway_agent::xds::ledger::Ledger;
 use gateway_agent::xds::metrics::XdsMetrics;
 use gateway_agent::xds::service::{XdsOptions, XdsServer};
-use gateway_shared::xds::table::XdsResources;
+use gateway_xds::table::XdsResources;
 use prometheus_client::registry::Registry;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;

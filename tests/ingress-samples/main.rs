@@ -11,12 +11,12 @@ use std::net::IpAddr;
 use std::path::{Path, PathBuf};
 use std::process::ExitCode;
 
-use gateway_shared::convert::conversion::Conversion;
-use gateway_shared::convert::input::SelectionError;
-use gateway_shared::convert::options::Options;
-use gateway_shared::convert::proof::outcome::Outcome;
-use gateway_shared::convert::proof::{prove, translate};
-use gateway_shared::resources::decode::documents;
+use gateway_convert::conversion::Conversion;
+use gateway_convert::input::SelectionError;
+use gateway_convert::options::Options;
+use gateway_convert::proof::outcome::Outcome;
+use gateway_convert::proof::{prove, translate};
+use gateway_resources::decode::documents;
 use gateway_tests::conversion::{CONTROLLER_CONFIG, conversion_of, stand_in_certificate};
 use gateway_tests::envoy;
 use gateway_tests::envoy_validator::EnvoyValidator;

@@ -1,7 +1,7 @@
 //! `docs/findings.md` says what the catalogues of findings and of mistakes say;
 //! `BLESS=1 cargo test --workspace --test integration findings_page` writes it.
 
-use gateway_shared::reports::findings::page;
+use gateway_findings::page::page;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::mistakes;
 

@@ -2,10 +2,10 @@
 
 use gateway_pipeline_tests::checkout::{TO_CART, checkout, route_policy};
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::Agent;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, service};
+use gateway_xds::table::ResourceType;
 
 use crate::features::offline;
 

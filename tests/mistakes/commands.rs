@@ -1,7 +1,7 @@
 //! What `explain` and `status` answer, read as a program would, and held against what a case expects.
 
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
+use gateway_findings::report::Report;
+use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::mistakes::MistakeCase;
 use gateway_tests::plugin::plugin;
 use kubectl_gateway::exit::Exit;

@@ -1,6 +1,6 @@
 //! The check that the catalog has a case for every finding, and the findings that can't have one.
 
-use gateway_shared::reports::findings::{CATALOGUE, FindingType};
+use gateway_findings::catalogue::{CATALOGUE, FindingType};
 use gateway_tests::certificates::TestCa;
 use gateway_tests::mistakes;
 

@@ -3,7 +3,7 @@
 use std::cell::{Cell, OnceCell};
 use std::time::{Duration, Instant};
 
-use gateway_shared::reports::report::Report;
+use gateway_findings::report::Report;
 use gateway_tests::catalogue_backends::CatalogueBackends;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::client::get;

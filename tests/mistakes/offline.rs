@@ -1,6 +1,6 @@
 //! One mistake in files: nothing runs.
 
-use gateway_shared::reports::report::Report;
+use gateway_findings::report::Report;
 use gateway_tests::mistakes::{MistakeCase, Repair, split_configuration, worst};
 use kubectl_gateway::exit::Exit;
 

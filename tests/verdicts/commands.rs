@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity, Verdict};
-use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
+use gateway_findings::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity, Verdict};
+use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::plugin::{self, plugin};

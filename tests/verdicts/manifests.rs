@@ -1,6 +1,6 @@
 //! The manifests of these tests. All objects are in the namespace `shop`.
 
-use gateway_shared::api::envoy_proxy::profile::PROFILE_ANNOTATION;
+use gateway_api::envoy_proxy::profile::PROFILE_ANNOTATION;
 use gateway_tests::oidc::JWKS;
 
 /// The hostname of the Routes and certificates.

@@ -8,11 +8,11 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::raw_object::split_extension_key;
-use gateway_shared::reports::question::ExplainKind;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::split_extension_key;
+use gateway_findings::query::ExplainKind;
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SubjectAccessReview, SubjectAccessReviewSpec};
 use kube::api::{ObjectMeta, PostParams};
 use kube::{Api, Client};
@@ -266,8 +266,8 @@ fn access_review(caller: Caller, permission: RbacPermission) -> SubjectAccessRev
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::extension_kind::EXTENSION;
-    use gateway_shared::translate::decision::RouteKind;
+    use gateway_findings::extension_kind::EXTENSION;
+    use gateway_translate::decision::RouteKind;
 
     use super::*;
 

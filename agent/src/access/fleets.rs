@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::proxies::{FleetSize, ProxyList, ProxyRow, ProxyState, worst_type};
-use gateway_shared::reports::question::ExplainKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
+use gateway_reports::proxies::{FleetSize, ProxyList, ProxyRow, ProxyState, worst_type};
 use tonic::Status;
 
 use super::Requester;
@@ -101,7 +101,7 @@ async fn redact_causes(proxy: &mut ProxyRow, requester: &Requester) -> Result<()
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::API_VERSION;
+    use gateway_findings::report::API_VERSION;
     use serde_json::json;
 
     use super::*;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::inspect::timeline::TimelineScope;
-use gateway_shared::reports::facts::visibility::VisibleObjects;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::ReportedObject;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::ReportedObject;
+use gateway_inspect::timeline::TimelineScope;
+use gateway_reports::facts::visibility::VisibleObjects;
 use tonic::Status;
 
 use super::{Requester, inspection, suggestions};
@@ -61,18 +61,16 @@ fn query_for(object: &ReportedObject) -> Option<ExplainQuery> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::config::Config;
-    use gateway_shared::inspect::timeline::{RowKind, TimelineQuery, timeline};
-    use gateway_shared::pipeline;
-    use gateway_shared::reports::facts::ExplainContext;
-    use gateway_shared::reports::facts::history::{
-        EventDetail, HistoryEvent, RecordedRequest, RuleHistory, TrafficHistory,
-    };
-    use gateway_shared::reports::facts::requests::RuleId;
-    use gateway_shared::reports::facts::sources::Sources;
-    use gateway_shared::resources::decode;
-    use gateway_shared::translate::decision::RouteKind;
+    use gateway_api::config::Config;
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_evidence::history::{EventDetail, HistoryEvent, RecordedRequest, RuleHistory, TrafficHistory};
+    use gateway_evidence::requests::RuleId;
+    use gateway_inspect::timeline::{RowKind, TimelineQuery, timeline};
+    use gateway_pipeline as pipeline;
+    use gateway_reports::facts::ExplainContext;
+    use gateway_reports::facts::sources::Sources;
+    use gateway_resources::decode;
+    use gateway_translate::decision::RouteKind;
 
     use super::*;
     use crate::access::object;

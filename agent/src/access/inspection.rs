@@ -1,12 +1,12 @@
 //! Filters traffic and xDS resources by RBAC: a requester sees the objects they may list, and those they requested by
 //! name and may get.
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::{Sample, Series};
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::translate::decision::RouteKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::ReportedObject;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::traffic::{Sample, Series};
+use gateway_translate::decision::RouteKind;
 use tonic::Status;
 
 use super::Requester;
@@ -127,7 +127,8 @@ pub async fn omission_note(requester: &Requester) -> Result<Option<String>, Stat
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::inspect::traffic::{Counts, ProxySample, TrafficPoint};
+    use gateway_evidence::traffic_counts::Counts;
+    use gateway_inspect::traffic::{ProxySample, TrafficPoint};
 
     use super::*;
     use crate::access::object;

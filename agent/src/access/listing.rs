@@ -1,13 +1,13 @@
 //! Filters lists by RBAC: a requester sees the objects they may list, and those they requested by name and may get. The
 //! note about omitted objects depends only on their permissions, so it doesn't reveal what exists.
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::extension_kind::EXTENSION;
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::status::StatusList;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::extension_kind::EXTENSION;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::ReportedObject;
+use gateway_reports::filter::Filter;
+use gateway_reports::status::StatusList;
 use tonic::Status;
 
 use super::Requester;
@@ -265,8 +265,8 @@ async fn omission_for_kind(
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::status::{ObjectState, StatusRow};
-    use gateway_shared::translate::decision::RouteKind;
+    use gateway_reports::status::{ObjectState, StatusRow};
+    use gateway_translate::decision::RouteKind;
 
     use super::*;
 

@@ -17,8 +17,8 @@ pub mod suggestions;
 pub mod tracing;
 pub mod tunnel;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::reports::report::ReportedObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::report::ReportedObject;
 use kube::Client;
 use tonic::metadata::MetadataMap;
 use tonic::{Extensions, Status};

@@ -1,10 +1,10 @@
 //! Authorization for previews. A caller who may apply the manifests may preview them, since applying would reveal the
 //! same. Effects on other objects are only shown if the caller may read those.
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::preview::access::{AccessChange, AccessEffect};
-use gateway_shared::preview::report::{Preview, RequestChange};
-use gateway_shared::trace::request::Request;
+use gateway_api::any_object::AnyObject;
+use gateway_preview::access::{AccessChange, AccessEffect};
+use gateway_preview::report::{Preview, RequestChange};
+use gateway_trace::request::Request;
 use tonic::Status;
 
 use super::Requester;
@@ -145,8 +145,8 @@ async fn redact_access_change(change: &mut AccessChange, requester: &Requester) 
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::kinds::ObjectKind;
-    use gateway_shared::resources::decode;
+    use gateway_api::kinds::ObjectKind;
+    use gateway_resources::decode;
     use serde_json::json;
 
     use super::*;

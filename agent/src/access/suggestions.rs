@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::reports::extension_kind::EXTENSION;
-use gateway_shared::reports::facts::visibility::VisibleObjects;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::translate::decision::RouteKind;
+use gateway_api::kinds::{Capability, ObjectKind};
+use gateway_findings::extension_kind::EXTENSION;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_translate::decision::RouteKind;
 use tonic::Status;
 
 use super::Requester;
@@ -82,7 +82,7 @@ fn resources_in_responses(questions: &[ExplainQuery]) -> BTreeSet<(&'static str,
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::kubernetes::metadata::ObjectKey;
+    use gateway_api::kubernetes::metadata::ObjectKey;
 
     use super::*;
 

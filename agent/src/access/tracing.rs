@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::{ReportedObject, Severity};
-use gateway_shared::trace::AmbiguousGateway;
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::{Protocol, Request};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{ReportedObject, Severity};
+use gateway_trace::AmbiguousGateway;
+use gateway_trace::report::Trace;
+use gateway_trace::request::{Protocol, Request};
 use tonic::Status;
 
 use super::Requester;
@@ -257,7 +257,7 @@ pub async fn ambiguous_gateway_error(
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::API_VERSION;
+    use gateway_findings::report::API_VERSION;
     use serde_json::json;
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::names::{CONTROL_PLANE, PROXY_SECRET, RATE_LIMIT_SECRET};
+use gateway_api::names::{CONTROL_PLANE, PROXY_SECRET, RATE_LIMIT_SECRET};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     SerialNumber, date_time_ymd,

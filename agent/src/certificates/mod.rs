@@ -15,7 +15,7 @@ use std::path::PathBuf;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
+use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
 
 use self::folder::CertificateFolder;
 use self::generate::{CertificateOwner, ControlPlaneLocation, GeneratedCertificates};
@@ -120,7 +120,7 @@ async fn run_steps(
 }
 
 fn print_line(line: &str) {
-    println!("{}", gateway_shared::reports::escape::one_line(line));
+    println!("{}", gateway_findings::escape::one_line(line));
 }
 
 /// The key for OIDC cookies of a standalone agent: the one from `certgen --local`, else one that is generated once in

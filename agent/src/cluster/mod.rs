@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use gateway_shared::api::duration;
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::envoy_gateway::provider::LeaderElection;
-use gateway_shared::config::Config;
-use gateway_shared::infra;
-use gateway_shared::status::live::LiveFleets;
+use gateway_api::config::Config;
+use gateway_api::duration;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::provider::LeaderElection;
+use gateway_api::status::live::LiveFleets;
+use gateway_infra as infra;
 use kube::Client;
 use kube::client::{Body, ClientBuilder};
 use tokio::sync::watch;

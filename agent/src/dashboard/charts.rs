@@ -1,6 +1,6 @@
 //! Draws the steps of traffic as SVG. A chart stretches to its box, so its labels are HTML beside it.
 
-use gateway_shared::inspect::timeline::TrafficStep;
+use gateway_inspect::timeline::TrafficStep;
 use maud::{Markup, html};
 
 /// The width of a step, and of its bar.

@@ -2,7 +2,7 @@
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::reports::findings::{CATALOGUE, FindingType};
+use gateway_findings::catalogue::{CATALOGUE, FindingType};
 use maud::html;
 use serde::Deserialize;
 use tonic::Status;

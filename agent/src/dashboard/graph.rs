@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::proto::v1::GraphRequest;
-use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::graph::picture::{NodeLinks, inline};
-use gateway_shared::reports::graph::{Graph, Node, Tier};
+use gateway_graph::picture::{NodeLinks, inline};
+use gateway_graph::{Graph, Node, Tier};
+use gateway_proto::v1::GraphRequest;
+use gateway_proto::v1::agent_server::Agent as _;
 use maud::{Markup, PreEscaped, html};
 use serde::Deserialize;
 

@@ -2,10 +2,10 @@
 
 use axum::response::Html;
 use form_urlencoded::Serializer;
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::{LayerName, ReportedObject};
-use gateway_shared::reports::status::ObjectState;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_reports::status::ObjectState;
 use maud::{DOCTYPE, Markup, html};
 
 /// The tabs of the navigation bar.

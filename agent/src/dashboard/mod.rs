@@ -23,7 +23,7 @@ use axum::http::{HeaderName, HeaderValue, header};
 use axum::response::Response;
 use axum::routing::get;
 use axum::{Extension, Router};
-use gateway_shared::reports::graph::picture::STYLE;
+use gateway_graph::picture::STYLE;
 use tonic::Status;
 
 use self::api_client::ErrorPage;

@@ -2,13 +2,13 @@
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::proto::v1::{ExplainRequest, GraphRequest, Target};
-use gateway_shared::reports::graph::Graph;
-use gateway_shared::reports::headline::Headline;
-use gateway_shared::reports::report::{
+use gateway_findings::report::{
     EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
+use gateway_graph::Graph;
+use gateway_proto::v1::agent_server::Agent as _;
+use gateway_proto::v1::{ExplainRequest, GraphRequest, Target};
+use gateway_reports::headline::Headline;
 use maud::{Markup, html};
 use serde::Deserialize;
 use tonic::{Code, Status};

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use axum::extract::Query;
 use axum::response::Html;
-use gateway_shared::proto::v1::StatusRequest;
-use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::status::{ObjectState, StatusList, StatusRow};
+use gateway_findings::report::ReportedObject;
+use gateway_proto::v1::StatusRequest;
+use gateway_proto::v1::agent_server::Agent as _;
+use gateway_reports::status::{ObjectState, StatusList, StatusRow};
 use maud::{Markup, html};
 use serde::Deserialize;
 

@@ -1,10 +1,10 @@
 //! The proxies page: whether each proxy is up to date, per xDS resource type.
 
 use axum::response::Html;
-use gateway_shared::proto::v1::ProxiesRequest;
-use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
-use gateway_shared::reports::words::age;
+use gateway_findings::words::age;
+use gateway_proto::v1::ProxiesRequest;
+use gateway_proto::v1::agent_server::Agent as _;
+use gateway_reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
 use maud::{Markup, html};
 
 use super::api_client::{ErrorPage, PageClient, read};

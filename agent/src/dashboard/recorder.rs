@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::traffic::{Sample, Traffic};
-use gateway_shared::reports::facts::concern::{self, EvidenceScope};
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::translate::decision::RouteKind;
+use gateway_findings::query::ExplainKind;
+use gateway_inspect::traffic::{Sample, Traffic};
+use gateway_reports::facts::evidence_scope::{self as concern, EvidenceScope};
+use gateway_reports::filter::Filter;
+use gateway_translate::decision::RouteKind;
 use tokio_util::task::AbortOnDropHandle;
 
 use crate::evidence::traffic::{TrafficSampler, traffic_filter};

@@ -1,6 +1,6 @@
 //! Draws the stages of recent traffic: how much arrived, and how much stopped at each.
 
-use gateway_shared::reports::distribution::Distribution;
+use gateway_findings::distribution::Distribution;
 use maud::{Markup, html};
 
 /// One row with a bar for each way in which traffic stopped, and one for the rest.

@@ -1,11 +1,11 @@
 //! Queries the agent's history, and draws the traffic and the changes of one object.
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::inspect::timeline::{IncidentKind, RowKind, Timeline, TrafficTotals};
-use gateway_shared::inspect::traffic::share;
-use gateway_shared::proto::v1::{Target, TimelineRequest};
-use gateway_shared::reports::traffic::questions::describe_milliseconds;
-use gateway_shared::reports::words::age;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_evidence::questions::describe_milliseconds;
+use gateway_findings::words::age;
+use gateway_inspect::timeline::{IncidentKind, RowKind, Timeline, TrafficTotals};
+use gateway_inspect::traffic::share;
+use gateway_proto::v1::{Target, TimelineRequest};
 use maud::{Markup, html};
 use serde::Deserialize;
 use tonic::Status;

@@ -2,10 +2,10 @@
 
 use axum::body::Bytes;
 use axum::response::Html;
-use gateway_shared::proto::v1::TraceRequest;
-use gateway_shared::proto::v1::agent_server::Agent as _;
-use gateway_shared::trace::report::{Rating, RouteCandidate, Trace, TracedBackend};
-use gateway_shared::trace::request::Request;
+use gateway_proto::v1::TraceRequest;
+use gateway_proto::v1::agent_server::Agent as _;
+use gateway_trace::report::{Rating, RouteCandidate, Trace, TracedBackend};
+use gateway_trace::request::Request;
 use maud::{Markup, html};
 use tonic::Status;
 

@@ -4,22 +4,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::envoy_proxy::EnvoyProxy;
-use gateway_shared::api::gateway_api::gateway::Gateway;
-use gateway_shared::api::kinds::{KindNames, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey};
-use gateway_shared::api::raw_object::{RawId, split_extension_key};
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::evidence::RateLimitFacts;
-use gateway_shared::reports::facts::provenance::configures_global_rate_limit;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::layers::nack::culprit;
-use gateway_shared::status::live::LiveFleets;
-use gateway_shared::translate::engine::assembly::RouteId;
-use gateway_shared::translate::status::places::PolicyAncestors;
-use gateway_shared::translate::status::unenforced::unenforced_policies;
-use gateway_shared::xds::table::ResourceType;
+use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::gateway_api::gateway::Gateway;
+use gateway_api::kinds::{KindNames, ObjectKind};
+use gateway_api::kubernetes::metadata::{Object, ObjectKey};
+use gateway_api::raw_object::{RawId, split_extension_key};
+use gateway_api::status::live::LiveFleets;
+use gateway_evidence::live::RateLimitFacts;
+use gateway_pipeline::PipelineOutput;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::provenance::configures_global_rate_limit;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::layers::nack::culprit;
+use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::status::places::PolicyAncestors;
+use gateway_translate::status::unenforced::unenforced_policies;
+use gateway_xds::table::ResourceType;
 use k8s_openapi::api::core::v1::ObjectReference;
 
 use crate::translation::unprotected::UnprotectedRoute;
@@ -383,9 +383,9 @@ impl EventThrottle {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
-    use gateway_shared::resources::decode;
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
 
     use super::*;
 

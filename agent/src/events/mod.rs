@@ -8,10 +8,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::evidence::{MaybeKnown, RateLimitFacts};
-use gateway_shared::status::live::LiveFleets;
-use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_api::status::live::LiveFleets;
+use gateway_evidence::live::{MaybeKnown, RateLimitFacts};
+use gateway_pipeline::PipelineOutput;
+use gateway_translate::engine::assembly::RouteId;
 use kube::Client;
 use kube::runtime::events::{Event, EventType, Recorder, Reporter};
 use tokio::sync::watch::Receiver;

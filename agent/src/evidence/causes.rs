@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::SystemTime;
 
 use futures::StreamExt as _;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::counters::{Counters, ScriptError};
-use gateway_shared::reports::facts::evidence::{LiveEvidence, MaybeKnown, ProxyFacts};
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::traffic::probes;
+use gateway_evidence::counters::{Counters, ScriptError};
+use gateway_evidence::live::{LiveEvidence, MaybeKnown, ProxyFacts};
+use gateway_pipeline::PipelineOutput;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::traffic::probes;
 
 use super::EvidenceSources;
 use super::logs::ProxyLogReader;

@@ -3,14 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, PoisonError};
 
-use gateway_shared::inspect::admin::clusters::ClusterStatuses;
-use gateway_shared::inspect::admin::load::{ClusterStats, STAT_NAMES};
-use gateway_shared::inspect::admin::stats::{self, StatType};
-use gateway_shared::reports::facts::evidence::FailingEndpoint;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_evidence::admin::clusters::ClusterStatuses;
+use gateway_evidence::admin::load::{ClusterStats, STAT_NAMES};
+use gateway_evidence::admin::stats::{self, StatType};
+use gateway_evidence::live::FailingEndpoint;
+use gateway_xds::table::{ResourceType, XdsResources};
 
 use super::counters::{COUNTER_NAMES, CounterTotals};
-
 use super::endpoints::EndpointHistory;
 use super::name_filter::{MAX_NAMES_PER_QUERY, any_of, by_usual_name};
 use crate::infra::admin_client::AdminConnection;

@@ -5,11 +5,11 @@
 use std::collections::{BTreeMap, HashMap};
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::admin::clusters::ClusterStatuses;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::counters::{CounterPeriod, Counters, LastIncrease};
-use gateway_shared::reports::facts::requests::{MIN_STREAK, WINDOW_SECONDS};
-use gateway_shared::xds::MetadataReader;
+use gateway_evidence::admin::clusters::ClusterStatuses;
+use gateway_evidence::counters::{CounterPeriod, Counters, LastIncrease};
+use gateway_evidence::requests::{MIN_STREAK, WINDOW_SECONDS};
+use gateway_pipeline::PipelineOutput;
+use gateway_xds::MetadataReader;
 use rustc_hash::FxBuildHasher;
 
 /// The names of the counters, as a URL-encoded regex.
@@ -447,9 +447,9 @@ impl CounterHistory {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
-    use gateway_shared::resources::decode;
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
 
     use super::*;
 

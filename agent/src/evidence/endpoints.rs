@@ -6,8 +6,8 @@ use std::collections::HashMap;
 use std::hash::{BuildHasher as _, RandomState};
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::admin::clusters::EndpointCounters;
-use gateway_shared::reports::facts::evidence::EndpointFailure;
+use gateway_evidence::admin::clusters::EndpointCounters;
+use gateway_evidence::live::EndpointFailure;
 
 /// How long previous counters are kept. An endpoint that isn't queried for this long starts over.
 const RETENTION: Duration = Duration::from_secs(60 * 60);

@@ -6,19 +6,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::inspect::admin::clusters::ClusterStatuses;
-use gateway_shared::inspect::admin::config_dump::{
+use gateway_evidence::admin::clusters::ClusterStatuses;
+use gateway_evidence::admin::config_dump::{
     CLUSTER_UPDATE_TIMES, ConfigDump, LISTENERS, LISTENERS_BY_NAME, ROUTE_VERSIONS, ROUTES, ROUTES_BY_NAME,
     WARMING_CLUSTERS, admin_facts, requests,
 };
-use gateway_shared::inspect::admin::load::ClusterStats;
-use gateway_shared::ir::destination::BackendCluster;
-use gateway_shared::reports::facts::concern::ClusterSelection;
-use gateway_shared::reports::facts::counters::Counters;
-use gateway_shared::reports::facts::evidence::{AdminFacts, EndpointFailure, FailingEndpoint};
-use gateway_shared::reports::facts::requests::RuleId;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
-use gateway_shared::xds::{plain_name, rate_limit_service, usual_name};
+use gateway_evidence::admin::load::ClusterStats;
+use gateway_evidence::counters::Counters;
+use gateway_evidence::live::{AdminFacts, EndpointFailure, FailingEndpoint};
+use gateway_evidence::requests::RuleId;
+use gateway_ir::destination::BackendCluster;
+use gateway_reports::facts::evidence_scope::ClusterSelection;
+use gateway_xds::table::{ResourceType, XdsResources};
+use gateway_xds::{plain_name, rate_limit_service, usual_name};
 use tokio::io::{AsyncRead, AsyncWrite};
 
 use super::clusters::{self, StatsReading};
@@ -280,7 +280,7 @@ async fn cluster_update_times(admin: &mut AdminConnection, selection: &ClusterSe
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::facts::evidence::{ClusterRequestCount, EndpointCount};
+    use gateway_evidence::live::{ClusterRequestCount, EndpointCount};
     use serde_json::{Value, json};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 

@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::reports::facts::evidence::LiveEvidence;
-use gateway_shared::reports::facts::history::TrafficHistory;
-use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope};
+use gateway_evidence::history::TrafficHistory;
+use gateway_evidence::live::LiveEvidence;
+use gateway_evidence::requests::{RecentRequests, RequestScope};
 
 use super::EvidenceSources;
 use super::peers::{PeerResponses, TrafficQuery};

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::infra::log_levels;
-use gateway_shared::inspect::levels::{ProxyLevels, configured, overridden_loggers, requests};
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::pipeline::PipelineOutput;
+use gateway_infra::log_levels;
+use gateway_inspect::levels::{ProxyLevels, configured, overridden_loggers, requests};
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_pipeline::PipelineOutput;
 use tokio::task::AbortHandle;
 use tokio_util::sync::{CancellationToken, WaitForCancellationFutureOwned};
 use tokio_util::task::TaskTracker;

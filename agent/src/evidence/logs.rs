@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{Stream, StreamExt as _, stream};
-use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::proto::v1::{LogLines, Pods};
+use gateway_api::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_pipeline::PipelineOutput;
+use gateway_proto::v1::{LogLines, Pods};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 
 use super::EvidenceSources;

@@ -23,14 +23,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::pipeline::{self, PipelineOutput};
-use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
-use gateway_shared::reports::facts::evidence::{
+use gateway_evidence::live::{
     AdminFacts, Delivery, FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, PendingUpdate, ProxyFacts,
     ProxyRejection, RejectedResource, ResponseTiming, SnapshotFacts,
 };
-use gateway_shared::reports::facts::requests::RequestScope;
-use gateway_shared::xds::table::ResourceType;
+use gateway_evidence::requests::RequestScope;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_reports::facts::evidence_scope::{ClusterSelection, EvidenceScope};
+use gateway_xds::table::ResourceType;
 use tokio::sync::{Semaphore, watch};
 
 use self::counters::CounterNeed;
@@ -717,7 +717,7 @@ fn remote_infra(key: &str, results: Option<&RemoteResults>, proxies: &mut [Proxy
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::table::{Resource, XdsResources};
+    use gateway_xds::table::{Resource, XdsResources};
 
     use super::*;
     use crate::xds::node::NodeIdentity;

@@ -1,6 +1,6 @@
 //! The regular expressions with which requests to Envoy's admin interface select resources and stats by name.
 
-use gateway_shared::xds::HASH_MARK;
+use gateway_xds::HASH_MARK;
 
 /// The maximum number of resources to request by name, since the names must fit into the request. Above it, all
 /// resources are requested.

@@ -3,9 +3,9 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
-use gateway_shared::reports::facts::evidence::MaybeKnown;
+use gateway_evidence::live::MaybeKnown;
+use gateway_pipeline::PipelineOutput;
+use gateway_reports::facts::evidence_scope::{ClusterSelection, EvidenceScope};
 use tokio::net::TcpStream;
 
 use super::EvidenceSources;
@@ -179,9 +179,9 @@ impl ReachableProxy<'_> {
 mod tests {
     use std::convert::Infallible;
 
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline::{self, Cache};
-    use gateway_shared::resources::Resources;
+    use gateway_api::config::Config;
+    use gateway_pipeline::{self as pipeline, Cache};
+    use gateway_resources::Resources;
     use hyper::{Request, Response, StatusCode};
     use kube::client::Body;
     use tokio::sync::watch;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gateway_shared::proto::v1::ConnectedResponse;
-use gateway_shared::reports::facts::evidence::{MaybeKnown, RateLimitFacts};
+use gateway_evidence::live::{MaybeKnown, RateLimitFacts};
+use gateway_proto::v1::ConnectedResponse;
 
 use super::peers::Peers;
 use crate::rate_limit::configuration::RateLimitRuleId;

@@ -6,16 +6,16 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::future::join_all;
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::inspect::admin::clusters::ClusterStatuses;
-use gateway_shared::inspect::parts::ResourcePart;
-use gateway_shared::inspect::resources::ProxyResource;
-use gateway_shared::inspect::stat_names::backends;
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::xds::message::json::from_json;
-use gateway_shared::xds::table::{ResourceType, ResourcesOfType};
-use gateway_shared::xds::usual_name;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_evidence::admin::clusters::ClusterStatuses;
+use gateway_inspect::parts::ResourcePart;
+use gateway_inspect::resources::ProxyResource;
+use gateway_inspect::stat_names::backends;
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_pipeline::PipelineOutput;
+use gateway_xds::message::json::from_json;
+use gateway_xds::table::{ResourceType, ResourcesOfType};
+use gateway_xds::usual_name;
 use rustc_hash::FxHashMap;
 use serde_json::Value;
 
@@ -467,7 +467,7 @@ mod tests {
 
     #[test]
     fn versions_identify_resources_only_if_all_are_served() {
-        let cart = Arc::new(gateway_shared::xds::table::Resource::new("cart", "content"));
+        let cart = Arc::new(gateway_xds::table::Resource::new("cart", "content"));
         let mut served = ResourcesOfType::default();
         let version = cart.version_info();
         served.insert(cart);

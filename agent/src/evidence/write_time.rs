@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reading::read;
-use gateway_shared::reports::facts::sources::KindAndKey;
-use gateway_shared::reports::facts::stale::ObservedGenerations;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::translate::status::object::{HeldFleets, Statuses};
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::reading::read;
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::query::ExplainKind;
+use gateway_pipeline::PipelineOutput;
+use gateway_reports::facts::stale::ObservedGenerations;
+use gateway_translate::status::object::{HeldFleets, Statuses};
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use kube::{Api, Client};

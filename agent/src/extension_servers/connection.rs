@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, anyhow};
 use bytes::{Buf as _, BufMut as _, Bytes};
-use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::extension_server::{HookRequest, HookResponse, method};
-use gateway_shared::resources::Resources;
+use gateway_api::extension_server::{HookRequest, HookResponse, method};
+use gateway_api::kubernetes::secret::Secret;
+use gateway_resources::Resources;
 use hyper_util::rt::TokioIo;
 use tokio::net::{TcpStream, UnixStream};
 use tokio_rustls::TlsConnector;

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt as _;
 use futures::stream::FuturesUnordered;
-use gateway_shared::extension_server::{HookRequest, HookRequestId, HookResponse, HookResponses};
-use gateway_shared::resources::Resources;
-use gateway_shared::xds::hook_response_error;
+use gateway_api::extension_server::{HookRequest, HookRequestId, HookResponse, HookResponses};
+use gateway_resources::Resources;
+use gateway_xds::hook_response_error;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -286,7 +286,7 @@ async fn call_server(connection: Result<GrpcClient, String>, question: Arc<HookR
 
 /// Adds the requests of `snapshots` to `known`, and drops those that are no longer needed.
 fn sync_requests(
-    snapshots: &BTreeMap<Arc<str>, gateway_shared::pipeline::Snapshot>,
+    snapshots: &BTreeMap<Arc<str>, gateway_pipeline::Snapshot>,
     known: &mut BTreeMap<HookRequestId, HookCall>,
     now: Instant,
 ) {
@@ -303,7 +303,7 @@ fn sync_requests(
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use gateway_shared::api::envoy_gateway::extension::XdsTranslatorHook;
+    use gateway_api::envoy_gateway::extension::XdsTranslatorHook;
 
     use super::*;
 

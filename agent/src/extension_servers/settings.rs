@@ -6,15 +6,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_shared::api::duration;
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::envoy_gateway::extension::{
-    ExtensionManager, ExtensionService, ExtensionServiceRetry, ExtensionTls,
-};
-use gateway_shared::api::gateway_api::references::SecretObjectReference;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::kubernetes::quantity::Quantity;
-use gateway_shared::extension_server::ExtensionServer;
+use gateway_api::duration;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::extension::{ExtensionManager, ExtensionService, ExtensionServiceRetry, ExtensionTls};
+use gateway_api::extension_server::ExtensionServer;
+use gateway_api::gateway_api::references::SecretObjectReference;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::quantity::Quantity;
 use tonic::Code;
 
 use crate::program::checks::positive;

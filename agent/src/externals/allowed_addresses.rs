@@ -6,9 +6,9 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
-use gateway_shared::values::address_range::AddressRange;
-use gateway_shared::values::http_proxy::HttpProxies;
-use gateway_shared::values::local_address::{is_loopback, is_metadata};
+use gateway_ir::values::address_range::AddressRange;
+use gateway_ir::values::http_proxy::HttpProxies;
+use gateway_ir::values::local_address::{is_loopback, is_metadata};
 use hyper_util::client::legacy::connect::dns::{GaiResolver, Name};
 use tower::Service;
 

@@ -4,7 +4,7 @@ use std::io::{self, BufRead, BufReader, Read};
 use std::path::Path;
 
 use flate2::bufread::GzDecoder;
-use gateway_shared::archive_headers::HeaderLimit;
+use gateway_documents::archive_headers::HeaderLimit;
 use tar::Archive;
 
 /// The header of a module: the Wasm magic number, and the version that proxies run.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult, OidcEndpoints};
-use gateway_shared::resources::fetch_requests::Issuer;
+use gateway_resources::externals::{Externals, FetchRequests, FetchResult, OidcEndpoints};
+use gateway_resources::fetch_requests::Issuer;
 use hyper::{HeaderMap, Uri};
 
 use super::allowed_addresses::FetchLimits;
@@ -80,7 +80,7 @@ pub fn endpoints(document: &[u8]) -> Result<OidcEndpoints, FetchError> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::values::http_proxy::HttpProxies;
+    use gateway_ir::values::http_proxy::HttpProxies;
     use proptest::prelude::*;
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
     use tokio::net::{TcpListener, TcpSocket};

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use futures::future::BoxFuture;
-use gateway_shared::resources::externals::{OidcEndpoints, WasmModule};
-use gateway_shared::resources::fetch_requests::{Issuer, ModuleSource};
+use gateway_resources::externals::{OidcEndpoints, WasmModule};
+use gateway_resources::fetch_requests::{Issuer, ModuleSource};
 use tokio::sync::mpsc;
 use tracing::warn;
 

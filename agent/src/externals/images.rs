@@ -1,7 +1,7 @@
 //! Finds an image in a registry, and its layer with the Wasm module. The protocol follows the OCI Distribution
 //! Specification, the image formats the Wasm Image Specification.
 
-use gateway_shared::resources::fetch_requests::{OCI_SCHEME, RegistryCredentials};
+use gateway_resources::fetch_requests::{OCI_SCHEME, RegistryCredentials};
 use hyper::body::Incoming;
 use hyper::header::{ACCEPT, AUTHORIZATION, HeaderMap, HeaderValue, WWW_AUTHENTICATE};
 use hyper::{Response, StatusCode, Uri};
@@ -456,7 +456,7 @@ mod tests {
     #[test]
     fn plain_text_needs_loopback_a_pinned_public_image_or_the_admins_consent() {
         let limits = FetchLimits {
-            proxies: gateway_shared::values::http_proxy::HttpProxies::NONE,
+            proxies: gateway_ir::values::http_proxy::HttpProxies::NONE,
             named: AllowedAddresses::Anywhere,
             redirects: AllowedAddresses::Public,
             insecure_registries: vec!["lab:5000".to_owned()],

@@ -25,7 +25,7 @@ use std::time::{Duration, Instant};
 use futures::StreamExt as _;
 use futures::future::BoxFuture;
 use futures::stream::FuturesUnordered;
-use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult};
+use gateway_resources::externals::{Externals, FetchRequests, FetchResult};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::{info, warn};
@@ -414,7 +414,7 @@ fn publish<Q: FetchRequest>(known: &BTreeMap<Arc<Q>, FetchState<Q::Found>>, outp
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::resources::fetch_requests::Issuer;
+    use gateway_resources::fetch_requests::Issuer;
 
     use super::*;
 

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::resources::externals::{Externals, FetchRequests, FetchResult, WasmModule};
-use gateway_shared::resources::fetch_requests::{ModuleSource, OCI_SCHEME, RegistryCredentials};
+use gateway_resources::externals::{Externals, FetchRequests, FetchResult, WasmModule};
+use gateway_resources::fetch_requests::{ModuleSource, OCI_SCHEME, RegistryCredentials};
 use hyper::{HeaderMap, Uri};
 use tempfile::NamedTempFile;
 
@@ -147,7 +147,7 @@ impl ModuleFetcher {
             None => found,
         };
         // Any registry can name any digest, so a cached layer is only reused for the repository that it came from.
-        let repository_hash = gateway_shared::names::hash(image.repository().as_bytes(), 16);
+        let repository_hash = gateway_api::names::hash(image.repository().as_bytes(), 16);
         let layer_key = format!("layer-{}-{repository_hash}", image.content_digest());
         if let Some(CachedModule { sha256, .. }) = self.store.find(&layer_key) {
             return Ok(CachedModule {

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use gateway_shared::config::MODULE_PORT;
-use gateway_shared::resources::externals::{Externals, FetchRequests};
-use gateway_shared::values::http_proxy::HttpProxies;
+use gateway_api::config::MODULE_PORT;
+use gateway_ir::values::http_proxy::HttpProxies;
+use gateway_resources::externals::{Externals, FetchRequests};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;

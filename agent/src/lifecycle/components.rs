@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
-use gateway_shared::api::envoy_gateway::RuntimeFlag;
-use gateway_shared::config::{Config, SecretKey};
-use gateway_shared::names::{HOST_API_SOCKET, HOST_XDS_SOCKET};
+use gateway_api::config::{Config, SecretKey};
+use gateway_api::envoy_gateway::RuntimeFlag;
+use gateway_api::names::{HOST_API_SOCKET, HOST_XDS_SOCKET};
 use kube::{Api, Client};
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};

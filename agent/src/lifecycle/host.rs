@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gateway_shared::api::envoy_gateway::behavior::Conventions;
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::infra::bootstrap::tuning::ProxyTuning;
-use gateway_shared::names::ENVOY_VERSION;
+use gateway_api::envoy_gateway::behavior::Conventions;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::names::ENVOY_VERSION;
+use gateway_infra::bootstrap::tuning::ProxyTuning;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
@@ -27,7 +27,7 @@ pub(super) fn start(settings: &HostSettings, guard_program: PathBuf) -> anyhow::
         drain_timeout: _,
     } = settings;
     let envoy = envoy_binary::find(envoy_binary.as_deref(), std::env::var_os("PATH").as_deref())?;
-    if !gateway_shared::reports::proxies::is_supported_envoy(&envoy.version) {
+    if !gateway_reports::proxies::is_supported_envoy(&envoy.version) {
         warn!(
             version = envoy.version,
             "the configuration is generated for Envoy {ENVOY_VERSION}; this Envoy version may reject parts of it"
@@ -108,12 +108,12 @@ pub(super) fn desired(
 mod tests {
     use std::sync::Arc;
 
-    use gateway_shared::api::any_object::AnyObject;
-    use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-    use gateway_shared::api::gateway_api::gateway::Gateway;
-    use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
+    use gateway_api::any_object::AnyObject;
+    use gateway_api::config::Config;
+    use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+    use gateway_api::gateway_api::gateway::Gateway;
+    use gateway_api::gateway_api::gateway_class::GatewayClass;
+    use gateway_pipeline as pipeline;
     use serde_json::json;
 
     use super::*;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::resources::envoy_versions::OlderProxies;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_resources::envoy_versions::OlderProxies;
 use tokio::sync::watch;
 
 use crate::evidence::peers::{PeerResponses, Peers};

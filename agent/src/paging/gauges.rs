@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_shared::reports::report::Severity;
-use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_findings::report::Severity;
+use gateway_translate::engine::assembly::RouteId;
 use tokio::sync::watch;
 
 use super::problems::Problem;

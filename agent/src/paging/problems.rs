@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::report::Severity;
-use gateway_shared::reports::traffic::rule_findings;
-use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_findings::report::Severity;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::traffic::findings::rule_findings;
+use gateway_translate::engine::assembly::RouteId;
 
 /// The worst finding on the traffic of one Route.
 #[derive(Clone, Debug, PartialEq, Eq)]

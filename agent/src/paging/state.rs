@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use gateway_shared::reports::report::Severity;
-use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_findings::report::Severity;
+use gateway_translate::engine::assembly::RouteId;
 
 use super::problems::{Problem, Round};
 
@@ -139,8 +139,8 @@ impl PagingState {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::translate::decision::RouteKind;
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_translate::decision::RouteKind;
 
     use super::*;
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args as ClapArgs, CommandFactory as _, FromArgMatches as _, Parser, Subcommand, ValueEnum};
-use gateway_shared::api::duration;
+use gateway_api::duration;
 
 use crate::infra::shutdown_manager::{ManagerArgs, ShutdownArgs};
 

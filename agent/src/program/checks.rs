@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use anyhow::{bail, ensure};
-use gateway_shared::api::duration;
-use gateway_shared::api::envoy_gateway::behavior::Conventions;
-use gateway_shared::api::envoy_gateway::extension::{ExtensionService, GroupVersionKind};
-use gateway_shared::api::envoy_gateway::{Debounce, EnvoyGateway};
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::config::Config;
-use gateway_shared::diagnostic::Diagnostic;
-use gateway_shared::resources::decode::ManifestFinding;
-use gateway_shared::translate::fleets::envoy_proxy;
+use gateway_api::config::Config;
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::duration;
+use gateway_api::envoy_gateway::behavior::Conventions;
+use gateway_api::envoy_gateway::extension::{ExtensionService, GroupVersionKind};
+use gateway_api::envoy_gateway::{Debounce, EnvoyGateway};
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::kinds::{Capability, ObjectKind};
+use gateway_resources::decode::ManifestFinding;
+use gateway_translate::fleets::envoy_proxy;
 
 /// Validates that a duration of the configuration, if set, is greater than zero.
 pub(crate) fn positive(time: Option<duration::Duration>, field: &str) -> anyhow::Result<Option<Duration>> {
@@ -192,7 +192,7 @@ fn is_built_in(backend: &GroupVersionKind) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::resources::decode;
+    use gateway_resources::decode;
 
     use super::*;
 

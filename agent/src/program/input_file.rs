@@ -3,7 +3,7 @@
 use std::io::{Error, Read as _};
 use std::path::Path;
 
-use gateway_shared::yaml::{FILE_BYTES, Limit};
+use gateway_documents::yaml::{FILE_BYTES, Limit};
 
 /// The content of `path`.
 ///

@@ -5,9 +5,9 @@ pub mod kube;
 
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::ManifestFinding;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_resources::Resources;
+use gateway_resources::decode::ManifestFinding;
 use imbl::OrdMap;
 
 /// The kind and key that identify an object.

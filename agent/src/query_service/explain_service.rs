@@ -5,35 +5,34 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::proto::v1::agent_server::{Agent, AgentServer};
-use gateway_shared::proto::v1::{
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::LiveEvidence;
+use gateway_findings::extension_kind::{EXTENSION, parse_type_and_name};
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::{API_VERSION, ReportedObject};
+use gateway_graph::{Graph, ReadableObjects, Selection, graph};
+use gateway_inspect::journey::Journey;
+use gateway_proto::v1::agent_server::{Agent, AgentServer};
+use gateway_proto::v1::{
     ClientTls, ConnectedProxy, ConnectedRequest, ConnectedResponse, DumpRequest, DumpedResource, ExplainRequest,
     ExplainResponse, GraphRequest, GraphResponse, JourneyRequest, JourneyResponse, PreviewRequest, PreviewResponse,
     ProxiesRequest, ProxiesResponse, SendRequest, StatusRequest, StatusResponse, Target, TraceRequest, TraceResponse,
     VersionRequest, VersionResponse,
 };
-use gateway_shared::reports::extension_kind::{EXTENSION, parse_type_and_name};
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::concern::{self, ClusterSelection, EvidenceScope};
-use gateway_shared::reports::facts::evidence::LiveEvidence;
-
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::facts::visibility::VisibleObjects;
-use gateway_shared::reports::filter::{Filter, LabelTerm};
-use gateway_shared::reports::graph::{Graph, ReadableObjects, Selection, graph};
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::{API_VERSION, ReportedObject};
-use gateway_shared::reports::{explain, proxies, resolve, status};
-use gateway_shared::trace::journey::Journey;
-use gateway_shared::trace::live::{LiveProbe, ProbeResult};
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request as TracedRequest;
-use gateway_shared::trace::{AmbiguousGateway, gateways_to_tell_by_address, live, predict, trace};
-use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{Resource, ResourceType};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::evidence_scope::{self as concern, ClusterSelection, EvidenceScope};
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::{explain, proxies, resolve, status};
+use gateway_trace::live::{LiveProbe, ProbeResult};
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request as TracedRequest;
+use gateway_trace::{AmbiguousGateway, gateways_to_tell_by_address, live, predict, trace};
+use gateway_xds::message::json::to_json;
+use gateway_xds::table::{Resource, ResourceType};
 use tokio::task::JoinError;
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};

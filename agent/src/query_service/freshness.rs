@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::facts::{ExplainContext, concern};
-use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::resolve;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainQuery;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::facts::{ExplainContext, evidence_scope as concern};
+use gateway_reports::resolve;
 use kube::Client;
 
 use crate::provider::file::ScanRequests;

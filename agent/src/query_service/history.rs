@@ -3,19 +3,19 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::inspect::timeline::{
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::history::{HISTORY_SECONDS, TrafficHistory};
+use gateway_evidence::live::LiveEvidence;
+use gateway_evidence::requests::RequestScope;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_inspect::timeline::{
     ObservationQuery, ObservationState, RowKind, Timeline, TimelineQuery, TimelineScope, observe, timeline,
 };
-use gateway_shared::proto::v1::{ObserveRequest, ObserveResponse, Target, TimelineRequest};
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::evidence::LiveEvidence;
-use gateway_shared::reports::facts::history::{HISTORY_SECONDS, TrafficHistory};
-use gateway_shared::reports::facts::requests::RequestScope;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::facts::visibility::VisibleObjects;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::resolve;
+use gateway_proto::v1::{ObserveRequest, ObserveResponse, Target, TimelineRequest};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::facts::visibility::VisibleObjects;
+use gateway_reports::resolve;
 use tonic::{Request, Status};
 
 use super::explain_service::{ExplainService, evidence_scope, json, object_query, with_explain_context};

@@ -7,28 +7,28 @@ use std::time::Duration;
 
 use futures::future::join_all;
 use futures::{StreamExt as _, stream};
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::inspect::access_log::AccessLogSetup;
-use gateway_shared::inspect::levels::{LogLevelList, ProxyLevels, requests};
-use gateway_shared::inspect::representation;
-use gateway_shared::inspect::resources::{self, ResourceItem, ResourceList};
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::install::CONFIG_MAP;
-use gateway_shared::proto::v1::inspect_server::{Inspect, InspectServer};
-use gateway_shared::proto::v1::logs_response::What;
-use gateway_shared::proto::v1::{
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::ReportedObject;
+use gateway_inspect::access_log::AccessLogSetup;
+use gateway_inspect::levels::{LogLevelList, ProxyLevels, requests};
+use gateway_inspect::representation;
+use gateway_inspect::resources::{self, ResourceItem, ResourceList};
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_install::CONFIG_MAP;
+use gateway_proto::v1::inspect_server::{Inspect, InspectServer};
+use gateway_proto::v1::logs_response::What;
+use gateway_proto::v1::{
     BootstrapRequest, BootstrapResponse, ConfigurationRequest, ConfigurationResponse, LogLevelsRequest,
     LogLevelsResponse, LogsRequest, LogsResponse, ObserveRequest, ObserveResponse, Pods, RepresentationRequest,
     RepresentationResponse, ResourcesRequest, ResourcesResponse, Target, TimelineRequest, TimelineResponse,
     TrafficRequest, TrafficResponse,
 };
-use gateway_shared::redaction::fields;
-use gateway_shared::redaction::placeholders::Placeholders;
-use gateway_shared::reports::facts::concern::{self, EvidenceScope};
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::{proxies, resolve};
-use gateway_shared::xds::table::ResourceType;
+use gateway_redaction::fields;
+use gateway_redaction::placeholders::Placeholders;
+use gateway_reports::facts::evidence_scope::{self as concern, EvidenceScope};
+use gateway_reports::{proxies, resolve};
+use gateway_xds::table::ResourceType;
 use tokio::time::{Interval, MissedTickBehavior};
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::values::regular_expression::cache::ExpressionCache;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
 use tokio::sync::Mutex;
 
 use crate::program::tasks;

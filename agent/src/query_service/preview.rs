@@ -3,13 +3,13 @@
 use std::fmt;
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::config::Config;
-use gateway_shared::preview::preview_with;
-use gateway_shared::preview::report::Preview;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::resources::decode;
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_preview::preview_with;
+use gateway_preview::report::Preview;
+use gateway_resources::decode;
 use kube::Client;
 use serde_json::Value;
 use tokio::sync::Semaphore;

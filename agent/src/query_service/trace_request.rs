@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::proto::v1::TraceRequest;
-use gateway_shared::trace::request::Request;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_proto::v1::TraceRequest;
+use gateway_trace::request::Request;
 use tonic::Status;
 
 /// The maximum timeout for a request that is sent through a proxy.

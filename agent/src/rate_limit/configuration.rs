@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use envoy_types::pb::google::protobuf::Any;
-use gateway_shared::ir::route::http::HttpRoute;
-use gateway_shared::ir::traffic::rate_limit::GlobalRateLimit;
-use gateway_shared::translate::decision::{ListenerDecision, ParentDecision, RouteFragment};
-use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds::rate_limit_service::{DescriptorLimits, DescriptorPath, encode_domains};
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::traffic::rate_limit::GlobalRateLimit;
+use gateway_translate::decision::{ListenerDecision, ParentDecision, RouteFragment};
+use gateway_translate::translate::Translation;
+use gateway_xds::rate_limit_service::{DescriptorLimits, DescriptorPath, encode_domains};
 use imbl::ordmap::DiffItem;
 use tokio::sync::watch;
 use xxhash_rust::xxh3::Xxh3;
@@ -110,10 +110,10 @@ pub type ConfigurationWatch = watch::Receiver<Option<Arc<RateLimitConfiguration>
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
-    use gateway_shared::resources::decode;
-    use gateway_shared::xds::rate_limit_service::descriptor_limits;
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
+    use gateway_xds::rate_limit_service::descriptor_limits;
     use proptest::prelude::*;
 
     use super::*;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::rate_limit_service::{DescriptorLimit, DescriptorLimits, DescriptorPath};
+use gateway_xds::rate_limit_service::{DescriptorLimit, DescriptorLimits, DescriptorPath};
 
 use super::configuration::{RateLimitRuleId, rule_id};
 
@@ -81,7 +81,7 @@ impl RateLimitRuleHistory {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::rate_limit_service::RateLimitPolicy;
+    use gateway_xds::rate_limit_service::RateLimitPolicy;
 
     use super::*;
 

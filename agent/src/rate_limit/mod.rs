@@ -14,7 +14,7 @@ pub mod start;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-use gateway_shared::api::envoy_gateway::rate_limit::EnvoyGatewayRateLimit;
+use gateway_api::envoy_gateway::rate_limit::EnvoyGatewayRateLimit;
 
 /// The settings of the rate limit service.
 #[derive(Clone, Debug, PartialEq)]

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::process::{ExitStatus, Stdio};
 use std::time::Duration;
 
-use gateway_shared::api::envoy_gateway::rate_limit::EnvoyGatewayRateLimit;
-use gateway_shared::infra::rate_limit::{PORT, environment};
+use gateway_api::envoy_gateway::rate_limit::EnvoyGatewayRateLimit;
+use gateway_infra::rate_limit::{PORT, environment};
 use tokio::process::{Child, Command};
 use tracing::{info, warn};
 

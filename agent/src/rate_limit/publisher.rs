@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds::rate_limit_service::{DescriptorLimits, descriptor_limits};
+use gateway_translate::translate::Translation;
+use gateway_xds::rate_limit_service::{DescriptorLimits, descriptor_limits};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 

@@ -3,11 +3,11 @@
 
 use std::path::Path;
 
-use gateway_shared::api::envoy_gateway::rate_limit::{EnvoyGatewayRateLimit, RateLimitRedisSettings};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::infra::rate_limit::environment::redis_variables;
-use gateway_shared::resources::Resources;
+use gateway_api::envoy_gateway::rate_limit::{EnvoyGatewayRateLimit, RateLimitRedisSettings};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::secret::Secret;
+use gateway_infra::rate_limit::environment::redis_variables;
+use gateway_resources::Resources;
 
 use crate::program::private_files::replace;
 
@@ -112,7 +112,7 @@ fn secret_value<'s>(secret: &'s Secret, secret_key: &ObjectKey, key: &str) -> Re
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::resources::decode;
+    use gateway_resources::decode;
 
     use super::*;
 

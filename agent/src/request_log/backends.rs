@@ -2,11 +2,11 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use gateway_shared::ir::destination::{DestinationEndpoint, DestinationSetting, RouteDestination};
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::translate::decision::{ListenerDecision, RouteFragment};
-use gateway_shared::translate::routes::rules::rule_of;
-use gateway_shared::xds::request_log::RequestLogLine;
+use gateway_findings::report::ReportedObject;
+use gateway_ir::destination::{DestinationEndpoint, DestinationSetting, RouteDestination};
+use gateway_translate::decision::{ListenerDecision, RouteFragment};
+use gateway_translate::routes::rules::rule_of;
+use gateway_xds::request_log::RequestLogLine;
 
 /// The backends of one rule, each with the name of its cluster if it has its own.
 #[derive(Default)]

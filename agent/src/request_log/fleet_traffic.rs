@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
-use gateway_shared::reports::facts::history::RuleHistory;
-use gateway_shared::reports::facts::requests::{ListenerId, RecentRequests, RuleId};
-use gateway_shared::reports::traffic::cause::Cause;
-use gateway_shared::translate::routes::rules::rule_of;
-use gateway_shared::xds::request_log::{ConnectionLine, RequestLogLine, SamplingClass};
-use gateway_shared::xds::table::ResourceType;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::history::RuleHistory;
+use gateway_evidence::requests::{ListenerId, RecentRequests, RuleId};
+use gateway_translate::routes::rules::rule_of;
+use gateway_xds::request_log::{ConnectionLine, RequestLogLine, SamplingClass};
+use gateway_xds::table::ResourceType;
 
 use super::moment::Moment;
 use super::proxy_clock::ProxyClock;

@@ -5,10 +5,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::reports::certificate::{Certificate, certificate};
-use gateway_shared::reports::facts::requests::EndpointProbe;
-use gateway_shared::reports::traffic::probes::HealthRequest;
-use gateway_shared::values::local_address::{is_loopback, is_metadata};
+use gateway_evidence::certificate::{Certificate, certificate};
+use gateway_evidence::requests::EndpointProbe;
+use gateway_ir::values::local_address::{is_loopback, is_metadata};
+use gateway_reports::traffic::probes::HealthRequest;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::time::timeout;

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use gateway_shared::reports::facts::history::{FORMAT, HISTORY_SECONDS, HistoryEvent, RuleHistory, TrafficHistory};
-use gateway_shared::reports::facts::requests::RuleId;
+use gateway_evidence::history::{FORMAT, HISTORY_SECONDS, HistoryEvent, RuleHistory, TrafficHistory};
+use gateway_evidence::requests::RuleId;
 use serde::{Deserialize, Serialize};
 
 use super::roster::Departures;

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::reports::facts::history::HISTORY_SECONDS;
+use gateway_evidence::history::HISTORY_SECONDS;
 
 /// When each replica was first found missing, in milliseconds since 1970, by its name.
 pub type Departures = BTreeMap<String, u64>;

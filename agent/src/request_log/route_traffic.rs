@@ -2,13 +2,13 @@
 
 use std::sync::Arc;
 
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::history::{REMOVED_RULES, RuleHistory};
-use gateway_shared::reports::facts::requests::RuleRequests;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::traffic::cause::Cause;
-use gateway_shared::translate::decision::RouteFragment;
-use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::history::{REMOVED_RULES, RuleHistory};
+use gateway_evidence::requests::RuleRequests;
+use gateway_findings::report::ReportedObject;
+use gateway_pipeline::PipelineOutput;
+use gateway_translate::decision::RouteFragment;
+use gateway_translate::engine::assembly::RouteId;
 
 use super::backends::RuleBackends;
 use super::moment::Moment;

@@ -1,7 +1,7 @@
 //! Recognizes a rule in another version of its Route, where it may have another index.
 
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::decision::RouteFragment;
+use gateway_resources::Resources;
+use gateway_translate::decision::RouteFragment;
 use serde_json::Value;
 use xxhash_rust::xxh3::xxh3_64;
 

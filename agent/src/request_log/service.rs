@@ -3,9 +3,9 @@
 
 use std::time::Instant;
 
-use gateway_shared::proto::logs::logs_service_server::{LogsService, LogsServiceServer};
-use gateway_shared::proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
-use gateway_shared::xds::request_log::{
+use gateway_proto::logs::logs_service_server::{LogsService, LogsServiceServer};
+use gateway_proto::logs::{AnyValue, ExportLogsServiceRequest, ExportLogsServiceResponse, ResourceLogs};
+use gateway_xds::request_log::{
     CONNECTION_SAMPLE, ConnectionLine, ERRORS, OTHERS, REQUEST_SAMPLE, RequestLogLine, SAMPLE_ONE_IN, SamplingClass,
     SamplingLogger,
 };
@@ -167,7 +167,7 @@ impl LogsService for RequestLogService {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::COMPLETE_REQUESTS;
+    use gateway_xds::request_log::COMPLETE_REQUESTS;
 
     use super::*;
 

@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::reports::facts::history::{EventDetail, FORMAT, HISTORY_SECONDS, HistoryEvent};
-use gateway_shared::reports::facts::requests::{RecentRequests, RequestScope, RuleId};
-use gateway_shared::xds::request_log::{COMPLETE_REQUESTS, OTHERS};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_evidence::history::{EventDetail, FORMAT, HISTORY_SECONDS, HistoryEvent};
+use gateway_evidence::requests::{RecentRequests, RequestScope, RuleId};
+use gateway_xds::request_log::{COMPLETE_REQUESTS, OTHERS};
 
 pub use super::fleet_traffic::LogEntry;
 use super::fleet_traffic::{FleetTraffic, TrafficKey};
@@ -279,12 +279,12 @@ impl RequestLog {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
-    use gateway_shared::reports::facts::history::{REMOVED_RULES, TrafficHistory};
-    use gateway_shared::reports::facts::requests::{RuleRequests, TrafficHealth};
-    use gateway_shared::resources::decode;
-    use gateway_shared::xds::request_log::RequestLogLine;
+    use gateway_api::config::Config;
+    use gateway_evidence::history::{REMOVED_RULES, TrafficHistory};
+    use gateway_evidence::requests::{RuleRequests, TrafficHealth};
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
+    use gateway_xds::request_log::RequestLogLine;
     use tokio::sync::watch;
 
     use super::*;

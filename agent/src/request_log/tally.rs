@@ -7,14 +7,14 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use gateway_shared::inspect::traffic::Counts;
-use gateway_shared::ir::destination::BackendCluster;
-use gateway_shared::reports::facts::history::TimeSpent;
-use gateway_shared::reports::facts::requests::{
+use gateway_evidence::cause::{Cause, CauseEffect};
+use gateway_evidence::history::TimeSpent;
+use gateway_evidence::requests::{
     ClientSet, EndpointAttempts, MIN_STREAK, OutcomeGroup, RequestOutcome, RuleRequests, Streak, TrafficHealth,
 };
-use gateway_shared::reports::traffic::cause::{Cause, CauseEffect};
-use gateway_shared::xds::request_log::RequestLogLine;
+use gateway_evidence::traffic_counts::Counts;
+use gateway_ir::destination::BackendCluster;
+use gateway_xds::request_log::RequestLogLine;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::moment::Moment;

@@ -1,10 +1,10 @@
 //! What is kept of one rule or listener: its recent requests, and its last hour.
 
-use gateway_shared::reports::facts::history::{OutcomeKey, RecordedRequest, RuleHistory, TimeSpent};
-use gateway_shared::reports::facts::requests::RuleRequests;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::traffic::cause::Cause;
-use gateway_shared::xds::request_log::RequestLogLine;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::history::{OutcomeKey, RecordedRequest, RuleHistory, TimeSpent};
+use gateway_evidence::requests::RuleRequests;
+use gateway_findings::report::ReportedObject;
+use gateway_xds::request_log::RequestLogLine;
 
 use super::moment::Moment;
 use super::sampling::Sampling;

@@ -1,6 +1,6 @@
 //! A count over a sliding window, in constant space.
 
-use gateway_shared::reports::facts::requests::WINDOW_SECONDS;
+use gateway_evidence::requests::WINDOW_SECONDS;
 
 use super::moment::Moment;
 

@@ -1,8 +1,8 @@
 //! Reads statuses from the API server, and writes them with a `resourceVersion` precondition.
 
-use gateway_shared::api::kinds::KindNames;
-use gateway_shared::api::raw_object::split_extension_key;
-use gateway_shared::translate::status::subjects::StatusSubject;
+use gateway_api::kinds::KindNames;
+use gateway_api::raw_object::split_extension_key;
+use gateway_translate::status::subjects::StatusSubject;
 use kube::Client;
 use kube::api::{PatchParams, PostParams};
 use kube::core::{Request, request};
@@ -198,9 +198,9 @@ mod tests {
     use std::convert::Infallible;
     use std::sync::{Arc, Mutex};
 
-    use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::translate::decision::RouteKind;
-    use gateway_shared::translate::status::subjects::StatusSubjectKind;
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_translate::decision::RouteKind;
+    use gateway_translate::status::subjects::StatusSubjectKind;
     use http_body_util::BodyExt as _;
     use hyper::{Response, StatusCode};
     use kube::client::Body;

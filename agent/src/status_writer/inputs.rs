@@ -2,11 +2,11 @@
 
 use std::sync::Arc;
 
-use gateway_shared::config::Config;
-use gateway_shared::ir::build_report::XdsBuildReport;
-use gateway_shared::status::live::LiveFleets;
-use gateway_shared::translate::status::object::{HeldFleets, Statuses};
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_api::config::Config;
+use gateway_api::status::live::LiveFleets;
+use gateway_ir::build_report::XdsBuildReport;
+use gateway_translate::status::object::{HeldFleets, Statuses};
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 
 use crate::telemetry::trace::Trace;
 use crate::translation::PublishedTranslation;

@@ -14,9 +14,9 @@ use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::config::Config;
-use gateway_shared::status::live::LiveFleets;
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_api::config::Config;
+use gateway_api::status::live::LiveFleets;
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use kube::Client;
 use tokio::sync::watch::Receiver;
 use tokio::task::{self, JoinError, JoinSet};

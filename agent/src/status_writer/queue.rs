@@ -4,7 +4,7 @@
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::{Duration, Instant};
 
-use gateway_shared::translate::status::subjects::StatusSubject;
+use gateway_translate::status::subjects::StatusSubject;
 
 use crate::program::waiting::Backoff;
 
@@ -244,8 +244,8 @@ impl StatusQueue {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::translate::status::subjects::StatusSubjectKind;
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_translate::status::subjects::StatusSubjectKind;
 
     use super::*;
 

@@ -4,10 +4,10 @@ use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::UNIX_EPOCH;
 
-use gateway_shared::api::kubernetes::metadata::{Object as _, Timestamp};
-use gateway_shared::status::merge::merge;
-use gateway_shared::translate::fleets::classes::FINALIZER;
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_api::kubernetes::metadata::{Object as _, Timestamp};
+use gateway_api::status::merge::merge;
+use gateway_translate::fleets::classes::FINALIZER;
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use tracing::{debug, warn};
 
 use super::client::{StatusClient, StatusError, StoredObject};

@@ -4,11 +4,11 @@ use std::net::Ipv6Addr;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_shared::api::envoy_gateway::telemetry::{
+use gateway_api::envoy_gateway::telemetry::{
     EnvoyGatewayMetricSink, EnvoyGatewayOpenTelemetrySink, EnvoyGatewayTraceSink, EnvoyGatewayTraces,
 };
-use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayTelemetry};
-use gateway_shared::api::gateway_api::fraction::Fraction;
+use gateway_api::envoy_gateway::{EnvoyGateway, EnvoyGatewayTelemetry};
+use gateway_api::gateway_api::fraction::Fraction;
 
 use crate::program::checks::positive;
 

@@ -3,17 +3,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::api::raw_object::RawKind;
-use gateway_shared::ir::protection::CertificateRequirement;
-use gateway_shared::ir::route::http::HttpRoute;
-use gateway_shared::ir::security::SecurityFeatures;
-use gateway_shared::ir::tls::TlsConfig;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::decision::{ListenerDecision, RouteFragment};
-use gateway_shared::translate::engine::assembly::RouteId;
-use gateway_shared::translate::policies::forward_auth;
-use gateway_shared::translate::translate::Translation;
+use gateway_api::raw_object::RawKind;
+use gateway_ir::protection::CertificateRequirement;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::security::SecurityFeatures;
+use gateway_ir::tls::TlsConfig;
+use gateway_pipeline::PipelineOutput;
+use gateway_resources::Resources;
+use gateway_translate::decision::{ListenerDecision, RouteFragment};
+use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::policies::forward_auth;
+use gateway_translate::translate::Translation;
 use imbl::OrdMap;
 use imbl::ordmap::DiffItem;
 use serde_json::Value;
@@ -386,9 +386,9 @@ fn required_field(spec: &Value) -> Option<&'static str> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
-    use gateway_shared::resources::decode;
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
     use serde_json::json;
 
     use super::*;

@@ -7,13 +7,12 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::resources::Resources;
-use gateway_shared::trace::journey::RecordedChange;
-use gateway_shared::trace::serving::Publication;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
+use gateway_inspect::journey::RecordedChange;
+use gateway_inspect::serving::Publication;
+use gateway_resources::Resources;
+use gateway_xds::table::{ResourceType, XdsResources};
 use rustc_hash::FxHashMap;
 
 use super::changes::ChangeLog;
@@ -222,9 +221,9 @@ impl JournalState {
 mod tests {
     use std::time::Duration;
 
-    use gateway_shared::api::any_object::AnyObject;
-    use gateway_shared::api::gateway_api::gateway::Gateway;
-    use gateway_shared::xds::table::Resource;
+    use gateway_api::any_object::AnyObject;
+    use gateway_api::gateway_api::gateway::Gateway;
+    use gateway_xds::table::Resource;
     use serde_json::json;
 
     use super::*;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError, Weak};
 
-use gateway_shared::ir::xds::Xds;
-use gateway_shared::translate::fleets::fleet::Fleet;
+use gateway_ir::xds::Xds;
+use gateway_translate::fleets::fleet::Fleet;
 use tokio::sync::watch;
 
 use super::LatestTranslation;
@@ -125,8 +125,8 @@ fn with_invalid_certificate(fleet: &Fleet) -> GaugeSample {
 mod tests {
     use std::time::Instant;
 
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
 
     use super::*;
     use crate::translation::PublishedTranslation;

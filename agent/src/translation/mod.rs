@@ -4,15 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant, SystemTime};
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::config::Config;
-use gateway_shared::extension_server::HookResponses;
-use gateway_shared::pipeline::{self, HeldBack, PipelineOutput};
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::envoy_versions::OlderProxies;
-use gateway_shared::resources::externals::{Externals, FetchRequests};
-use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_api::config::Config;
+use gateway_api::extension_server::HookResponses;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_pipeline::{self as pipeline, HeldBack, PipelineOutput};
+use gateway_resources::Resources;
+use gateway_resources::envoy_versions::OlderProxies;
+use gateway_resources::externals::{Externals, FetchRequests};
+use gateway_translate::translate::Translation;
+use gateway_xds::table::{ResourceType, XdsResources};
 use tokio::sync::{mpsc, watch};
 use tokio_util::sync::CancellationToken;
 use tracing::{debug, error, info, warn};
@@ -603,12 +603,12 @@ fn trace_publication(trace: &Trace, key: &str, table: &XdsResources, started: In
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::any_object::AnyObject;
-    use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-    use gateway_shared::api::envoy_proxy::EnvoyProxy;
-    use gateway_shared::api::gateway_api::gateway::Gateway;
-    use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-    use gateway_shared::translate::fleets::fleet::Fleet;
+    use gateway_api::any_object::AnyObject;
+    use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+    use gateway_api::envoy_proxy::EnvoyProxy;
+    use gateway_api::gateway_api::gateway::Gateway;
+    use gateway_api::gateway_api::gateway_class::GatewayClass;
+    use gateway_translate::fleets::fleet::Fleet;
     use serde_json::json;
 
     use super::*;

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{AdmissionError, ObjectKey};
-use gateway_shared::api::raw_object::RawKind;
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::decision::RouteKind;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
+use gateway_api::raw_object::RawKind;
+use gateway_resources::Resources;
+use gateway_translate::decision::RouteKind;
 use serde_json::Value;
 use tracing::{info, warn};
 
@@ -231,10 +231,10 @@ pub(super) fn is_marked(object: &AnyObject) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
-    use gateway_shared::resources::decode;
-    use gateway_shared::xds::table::ResourceType;
+    use gateway_api::config::Config;
+    use gateway_pipeline as pipeline;
+    use gateway_resources::decode;
+    use gateway_xds::table::ResourceType;
 
     use super::*;
 
@@ -312,7 +312,7 @@ spec:
                 .count(),
             2
         );
-        let route = |route: &Arc<gateway_shared::ir::route::http::HttpRoute>| {
+        let route = |route: &Arc<gateway_ir::route::http::HttpRoute>| {
             let prefix = route.path_match.as_ref().and_then(|path| path.prefix.clone());
             (prefix.unwrap_or_default(), route.direct_response.is_some())
         };

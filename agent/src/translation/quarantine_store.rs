@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{AdmissionError, Object as _, ObjectKey};
-use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::install::{MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP};
-use gateway_shared::resources::decode;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{AdmissionError, Object as _, ObjectKey};
+use gateway_api::kubernetes::secret::Secret;
+use gateway_install::{MANAGED_BY, MANAGER, REFUSED_CONFIG_MAP};
+use gateway_resources::decode;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{ObjectMeta, Patch, PatchParams, PostParams};
 use kube::runtime::watcher::{self, Event};
@@ -334,7 +334,7 @@ mod tests {
     use axum::Router;
     use axum::extract::Request;
     use axum::http::{Method, StatusCode};
-    use gateway_shared::api::any_object::AnyObject;
+    use gateway_api::any_object::AnyObject;
     use tokio_util::sync::CancellationToken;
 
     use super::*;

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::envoy_proxy::EnvoyProxy;
-use gateway_shared::api::gateway_api::gateway::Gateway;
-use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-use gateway_shared::api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
-use gateway_shared::resources::Resources;
+use gateway_api::any_object::AnyObject;
+use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::gateway_api::gateway::Gateway;
+use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_api::kubernetes::metadata::{Object, ObjectKey, Timestamp};
+use gateway_resources::Resources;
 use tracing::warn;
 
 /// The objects of the previous translation.
@@ -79,9 +79,9 @@ fn deleted(proxy: &Arc<EnvoyProxy>, now: Option<Timestamp>) -> AnyObject {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline::{self, PipelineOutput};
+    use gateway_api::config::Config;
+    use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+    use gateway_pipeline::{self as pipeline, PipelineOutput};
     use serde_json::{Value, json};
 
     use super::*;

@@ -8,8 +8,8 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
 
-use gateway_shared::config::Config;
-use gateway_shared::translate::translate::Translation;
+use gateway_api::config::Config;
+use gateway_translate::translate::Translation;
 use k8s_openapi::api::authentication::v1::{TokenReviewStatus, UserInfo};
 use kube::Client;
 use tokio::sync::watch;

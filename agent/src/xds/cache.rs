@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
-use gateway_shared::xds::{WireCache, usual_name};
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResources};
+use gateway_xds::{WireCache, usual_name};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
 use envoy_types::pb::google::rpc::Status;
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 
 use super::cache::Snapshot;
 use super::pace::Pacer;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::SystemTime;
 
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::xds::table::ResourceType;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_xds::table::ResourceType;
 use tokio::sync::Notify;
 
 use super::node::NodeIdentity;

@@ -4,8 +4,8 @@
 use envoy_types::pb::envoy::service::discovery::v3::{
     DeltaDiscoveryRequest, DeltaDiscoveryResponse, DiscoveryRequest, DiscoveryResponse, Resource,
 };
-use gateway_shared::xds::request_log::{LogWeights, RUNTIME_LAYER};
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::request_log::{LogWeights, RUNTIME_LAYER};
+use gateway_xds::table::ResourceType;
 use prost::Message as _;
 use tokio::sync::watch;
 
@@ -141,7 +141,7 @@ fn encode(weights: &LogWeights, variant: XdsVariant) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::SamplingClass;
+    use gateway_xds::request_log::SamplingClass;
 
     use super::*;
 

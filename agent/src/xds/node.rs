@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::config::core::v3::node::UserAgentVersionType;
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 
 /// A proxy's identity, as it claims on its stream.
 #[derive(Clone, Debug, PartialEq, Eq)]

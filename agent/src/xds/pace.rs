@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3::{Secret, secret};
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
-use gateway_shared::xds::usual_name;
+use gateway_xds::table::{Resource, ResourceType, XdsResourceChange, XdsResources};
+use gateway_xds::usual_name;
 use prost::Message as _;
 
 use super::cache::Snapshot;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use axum::body::Body;
 use axum::routing::{MethodRouter, post};
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 use tokio::net::TcpListener;
 use tokio::sync::{mpsc, watch};
 use tokio_stream::Stream as AsyncStream;

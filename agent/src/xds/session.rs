@@ -8,8 +8,8 @@ use std::time::{Duration, Instant, SystemTime};
 
 use envoy_types::pb::envoy::config::core::v3::Node;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryRequest, DiscoveryRequest};
-use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::{usual_name, with_usual_names};
+use gateway_xds::table::ResourceType;
+use gateway_xds::{usual_name, with_usual_names};
 use tokio::sync::{mpsc, watch};
 use tokio_stream::{Stream as AsyncStream, StreamExt};
 use tonic::Status;

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use gateway_shared::api::duration;
+use gateway_api::duration;
 
 /// How to reach a cluster. The defaults are kubectl's: `KUBECONFIG`, then `~/.kube/config`, then the pod's own account.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use gateway_shared::api::duration;
-use gateway_shared::reports::facts::history::HISTORY_SECONDS;
+use gateway_api::duration;
+use gateway_evidence::history::HISTORY_SECONDS;
 
 use super::output::{FailOn, Format};
 use super::selection::ScopeFlags;

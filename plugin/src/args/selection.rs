@@ -1,8 +1,8 @@
 //! Which objects are meant: `TYPE/NAME`, `TYPE NAME`, `-n`, `-A`, `-l`.
 
 use clap::Args;
-use gateway_shared::reports::extension_kind::parse_type_and_name;
-use gateway_shared::reports::question::ExplainKind;
+use gateway_findings::extension_kind::parse_type_and_name;
+use gateway_findings::query::ExplainKind;
 
 /// The namespace flags.
 #[derive(Clone, Debug, Default, Args)]

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use gateway_shared::api::duration;
-use gateway_shared::api::kubernetes::metadata::Timestamp;
+use gateway_api::duration;
+use gateway_api::kubernetes::metadata::Timestamp;
 
 use super::connection::ConnectionFlags;
 

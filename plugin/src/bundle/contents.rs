@@ -4,19 +4,19 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::config::Config;
-use gateway_shared::pipeline;
-use gateway_shared::redaction::placeholders::Placeholders;
-use gateway_shared::redaction::{fields, logs, messages, objects, redact_text};
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::report::{ReportedObject, UnreadItem};
-use gateway_shared::reports::status::status;
-use gateway_shared::resources::{Resources, decode};
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::report::{ReportedObject, UnreadItem};
+use gateway_pipeline as pipeline;
+use gateway_redaction::placeholders::Placeholders;
+use gateway_redaction::{fields, logs, messages, objects, redact_text};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::filter::Filter;
+use gateway_reports::status::status;
+use gateway_resources::{Resources, decode};
 use serde::Serialize;
 use serde_json::{Value, json};
 

@@ -5,7 +5,7 @@ pub(crate) mod contents;
 pub mod support_bundle;
 mod unpacking;
 
-/// The archive's metadata: a [`Recording`](gateway_shared::reports::report::Recording).
+/// The archive's metadata: a [`Recording`](gateway_findings::report::Recording).
 pub const METADATA: &str = "bundle.json";
 /// The folder with the objects, one list per kind.
 pub const OBJECTS: &str = "objects";

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::io::{self, Read};
 
-use gateway_shared::archive_headers::HeaderLimit;
-use gateway_shared::yaml;
+use gateway_documents::archive_headers::HeaderLimit;
+use gateway_documents::yaml;
 
 /// The maximum unpacked size, to guard against decompression bombs.
 const MAX_UNPACKED_BYTES: u64 = 2 << 30;

@@ -6,31 +6,31 @@ use std::future::Future;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::inspect::levels::LogLevelList;
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::timeline::{Observation, RowKind, Timeline};
-use gateway_shared::inspect::traffic::{Sample, UnresponsiveProxy};
-use gateway_shared::preview::report::Preview;
-use gateway_shared::proto::v1::agent_client::AgentClient;
-use gateway_shared::proto::v1::inspect_client::InspectClient;
-use gateway_shared::proto::v1::logs_response::What;
-use gateway_shared::proto::v1::{
+use gateway_api::any_object::AnyObject;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::extension_kind::as_typed;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::Report;
+use gateway_graph::Graph;
+use gateway_inspect::journey::Journey;
+use gateway_inspect::levels::LogLevelList;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::timeline::{Observation, RowKind, Timeline};
+use gateway_inspect::traffic::{Sample, UnresponsiveProxy};
+use gateway_preview::report::Preview;
+use gateway_proto::v1::agent_client::AgentClient;
+use gateway_proto::v1::inspect_client::InspectClient;
+use gateway_proto::v1::logs_response::What;
+use gateway_proto::v1::{
     BootstrapRequest, BootstrapResponse, ClientTls, ConfigurationRequest, ExplainRequest, GraphRequest, JourneyRequest,
     LogLevelsRequest, LogsRequest, ObserveRequest, PreviewRequest, ProxiesRequest, RepresentationRequest,
     ResourcesRequest, SendRequest, StatusRequest, Target, TimelineRequest, TraceRequest, TrafficRequest,
     VersionRequest, VersionResponse,
 };
-use gateway_shared::reports::extension_kind::as_typed;
-use gateway_shared::reports::graph::Graph;
-use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::StatusList;
-use gateway_shared::trace::journey::Journey;
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request as Traced;
+use gateway_reports::proxies::ProxyList;
+use gateway_reports::status::StatusList;
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request as Traced;
 use hyper_util::rt::TokioIo;
 use serde::de::DeserializeOwned;
 use serde_json::Value;

@@ -2,24 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::inspect::levels::LogLevelList;
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::preview::report::Preview;
-use gateway_shared::proto::v1::{
+use gateway_api::any_object::AnyObject;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue::PARENT_KIND_NOT_SERVED;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::Report;
+use gateway_graph::Graph;
+use gateway_inspect::levels::LogLevelList;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_preview::report::Preview;
+use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
-use gateway_shared::reports::findings::PARENT_KIND_NOT_SERVED;
-use gateway_shared::reports::graph::Graph;
-use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::{self, ObjectState, StatusList, StatusRow};
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request;
+use gateway_reports::proxies::ProxyList;
+use gateway_reports::status::{self, ObjectState, StatusList, StatusRow};
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request;
 use serde_json::Value;
 
 use super::agent::{RunningAgent, target};

@@ -2,18 +2,18 @@
 
 use std::cell::RefCell;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::config::Config;
-use gateway_shared::ir::values::regular_expression::cache::ExpressionCache;
-use gateway_shared::proto::v1::Target;
-use gateway_shared::reports::extension_kind::parse_type_and_name;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::filter::{Filter, LabelTerm};
-use gateway_shared::reports::graph::{self, Graph, ReadableObjects, Selection};
-use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request;
-use gateway_shared::trace::{self, AmbiguousGateway};
+use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::extension_kind::parse_type_and_name;
+use gateway_findings::query::ExplainQuery;
+use gateway_graph::{self as graph, Graph, ReadableObjects, Selection};
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_proto::v1::Target;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request;
+use gateway_trace::{self as trace, AmbiguousGateway};
 
 use crate::exit::Failure;
 

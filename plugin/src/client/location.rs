@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use gateway_shared::install::API_PORT;
-use gateway_shared::names::{HOST_API_SOCKET, HOST_STATE};
+use gateway_api::names::{HOST_API_SOCKET, HOST_STATE};
+use gateway_install::API_PORT;
 
 use crate::args::source::{AgentFlags, LOCAL_AGENT};
 

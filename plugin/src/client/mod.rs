@@ -13,10 +13,10 @@ pub(crate) mod queries;
 use std::collections::BTreeSet;
 use std::ops::Deref;
 
-use gateway_shared::reports::report;
-use gateway_shared::reports::status::StatusRow;
-use gateway_shared::reports::words::list;
-use gateway_shared::trace::report::Trace;
+use gateway_findings::report;
+use gateway_findings::words::list;
+use gateway_reports::status::StatusRow;
+use gateway_trace::report::Trace;
 
 pub use self::agent::RunningAgent;
 pub(crate) use self::agent::{Freshness, target};

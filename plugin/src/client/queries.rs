@@ -2,23 +2,23 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::inspect::levels::LogLevelList;
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::preview::report::Preview;
-use gateway_shared::proto::v1::{
+use gateway_api::any_object::AnyObject;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainQuery;
+use gateway_findings::report::Report;
+use gateway_graph::Graph;
+use gateway_inspect::levels::LogLevelList;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_preview::report::Preview;
+use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
-use gateway_shared::reports::graph::Graph;
-use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::StatusList;
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request as Traced;
+use gateway_reports::proxies::ProxyList;
+use gateway_reports::status::StatusList;
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request as Traced;
 use serde_json::Value;
 
 use crate::exit::{Exit, Failure};

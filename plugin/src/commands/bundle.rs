@@ -5,24 +5,24 @@ use std::ops::ControlFlow;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::{Sample, Traffic, UnresponsiveProxy};
-use gateway_shared::install::SECRETS;
-use gateway_shared::proto::v1::{
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
+use gateway_api::kinds::{Capability, ObjectKind};
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_findings::extension_kind::EXTENSION;
+use gateway_findings::query::ExplainQuery;
+use gateway_findings::report::{API_VERSION, Recording, UnreadItem};
+use gateway_findings::shell::ShellCommand;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::traffic::{Sample, Traffic, UnresponsiveProxy};
+use gateway_install::SECRETS;
+use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, LogLines, LogsRequest, ProxiesRequest, ResourcesRequest,
     StatusRequest, VersionResponse,
 };
-use gateway_shared::redaction::REDACTED;
-use gateway_shared::redaction::objects::referenced;
-use gateway_shared::reports::extension_kind::EXTENSION;
-use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::report::{API_VERSION, Recording, UnreadItem};
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::reports::status::StatusList;
+use gateway_redaction::REDACTED;
+use gateway_redaction::objects::referenced;
+use gateway_reports::status::StatusList;
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{Api, LogParams};
 use serde_json::{Value, json};

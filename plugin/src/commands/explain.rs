@@ -4,16 +4,15 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use gateway_shared::inspect::timeline::{Observation, RowKind, Timeline};
+use gateway_findings::extension_kind::{as_typed, parse_type_and_name};
+use gateway_findings::query::ExplainQuery;
+use gateway_findings::report::{Layer, Report, Verdict};
+use gateway_findings::shell::ShellCommand;
+use gateway_inspect::timeline::{Observation, RowKind, Timeline};
+use gateway_reports as reports;
+use gateway_reports::filter::Filter;
+use gateway_reports::status::{ObjectState, StatusRow, state_of};
 use serde::Serialize;
-
-use gateway_shared::reports;
-use gateway_shared::reports::extension_kind::{as_typed, parse_type_and_name};
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::report::{Layer, Report, Verdict};
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::reports::status::{ObjectState, StatusRow, state_of};
 
 use crate::args::explain::{Explain, FixMode};
 use crate::args::output::{DocumentFormat, FailOn, Format};

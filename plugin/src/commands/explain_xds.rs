@@ -1,7 +1,7 @@
 //! `explain xds NAME`: which object an Envoy resource was generated for.
 
-use gateway_shared::inspect::resources::ResourceItem;
-use gateway_shared::xds::table::ResourceType;
+use gateway_inspect::resources::ResourceItem;
+use gateway_xds::table::ResourceType;
 
 use super::inspect::snapshot::resources;
 use crate::args::output::{DocumentFormat, Format};

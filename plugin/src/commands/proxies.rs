@@ -1,8 +1,8 @@
 //! `proxies`: what each Envoy runs, and what it should run.
 
-use gateway_shared::proto::v1::ProxiesRequest;
-use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
+use gateway_proto::v1::ProxiesRequest;
+use gateway_reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
 
 use super::watch::watch;
 use crate::args::output::{DocumentFormat, Format};

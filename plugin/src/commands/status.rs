@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::proto::v1::{self as proto, StatusRequest};
-use gateway_shared::reports::extension_kind::{EXTENSION, as_typed, query_matches};
-use gateway_shared::reports::filter::{Filter, LabelTerm};
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::{LayerName, ReportedObject};
-use gateway_shared::reports::status::{self, ObjectState, StatusList, StatusRow};
+use gateway_findings::extension_kind::{EXTENSION, as_typed, query_matches};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_proto::v1::{self as proto, StatusRequest};
+use gateway_reports::filter::{Filter, LabelTerm};
+use gateway_reports::status::{self, ObjectState, StatusList, StatusRow};
 
 use super::watch::watch;
 use crate::args::output::FailOn;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
-use gateway_shared::names::ENVOY_VERSION;
-use gateway_shared::proto::v1::{ProxiesRequest, VersionResponse};
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
+use gateway_api::names::ENVOY_VERSION;
+use gateway_proto::v1::{ProxiesRequest, VersionResponse};
 use serde::Serialize;
 
 use crate::args::output::Format;

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, SystemTime};
 
 use base64::Engine as _;
-use gateway_shared::install::{InstallKind, InstallObject, InstallStep, NAME, SECRETS, Validity, validity};
+use gateway_install::{InstallKind, InstallObject, InstallStep, NAME, SECRETS, Validity, validity};
 use tokio::time::Instant;
 
 use super::facts::ClusterState;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
+use gateway_install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
 use k8s_openapi::ByteString;
 use k8s_openapi::api::core::v1::Secret;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
@@ -15,7 +15,7 @@ use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};
 
 /// The Secret that holds the backup.
-pub const NAME: &str = gateway_shared::names::TAKE_OVER_BACKUP;
+pub const NAME: &str = gateway_api::names::TAKE_OVER_BACKUP;
 
 const KEY: &str = "objects.json";
 

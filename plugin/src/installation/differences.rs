@@ -4,14 +4,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::raw_object::RawKind;
-use gateway_shared::config::Config;
-use gateway_shared::install::{InstallKind, InstallOptions};
-use gateway_shared::names::FLEET_LABELS;
-use gateway_shared::reports::direct::reading::UnreadObjects;
-use gateway_shared::reports::direct::translation::decode_cluster_objects;
-use gateway_shared::translate::status::differences::{Difference, difference, takeover_differences};
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::names::FLEET_LABELS;
+use gateway_api::raw_object::RawKind;
+use gateway_install::{InstallKind, InstallOptions};
+use gateway_offline::cluster::translation::decode_cluster_objects;
+use gateway_reports::direct::reading::UnreadObjects;
+use gateway_translate::status::differences::{Difference, difference, takeover_differences};
 use serde_json::Value;
 
 use super::downgrades;

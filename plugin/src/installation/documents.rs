@@ -1,7 +1,7 @@
 //! Prints the objects of an installation, as manifests or as a table.
 
-use gateway_shared::install::InstallObject;
-use gateway_shared::install::changes::FieldChange;
+use gateway_install::InstallObject;
+use gateway_install::changes::FieldChange;
 use serde_json::{Value, json};
 
 use super::objects::Key;

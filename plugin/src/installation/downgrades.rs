@@ -1,16 +1,16 @@
 //! Finds the running proxies that the agent would replace with an older Envoy, or would no longer update.
 
-use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
-use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::infra::object::envoy_container;
-use gateway_shared::infra::render::render;
-use gateway_shared::infra::settings::InfraSettings;
-use gateway_shared::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::translate::status::differences::Difference;
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
-use gateway_shared::translate::translate::{TranslationCache, translate};
+use gateway_api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::names::{OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE};
+use gateway_infra::object::envoy_container;
+use gateway_infra::render::render;
+use gateway_infra::settings::InfraSettings;
+use gateway_resources::Resources;
+use gateway_translate::fleets::fleet::Fleet;
+use gateway_translate::status::differences::Difference;
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_translate::translate::{TranslationCache, translate};
 use serde_json::Value;
 
 use super::objects::image_name_and_tag;
@@ -104,7 +104,7 @@ fn envoy_version(image: &str) -> Option<Version> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::resources::decode;
+    use gateway_resources::decode;
     use serde_json::json;
 
     use super::*;

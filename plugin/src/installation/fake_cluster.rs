@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Mutex, PoisonError};
 
-use gateway_shared::install::{InstallKind, InstallObject};
+use gateway_install::{InstallKind, InstallObject};
 use hyper::{Request, Response, StatusCode};
 use kube::client::Body;
 use kube::{Client, Config};

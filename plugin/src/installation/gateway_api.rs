@@ -3,8 +3,8 @@
 use std::path::Path;
 use std::time::Duration;
 
-use gateway_shared::install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{InstallKind, InstallObject, InstallStep, MANAGED_BY, MANAGER};
 use http_body_util::{BodyExt as _, Limited};
 use kube::client::Body;
 use serde::Deserialize as _;
@@ -178,7 +178,7 @@ impl GatewayApiCrds {
 fn objects_in(file: &SourceFile) -> Result<Vec<InstallObject>, Failure> {
     let bad = |message: String| Failure::new(Exit::BadInput, format!("{}: {message}", file.name));
     let mut objects = Vec::new();
-    for document in gateway_shared::yaml::documents(&file.text).map_err(|error| bad(error.to_string()))? {
+    for document in gateway_documents::yaml::documents(&file.text).map_err(|error| bad(error.to_string()))? {
         let content =
             Value::deserialize(document).map_err(|error| bad(format!("not valid Gateway API CRDs: {error}")))?;
         if !content.is_null() {

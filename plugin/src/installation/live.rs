@@ -1,10 +1,10 @@
 //! The objects of an installation in the cluster: read, applied, replaced, deleted.
 
-use gateway_shared::api::kinds::{KindNames, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::install::changes::changes;
-use gateway_shared::install::{InstallKind, InstallObject, MANAGER};
-use gateway_shared::reading::read;
+use gateway_api::kinds::{KindNames, ObjectKind};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::reading::read;
+use gateway_install::changes::changes;
+use gateway_install::{InstallKind, InstallObject, MANAGER};
 use kube::api::{Api, ApiResource, DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams};
 use kube::{Client, Resource};
 use serde::de::{DeserializeOwned, Error as _};
@@ -378,7 +378,7 @@ mod tests {
             response(code, body)
         });
         let object = InstallObject::new(
-            gateway_shared::install::InstallStep::Agent,
+            gateway_install::InstallStep::Agent,
             InstallKind::Service,
             serde_json::json!({ "metadata": { "name": "a", "namespace": "gw", "resourceVersion": "1" } }),
         );

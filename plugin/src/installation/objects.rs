@@ -1,7 +1,7 @@
 //! The objects of an installation: their kinds, their keys, and what their labels say about who made them.
 
-use gateway_shared::api::envoy_gateway::behavior::Behavior;
-use gateway_shared::install::{CONFIG_KEY, InstallKind, InstallObject, MANAGED_BY, MANAGER, VERSION};
+use gateway_api::envoy_gateway::behavior::Behavior;
+use gateway_install::{CONFIG_KEY, InstallKind, InstallObject, MANAGED_BY, MANAGER, VERSION};
 use serde_json::Value;
 
 use super::version::{Version, version};

@@ -1,6 +1,6 @@
 //! Detects Kubernetes distributions that restrict what an installation may do.
 
-use gateway_shared::install::values::Values;
+use gateway_install::values::Values;
 
 use crate::cluster::Cluster;
 use crate::exit::Failure;

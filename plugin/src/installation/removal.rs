@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
-use gateway_shared::install::{AUTHORITY_CONFIG_MAP, InstallKind, REFUSED_CONFIG_MAP, SECRETS};
-use gateway_shared::names::DISCOVERY_CONFIG_MAP;
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
+use gateway_api::names::DISCOVERY_CONFIG_MAP;
+use gateway_install::{AUTHORITY_CONFIG_MAP, InstallKind, REFUSED_CONFIG_MAP, SECRETS};
 
 use super::backup;
 use super::objects::{GATEWAY_API_EXPERIMENTAL, Key, LEASE};
@@ -169,7 +169,7 @@ impl Removal {
         if self.namespace {
             *counts.entry(InstallKind::Namespace).or_default() += 1;
         }
-        gateway_shared::install::format_counts(counts.into_iter())
+        gateway_install::format_counts(counts.into_iter())
     }
 }
 

@@ -3,17 +3,17 @@
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use gateway_shared::api::envoy_gateway::behavior::Behavior;
-use gateway_shared::api::envoy_proxy::profile;
-use gateway_shared::config::DEFAULT_CONTROLLER_NAMESPACE;
-use gateway_shared::install::chart::ChartValues;
-use gateway_shared::install::chart::keys::ValuesKeyCheck;
-use gateway_shared::install::configuration::ConfigFile;
-use gateway_shared::install::options::DEFAULT_INSTANCE;
-use gateway_shared::install::values::{self, Values};
-use gateway_shared::install::{CHART, CLUSTER_DOMAIN, InstallKind, InstallOptions, NAME, VALUES_ANNOTATION};
-use gateway_shared::reading;
-use gateway_shared::resources::decode;
+use gateway_api::config::DEFAULT_CONTROLLER_NAMESPACE;
+use gateway_api::envoy_gateway::behavior::Behavior;
+use gateway_api::envoy_proxy::profile;
+use gateway_documents::reading;
+use gateway_install::chart::ChartValues;
+use gateway_install::chart::keys::ValuesKeyCheck;
+use gateway_install::configuration::ConfigFile;
+use gateway_install::options::DEFAULT_INSTANCE;
+use gateway_install::values::{self, Values};
+use gateway_install::{CHART, CLUSTER_DOMAIN, InstallKind, InstallOptions, NAME, VALUES_ANNOTATION};
+use gateway_resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::ResourceRequirements;
 use k8s_openapi::apimachinery::pkg::api::resource::Quantity;
@@ -356,7 +356,7 @@ pub const VERSION: &str = concat!("v", env!("CARGO_PKG_VERSION"));
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::{CONFIG_KEY, MANAGED_BY, MANAGER};
+    use gateway_install::{CONFIG_KEY, MANAGED_BY, MANAGER};
 
     use super::*;
 

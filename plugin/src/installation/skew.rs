@@ -3,10 +3,10 @@
 use std::cmp::Ordering;
 use std::collections::BTreeSet;
 
-use gateway_shared::api::kinds::ENVOY_GATEWAY;
-use gateway_shared::names::ENVOY_VERSION;
-use gateway_shared::reports::proxies::is_supported_envoy;
-use gateway_shared::reports::report::API_VERSION;
+use gateway_api::kinds::ENVOY_GATEWAY;
+use gateway_api::names::ENVOY_VERSION;
+use gateway_findings::report::API_VERSION;
+use gateway_reports::proxies::is_supported_envoy;
 use serde::Serialize;
 
 use crate::args::installation::install::Channel;

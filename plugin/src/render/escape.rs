@@ -6,7 +6,7 @@
 use std::hash::{BuildHasher, RandomState};
 use std::sync::LazyLock;
 
-use gateway_shared::reports::escape::{is_printable, one_line};
+use gateway_findings::escape::{is_printable, one_line};
 
 /// How a control sequence starts.
 const START: &str = "\x1b[";

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::reports::escape::one_line;
-use gateway_shared::reports::graph::{Graph, Node, Tier};
-use gateway_shared::reports::status::ObjectState;
+use gateway_findings::escape::one_line;
+use gateway_graph::{Graph, Node, Tier};
+use gateway_reports::status::ObjectState;
 
 use super::status::mark;
 use super::style::Style;

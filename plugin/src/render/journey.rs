@@ -1,7 +1,7 @@
 //! Renders how changes propagated, as a small timeline per change.
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::trace::journey::{Journey, Propagation, ProxyArrival, Step};
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_inspect::journey::{Journey, Propagation, ProxyArrival, Step};
 
 use super::style::{Mark, Style, Tone};
 
@@ -133,7 +133,7 @@ pub(crate) fn duration(milliseconds: u64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::ReportedObject;
+    use gateway_findings::report::ReportedObject;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use gateway_shared::reports::escape::one_line;
+use gateway_findings::escape::one_line;
 
 /// A report with one test case per result, and its failure messages.
 pub fn junit<'r>(suite: &str, results: impl IntoIterator<Item = (&'r str, &'r [String])>) -> String {

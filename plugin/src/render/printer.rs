@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::io::Write;
 
-use gateway_shared::reports::escape::json;
-use gateway_shared::reports::report::ReportedObject;
+use gateway_findings::escape::json;
+use gateway_findings::report::ReportedObject;
 use serde::Serialize;
 
 use super::escape;
@@ -148,7 +148,7 @@ fn split_documents(text: &str) -> Vec<String> {
 
 /// The values of the YAML `document`, with escapes in its strings; `None` if it is empty or no valid YAML.
 fn encoded_again(document: &str) -> Option<String> {
-    let value: serde_json::Value = gateway_shared::yaml::file(document).ok()?;
+    let value: serde_json::Value = gateway_documents::yaml::file(document).ok()?;
     if value.is_null() {
         return None;
     }

@@ -1,8 +1,8 @@
 //! Renders proxies: one line each, or one line per resource type.
 
 use comfy_table::Cell;
-use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
-use gateway_shared::reports::words::{age, proxies};
+use gateway_findings::words::{age, proxies};
+use gateway_reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState, ServedType};
 
 use super::style::{Mark, Style, Tone};
 use super::table::{state, table as rows};
@@ -215,7 +215,7 @@ fn summary_line(items: &[ProxyRow], style: &Style) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::ReportedObject;
+    use gateway_findings::report::ReportedObject;
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

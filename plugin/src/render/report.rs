@@ -1,12 +1,12 @@
 //! Renders one report: the verdict with its cause and its fixes, and then the five layers.
 
-use gateway_shared::inspect::resources::leaves;
-use gateway_shared::reports::headline::Headline;
-use gateway_shared::reports::report::{
+use gateway_findings::report::{
     EffectivePolicy, Fact, Finding, GeneratedNames, Layer, Report, ReportedObject, Severity, Verdict,
 };
-use gateway_shared::reports::status::ObjectState;
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
+use gateway_inspect::resources::leaves;
+use gateway_reports::headline::Headline;
+use gateway_reports::status::ObjectState;
 use serde_json::Value;
 
 use super::style::{Mark, Style, Tone};
@@ -395,8 +395,8 @@ impl Page<'_> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::findings;
-    use gateway_shared::reports::report::{Layer, LayerName, ReportedObject};
+    use gateway_findings::catalogue as findings;
+    use gateway_findings::report::{Layer, LayerName, ReportedObject};
 
     use super::super::snapshots::{check, check_wide, documents};
     use super::*;

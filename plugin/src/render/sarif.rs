@@ -1,8 +1,8 @@
 //! Findings as SARIF 2.1.0, which code scanning reads.
 
-use gateway_shared::preview::report::{Coverage, FindingState, Preview, PreviewFinding, Suppression, UncomparedFiles};
-use gateway_shared::reports::findings::{CATALOGUE, FindingType};
-use gateway_shared::reports::report::{Finding, Severity};
+use gateway_findings::catalogue::{CATALOGUE, FindingType};
+use gateway_findings::report::{Finding, Severity};
+use gateway_preview::report::{Coverage, FindingState, Preview, PreviewFinding, Suppression, UncomparedFiles};
 use serde::Serialize;
 
 use crate::render::preview::full_cause;

@@ -1,7 +1,7 @@
 //! Renders tables: columns fit their content, and the last one is truncated at the terminal's width.
 
 use comfy_table::{Cell, CellAlignment, Color, ColumnConstraint, ContentArrangement, Row, Table, presets};
-use gateway_shared::reports::escape::{is_printable, one_line};
+use gateway_findings::escape::{is_printable, one_line};
 
 use super::escape::with_own_colors;
 use super::style::{Mark, Style, Tone};

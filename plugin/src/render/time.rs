@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::OnceLock;
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
+use gateway_api::kubernetes::metadata::Timestamp;
 use k8s_openapi::jiff;
 use k8s_openapi::jiff::tz::TimeZone;
 

@@ -1,8 +1,8 @@
 //! Renders the trace of one request: one line per stage, and the final response.
 
-use gateway_shared::reports::report::{Finding, Severity, Verdict};
-use gateway_shared::reports::words::list;
-use gateway_shared::trace::report::{
+use gateway_findings::report::{Finding, Severity, Verdict};
+use gateway_findings::words::list;
+use gateway_trace::report::{
     FilterStep, Flag, HostResolution, LiveResult, LoggedRequest, Rating, Response, RouteCandidate, ServedChain, Trace,
     TracedBackend,
 };

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use base64::prelude::{BASE64_STANDARD, Engine as _};
-use gateway_shared::reports::escape::json;
+use gateway_findings::escape::json;
 use serde::{Serialize, Serializer};
 use serde_json::Value;
 

@@ -4,15 +4,16 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::preview::revisions::Revision;
-use gateway_shared::reports::facts::sources::{KindAndKey, Sources, file_findings, weaken};
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
-use gateway_shared::reports::words::list;
-use gateway_shared::resources::decode::{self, DecodedFile, DecodedObject, ManifestFinding};
+use gateway_api::any_object::AnyObject;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::words::list;
+use gateway_offline::revisions::Revision;
+use gateway_reports::facts::sources::{Sources, file_findings, weaken};
+use gateway_resources::decode::{self, DecodedFile, DecodedObject, ManifestFinding};
 use serde_json::Value;
 
 use super::budget::RenderBudget;

@@ -1,8 +1,8 @@
 //! Finds the control plane's configuration in a tree: an EnvoyGateway object, its ConfigMap, or the values of its chart.
 
-use gateway_shared::api::kinds::ENVOY_GATEWAY;
-use gateway_shared::install::{CONFIG_KEY, CONFIG_MAP};
-use gateway_shared::resources::decode::{self, ManifestFinding};
+use gateway_api::kinds::ENVOY_GATEWAY;
+use gateway_install::{CONFIG_KEY, CONFIG_MAP};
+use gateway_resources::decode::{self, ManifestFinding};
 use serde_json::{Map, Value, json};
 
 use super::content::{Content, Release};

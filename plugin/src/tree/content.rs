@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::reports::facts::sources::weaken;
-use gateway_shared::reports::report::Finding;
+use gateway_findings::report::Finding;
+use gateway_reports::facts::sources::weaken;
 use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::{Finding, Severity};
+use gateway_findings::catalogue::BUILD_FAILS;
+use gateway_findings::report::{Finding, Severity};
 use serde_json::Value;
 
 use super::budget::{RenderBudget, VALUE_BYTES};

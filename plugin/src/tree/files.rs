@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::resources::decode;
-use gateway_shared::yaml::Budget;
+use gateway_api::kinds::ObjectKind;
+use gateway_documents::yaml::Budget;
+use gateway_resources::decode;
 use ignore::gitignore::{Gitignore, GitignoreBuilder};
 
 use super::budget::{RenderBudget, VALUE_BYTES, parsed_bytes};

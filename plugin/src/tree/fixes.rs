@@ -4,14 +4,15 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::preview::access;
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::fix::{Action, Patch, edit};
-use gateway_shared::reports::report::{ReportedObject, Severity};
-use gateway_shared::reports::status::{ObjectState, status};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::fix::{Action, Patch};
+use gateway_findings::report::{ReportedObject, Severity};
+use gateway_pipeline::PipelineOutput;
+use gateway_preview::access;
+use gateway_reports::filter::Filter;
+use gateway_reports::status::{ObjectState, status};
+use gateway_yaml_edit as edit;
 use serde_json::Value;
 
 use super::cluster::TreeCluster;

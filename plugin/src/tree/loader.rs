@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use gateway_shared::resources::decode;
-use gateway_shared::yaml::Budget;
+use gateway_documents::yaml::Budget;
+use gateway_resources::decode;
 
 use super::budget::{RenderBudget, parsed_bytes};
 use super::clusters::DeployedPart;

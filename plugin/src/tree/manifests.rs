@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
 
 use super::budget::RenderBudget;
 use super::files::{self, Files};

@@ -30,7 +30,7 @@ mod variables;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::preview::report::Coverage;
+use gateway_preview::report::Coverage;
 
 use self::budget::RenderBudget;
 use self::cluster::TreeCluster;

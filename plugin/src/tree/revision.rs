@@ -6,7 +6,7 @@ use std::io::{self, BufRead as _, BufReader, Read as _, Write};
 use std::path::{Component, Path, PathBuf};
 use std::process::{Child, ChildStdin, ChildStdout, Command, Stdio};
 
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
 use tempfile::TempDir;
 
 use super::budget::{RenderBudget, TIME_WITH_DOWNLOADS};

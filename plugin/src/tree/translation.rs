@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::assumed;
-use gateway_shared::pipeline::{self, PipelineOutput};
-use gateway_shared::preview::with_assumed_fetches;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::other_controllers::{self, OtherControllers};
-use gateway_shared::reports::report::Severity;
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::externals::Externals;
+use gateway_evidence::assumed;
+use gateway_findings::report::Severity;
+use gateway_offline::other_controllers::{self, OtherControllers};
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_preview::with_assumed_fetches;
+use gateway_reports::facts::ExplainContext;
+use gateway_resources::Resources;
+use gateway_resources::externals::Externals;
 
 use super::cluster::TreeCluster;
 use super::revision::Checkout;

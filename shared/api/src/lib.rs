@@ -9,7 +9,7 @@ extern crate macro_rules_attribute;
 #[macro_use]
 mod serde_object;
 
-pub mod aliases;
+mod aliases;
 pub mod any_object;
 pub mod backend;
 pub mod backend_traffic_policy;

@@ -1,16 +1,6 @@
-//! This crate as `gateway-shared` exports it: with the earlier names of renamed items. The workspace uses none of them.
+//! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
-#![expect(missing_docs, reason = "the modules only repeat those of the crate")]
-
-pub use crate::*;
-
-pub mod reading {
-    pub use crate::reading::*;
-
-    #[deprecated]
-    #[doc(hidden)]
-    pub use self::read_with_unknown_fields as read_noting;
-}
+use crate::field_path;
 
 #[doc(hidden)]
 impl field_path::Cursor<'_> {

@@ -1,6 +1,6 @@
 //! Reads YAML and JSON documents, whatever they describe: limits on their size, typed decoding and field paths.
 
-pub mod aliases;
+mod aliases;
 pub mod archive_headers;
 pub mod field_path;
 pub mod field_pattern;

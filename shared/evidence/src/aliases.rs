@@ -1,4 +1,4 @@
-//! The earlier names of renamed methods. The workspace uses none of them. `gateway-explain` has those of other items.
+//! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! A fleet's infrastructure: the bootstrap of its Envoys and, on Kubernetes, its objects.
 
-pub mod aliases;
+mod aliases;
 pub mod bootstrap;
 pub mod faults;
 mod fleet;

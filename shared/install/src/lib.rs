@@ -1,7 +1,7 @@
 //! All objects of an installation, which `kubectl gateway install` applies and prints.
 
 mod agent;
-pub mod aliases;
+mod aliases;
 mod certificates;
 pub mod changes;
 pub mod chart;

@@ -12,7 +12,7 @@ macro_rules! ir_struct {
     ($($item:tt)+) => { serde_object! { #[derive(Clone, Debug, Default, PartialEq)] #[serde(default)] $($item)+ } };
 }
 
-pub mod aliases;
+mod aliases;
 pub mod build_report;
 pub mod destination;
 pub mod extensions;

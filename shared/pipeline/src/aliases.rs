@@ -1,10 +1,6 @@
-//! This crate as `gateway-shared` exports it: with the earlier names of renamed items. The workspace uses none of them.
+//! The earlier names of renamed methods. The workspace uses none of them. `gateway-shared` has those of other items.
 
-pub use crate::*;
-
-#[deprecated]
-#[doc(hidden)]
-pub type Outcome = PipelineOutput;
+use crate::{PipelineOutput, Snapshot, XdsBuildReport};
 
 #[doc(hidden)]
 impl PipelineOutput {

@@ -1,6 +1,6 @@
 //! The whole pipeline, from inputs to xDS snapshots, as one call.
 
-pub mod aliases;
+mod aliases;
 mod metadata_readers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! The input: every object translation may look at, as one immutable snapshot with the look-ups it needs.
 
-pub mod aliases;
+mod aliases;
 pub mod crds;
 pub mod decode;
 pub mod envoy_versions;

@@ -6,7 +6,7 @@
 //! objects only through [`engine::view::TrackedResources`], which records the look-ups, so that it is translated again
 //! only when one of their results changes.
 
-pub mod aliases;
+mod aliases;
 pub mod attachment;
 pub mod backends;
 pub mod decision;

@@ -2,7 +2,6 @@
 //!
 //! [`translate`] is the way in; `translate.rs` reads like its table of contents. Every Envoy feature is a file.
 
-pub mod aliases;
 mod cluster;
 mod extension_hooks;
 mod filter_hash;

@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::install::MANAGER;
-use gateway_shared::names::{REFUSED_CONFIG_MAP, TAKE_OVER_BACKUP};
+use gateway_api::names::{REFUSED_CONFIG_MAP, TAKE_OVER_BACKUP};
+use gateway_install::MANAGER;
 use gateway_tests::wait;
 use serde_json::Value;
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::reports::report::{Report, Verdict};
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::report::{Report, Verdict};
 use gateway_tests::certificates::TestCa;
 use gateway_tests::mistakes::{self, MistakeCase, split_configuration, worst};
 use gateway_tests::wait;

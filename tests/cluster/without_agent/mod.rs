@@ -7,7 +7,7 @@ pub(crate) mod catalogue;
 use std::sync::Arc;
 
 use anyhow::{Context as _, ensure};
-use gateway_shared::reports::report::{Report, Verdict};
+use gateway_findings::report::{Report, Verdict};
 use gateway_tests::wait;
 
 use crate::access::namespace_user;

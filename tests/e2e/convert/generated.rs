@@ -3,9 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use gateway_shared::convert::options::Options;
-use gateway_shared::convert::proof::outcome::Outcome;
-use gateway_shared::convert::proof::prove;
+use gateway_convert::options::Options;
+use gateway_convert::proof::outcome::Outcome;
+use gateway_convert::proof::prove;
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::client::{TestResponse, get};
 use gateway_tests::conversion::{CONTROLLER_CONFIG, conversion_of, stand_in_certificate};

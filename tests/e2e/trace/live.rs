@@ -1,10 +1,8 @@
 //! Live traces: the agent sends a request through its Envoy, and reports the result.
 
 use anyhow::Context as _;
-use gateway_shared::proto::v1::agent_client::AgentClient;
-use gateway_shared::proto::v1::{SendRequest, TraceRequest};
-use gateway_shared::trace::report::{LiveResult, Trace};
-use gateway_shared::trace::request::Request;
+use gateway_proto::v1::agent_client::AgentClient;
+use gateway_proto::v1::{SendRequest, TraceRequest};
 use gateway_tests::backend::EchoBackend;
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::client::get;
@@ -12,6 +10,8 @@ use gateway_tests::envoy;
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::ports;
 use gateway_tests::wait;
+use gateway_trace::report::{LiveResult, Trace};
+use gateway_trace::request::Request;
 
 use super::{AGENT, base_manifests_with_services};
 

@@ -2,17 +2,15 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::evidence::{
-    FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
-};
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::trace::report::Rating;
-use gateway_shared::trace::request::Request;
-use gateway_shared::trace::trace;
+use gateway_evidence::live::{FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
 use gateway_tests::client::get;
 use gateway_tests::traffic::server::{Behavior, Reply, Server};
 use gateway_tests::wait;
+use gateway_trace::report::Rating;
+use gateway_trace::request::Request;
+use gateway_trace::trace;
 use kubectl_gateway::exit::Exit::{Problem, Success};
 use tokio::net::UdpSocket;
 

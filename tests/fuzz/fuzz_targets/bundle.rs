@@ -5,8 +5,6 @@
 #[path = "../../../plugin/src/bundle/unpacking.rs"]
 mod unpacking;
 
-extern crate gateway_documents as gateway_shared;
-
 use gateway_fuzz::{archive_stream, with_bounded_buffers, with_tar_checksums};
 use unpacking::UnpackError;
 

@@ -5,8 +5,6 @@
 #[path = "../../../agent/src/externals/archive.rs"]
 mod archive;
 
-extern crate gateway_documents as gateway_shared;
-
 use std::io::Write as _;
 
 use archive::ArchiveMember;

@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context as _, anyhow};
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
-use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, PipelineOutput};
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{self, DecodedFile};
-use gateway_shared::resources::externals::Externals;
-use gateway_shared::translate::status::object::{ObjectStatus, object_statuses};
+use gateway_api::config::Config;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_resources::Resources;
+use gateway_resources::decode::{self, DecodedFile};
+use gateway_resources::externals::Externals;
+use gateway_translate::status::object::{ObjectStatus, object_statuses};
 
 pub mod mutants;
 

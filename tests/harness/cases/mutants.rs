@@ -1,8 +1,7 @@
 //! A case with one value replaced by an unusual one of its type.
 
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::translate::status::object::ObjectStatus;
-
+use gateway_pipeline::PipelineOutput;
+use gateway_translate::status::object::ObjectStatus;
 use serde::Deserialize as _;
 use serde_json::Value;
 

@@ -1,11 +1,11 @@
 //! Policies of extension servers on classes, Gateways and ListenerSets, as the virtual host hook gets them; and the
 //! timeout of a call.
 
-use gateway_shared::xds::table::ResourceType::Route;
 use gateway_tests::agent::Agent;
 use gateway_tests::extension_server::{ExtensionServer, ServerMode};
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::wait;
+use gateway_xds::table::ResourceType::Route;
 
 const ROUTE: &str = "  hostnames: [shop.example.com]\n  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 

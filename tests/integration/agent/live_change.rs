@@ -1,9 +1,9 @@
 //! Objects that change while a proxy is connected: it receives only what changed, in make-before-break order.
 
-use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints, Listener, Route};
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route, service};
 use gateway_tests::xds_client::ReceivedResources;
+use gateway_xds::table::ResourceType::{Cluster, Endpoints, Listener, Route};
 
 const RULE: &str = "  rules: [{backendRefs: [{name: cart, port: 80}]}]";
 

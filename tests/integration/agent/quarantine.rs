@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use gateway_shared::xds::table::ResourceType::{Listener, Route};
 use gateway_tests::agent::Agent;
 use gateway_tests::manifests::{GATEWAY, http_route};
 use gateway_tests::wait;
 use gateway_tests::xds_client::{ReceivedResources, XdsClient};
+use gateway_xds::table::ResourceType::{Listener, Route};
 use serde_json::Value;
 
 /// A NACK message that names no object, so that the agent has to bisect.

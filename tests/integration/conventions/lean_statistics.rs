@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::envoy_proxy::metrics::ProxyMetrics;
-use gateway_shared::infra::bootstrap::{StatsMatcher, lean};
+use gateway_api::envoy_proxy::metrics::ProxyMetrics;
+use gateway_infra::bootstrap::{StatsMatcher, lean};
 
 use crate::conventions::{code_lines, is_identifier, root, sources};
 

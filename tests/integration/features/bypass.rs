@@ -1,10 +1,10 @@
 //! `analyze` warns about the ways around a protection that Envoy can't close, and a preview notes a lost one.
 
+use gateway_api::config::Config;
+use gateway_pipeline as pipeline;
 use gateway_pipeline_tests::checkout::{TO_CART, gateway_policy, route_policy};
-use gateway_shared::config::Config;
-use gateway_shared::pipeline;
-use gateway_shared::preview::access::{self, AccessEffect, Protection};
-use gateway_shared::resources::{Resources, decode};
+use gateway_preview::access::{self, AccessEffect, Protection};
+use gateway_resources::{Resources, decode};
 use gateway_tests::certificates::{TestCa, secret};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 

@@ -6,7 +6,7 @@
     reason = "unexpected output fails the test"
 )]
 
-use gateway_shared::api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
+use gateway_api::envoy_gateway::defaults::ENVOY_PROXY_IMAGE;
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::policies::OIDC_SECRETS;
 use kubectl_gateway::exit::Exit;

@@ -10,8 +10,8 @@
 mod deployment_tools;
 mod release;
 
-use gateway_shared::status::live::{LiveService, LiveWorkload};
-use gateway_shared::translate::status::subjects::StatusSubjectKind;
+use gateway_api::status::live::{LiveService, LiveWorkload};
+use gateway_translate::status::subjects::StatusSubjectKind;
 
 use self::deployment_tools::{argo_cd, flux, flux_check, shipped_yaml};
 use self::release::Health::{Degraded, Healthy, Progressing};

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
+use gateway_api::status::merge::merge;
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveFleets, LiveService, LiveWorkload};
-use gateway_shared::status::merge::merge;
-use gateway_shared::translate::status::object::{HeldFleets, Statuses};
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use gateway_tests::certificates::{TestCa, config_map, secret};
 use gateway_tests::manifests::{file, service};
+use gateway_translate::status::object::{HeldFleets, Statuses};
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use serde::Deserialize;
 use serde_json::{Value, json};
 

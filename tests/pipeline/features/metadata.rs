@@ -2,13 +2,13 @@
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
+use gateway_pipeline::Snapshot;
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_pipeline_tests::policies::JWKS;
 use gateway_pipeline_tests::wire;
-use gateway_shared::pipeline::Snapshot;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_xds::table::{ResourceType, XdsResources};
 
 const ROUTE_METADATA: &str = "%METADATA(ROUTE:envoy-gateway:resources)%";
 const HELPER: &str = "backendRefs: [{name: helper, port: 80}]";

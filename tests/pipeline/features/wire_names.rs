@@ -4,8 +4,8 @@ use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_pipeline_tests::wire;
-use gateway_shared::xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_xds::table::ResourceType::{Cluster, Endpoints, Listener, Route, Secret};
+use gateway_xds::table::{ResourceType, XdsResources};
 
 const RULE: &str = "httproute/shop/web/rule/0";
 const OTHER_RULE: &str = "httproute/shop/other/rule/0";

@@ -11,14 +11,14 @@
 use std::path::Path;
 use std::str::FromStr;
 
-use gateway_shared::api::backend_traffic_policy::BackendTrafficPolicy;
-use gateway_shared::api::client_traffic_policy::ClientTrafficPolicy;
-use gateway_shared::api::duration::Duration;
-use gateway_shared::api::envoy_extension_policy::EnvoyExtensionPolicy;
-use gateway_shared::api::envoy_patch_policy::EnvoyPatchPolicy;
-use gateway_shared::api::kubernetes::metadata::{self, Object, Timestamp};
-use gateway_shared::api::security_policy::SecurityPolicy;
-use gateway_shared::resources::decode;
+use gateway_api::backend_traffic_policy::BackendTrafficPolicy;
+use gateway_api::client_traffic_policy::ClientTrafficPolicy;
+use gateway_api::duration::Duration;
+use gateway_api::envoy_extension_policy::EnvoyExtensionPolicy;
+use gateway_api::envoy_patch_policy::EnvoyPatchPolicy;
+use gateway_api::kubernetes::metadata::{self, Object, Timestamp};
+use gateway_api::security_policy::SecurityPolicy;
+use gateway_resources::decode;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};

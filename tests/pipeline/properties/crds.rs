@@ -15,9 +15,9 @@ use std::io::Write as _;
 use flate2::Compression;
 use flate2::read::GzDecoder;
 use flate2::write::GzEncoder;
-use gateway_shared::api::envoy_proxy::kubernetes_infra::MergeType;
-use gateway_shared::crds;
-use gateway_shared::merge::{merge, strategic};
+use gateway_api::envoy_proxy::kubernetes_infra::MergeType;
+use gateway_ir::merge::{merge, strategic};
+use gateway_resources::crds;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 

@@ -10,7 +10,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use gateway_shared::crds;
+use gateway_resources::crds;
 use serde_json::Value;
 
 use super::fields_with_effect::{is_opaque, reported_backend_fields, reported_envoy_proxy_fields};

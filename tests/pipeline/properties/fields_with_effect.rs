@@ -11,20 +11,20 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_infra::render::render;
+use gateway_infra::settings::InfraSettings;
+use gateway_pipeline::{self as pipeline, Cache};
 use gateway_pipeline_tests::certificates::{self, TestCa};
 use gateway_pipeline_tests::manifests::{GATEWAY, file, filter_ref, http_route, service};
 use gateway_pipeline_tests::proto_descriptors::{GET, authorization, config_map};
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::config::Config;
-use gateway_shared::crds;
-use gateway_shared::infra::render::render;
-use gateway_shared::infra::settings::InfraSettings;
-use gateway_shared::pipeline::{self, Cache};
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{self, DecodedObject};
-use gateway_shared::translate::backends::backend;
-use gateway_shared::translate::fleets::envoy_proxy;
-use gateway_shared::xds::table::XdsResources;
+use gateway_resources::Resources;
+use gateway_resources::crds;
+use gateway_resources::decode::{self, DecodedObject};
+use gateway_translate::backends::backend;
+use gateway_translate::fleets::envoy_proxy;
+use gateway_xds::table::XdsResources;
 use serde_json::{Value, json};
 
 /// Fields that can't be varied alone: other values are rejected, other fields would have to change too, or they are the

@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::Path;
 
+use gateway_api::config::Config;
+use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
 use gateway_pipeline_tests::wire;
-use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache, PipelineOutput};
-use gateway_shared::resources::{Resources, decode};
-use gateway_shared::xds::{MetadataAccess, MetadataReader};
+use gateway_resources::{Resources, decode};
+use gateway_xds::{MetadataAccess, MetadataReader};
 
 use crate::reference;
 

@@ -9,16 +9,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::LazyLock;
 
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::raw_object::{PolicyTarget, TargetKind};
+use gateway_ir::build_report::XdsBuildReport;
+use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
 use gateway_pipeline_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_pipeline_tests::{invariants, wire};
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::raw_object::{PolicyTarget, TargetKind};
-use gateway_shared::config::Config;
-use gateway_shared::ir::build_report::XdsBuildReport;
-use gateway_shared::pipeline::{self, Cache, PipelineOutput};
-use gateway_shared::resources::{Resources, decode};
-use gateway_shared::translate::decision::ParentOutcome;
-use gateway_shared::translate::status::object::{HeldFleets, Statuses, object_statuses};
+use gateway_resources::{Resources, decode};
+use gateway_translate::decision::ParentOutcome;
+use gateway_translate::status::object::{HeldFleets, Statuses, object_statuses};
 use proptest::prelude::*;
 use proptest::sample::Index;
 
@@ -598,7 +598,7 @@ fn one_invalid_route_leaves_fifty_valid_routes_serving() {
         assert!(snapshot.held_back.is_none(), "held back because of {text}");
         let clusters: Vec<&str> = snapshot
             .table
-            .of(gateway_shared::xds::table::ResourceType::Cluster)
+            .of(gateway_xds::table::ResourceType::Cluster)
             .iter()
             .map(|cluster| &*cluster.name)
             .collect();

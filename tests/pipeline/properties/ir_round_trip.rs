@@ -1,16 +1,17 @@
 //! Every XdsIR and InfraIR of the corpus survives decoding and encoding.
 #![expect(clippy::expect_used, clippy::panic, reason = "an unreadable case fails the test")]
 
+use std::fs;
+use std::path::Path;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gateway_shared::api::duration::Duration;
-use gateway_shared::ir::infra::Infra;
-use gateway_shared::ir::xds::Xds;
+use gateway_api::duration::Duration;
+use gateway_ir::infra::Infra;
+use gateway_ir::xds::Xds;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use serde_yaml::Value;
-use std::fs;
-use std::path::Path;
 
 use crate::reference;
 

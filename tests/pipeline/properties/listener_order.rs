@@ -12,7 +12,7 @@ use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, service};
 use gateway_pipeline_tests::pipeline::proxy_config_for;
 use gateway_pipeline_tests::proxy_config::ProxyConfig;
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 use proptest::prelude::*;
 use proptest::sample::select;
 use serde_json::{Value, json};

@@ -9,15 +9,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use gateway_api::config::Config;
+use gateway_ir::build_report::XdsBuildReport;
+use gateway_pipeline::{self as pipeline, Cache};
 use gateway_pipeline_tests::certificates::TestCa;
 use gateway_pipeline_tests::policies::{CLIENT_TRAFFIC_SPECS, referenced_objects};
-use gateway_shared::config::Config;
-use gateway_shared::crds;
-use gateway_shared::ir::build_report::XdsBuildReport;
-use gateway_shared::pipeline::{self, Cache};
-use gateway_shared::resources::externals::Externals;
-use gateway_shared::resources::{Resources, decode};
-use gateway_shared::translate::status::object::object_statuses;
+use gateway_resources::crds;
+use gateway_resources::externals::Externals;
+use gateway_resources::{Resources, decode};
+use gateway_translate::status::object::object_statuses;
 use serde_json::Value;
 
 /// A kind, and policies that have all of its fields between them: some exclude each other.

@@ -2,33 +2,31 @@
 
 use std::sync::Arc;
 
-use gateway_pipeline_tests::wire;
-use gateway_shared::diagnostic::Diagnostic;
-use gateway_shared::extension_server::HookResponses;
-use gateway_shared::ir::destination::{
+use gateway_api::diagnostic::Diagnostic;
+use gateway_api::extension_server::HookResponses;
+use gateway_ir::destination::{
     AppProtocol, BackendCluster, BackendClusterRef, DestinationAddressType, DestinationEndpoint, DestinationSetting,
     RouteDestination,
 };
-use gateway_shared::ir::listener::CoreListenerDetails;
-use gateway_shared::ir::listener::client_settings::{Http1Settings, Http3Settings};
-use gateway_shared::ir::listener::http::HttpListener;
-use gateway_shared::ir::listener::tcp::{TcpListener, TcpRoute};
-use gateway_shared::ir::metadata::ResourceMetadata;
-use gateway_shared::ir::route::credential_injection::CredentialInjection;
-use gateway_shared::ir::route::custom_response::CustomResponse;
-use gateway_shared::ir::route::header::AddHeader;
-use gateway_shared::ir::route::http::HttpRoute;
-use gateway_shared::ir::route::session_persistence::{CookieBasedSessionPersistence, SessionPersistence};
-use gateway_shared::ir::route::string_match::StringMatch;
-use gateway_shared::ir::security::cors::Cors;
-use gateway_shared::ir::telemetry::metrics::Metrics;
-use gateway_shared::ir::tls::TlsConfig;
-use gateway_shared::ir::xds::Xds;
-use gateway_shared::xds::message::encode;
-use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::{
-    self, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions, plain_name,
-};
+use gateway_ir::listener::CoreListenerDetails;
+use gateway_ir::listener::client_settings::{Http1Settings, Http3Settings};
+use gateway_ir::listener::http::HttpListener;
+use gateway_ir::listener::tcp::{TcpListener, TcpRoute};
+use gateway_ir::metadata::ResourceMetadata;
+use gateway_ir::route::credential_injection::CredentialInjection;
+use gateway_ir::route::custom_response::CustomResponse;
+use gateway_ir::route::header::AddHeader;
+use gateway_ir::route::http::HttpRoute;
+use gateway_ir::route::session_persistence::{CookieBasedSessionPersistence, SessionPersistence};
+use gateway_ir::route::string_match::StringMatch;
+use gateway_ir::security::cors::Cors;
+use gateway_ir::telemetry::metrics::Metrics;
+use gateway_ir::tls::TlsConfig;
+use gateway_ir::xds::Xds;
+use gateway_pipeline_tests::wire;
+use gateway_xds::message::encode;
+use gateway_xds::table::ResourceType;
+use gateway_xds::{self as xds, TranslatedXds, ValidationCache, WireCache, XdsBuildCache, XdsBuildOptions, plain_name};
 use proptest::prelude::{Just, Strategy, any, prop_oneof};
 use proptest::test_runner::{Config, TestRunner};
 use prost::Message as _;

@@ -6,17 +6,17 @@ use std::process::Command;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
-use gateway_shared::proto::v1::agent_client::AgentClient;
-use gateway_shared::proto::v1::inspect_client::InspectClient;
-use gateway_shared::proto::v1::{
+use gateway_proto::v1::agent_client::AgentClient;
+use gateway_proto::v1::inspect_client::InspectClient;
+use gateway_proto::v1::{
     ExplainRequest, GraphRequest, JourneyRequest, PreviewRequest, ProxiesRequest, ResourcesRequest, StatusRequest,
     Target, TraceRequest,
 };
-use gateway_shared::trace::request::Request;
 use gateway_tests::agent::{self, Agent};
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
 use gateway_tests::host::StandaloneAgent;
 use gateway_tests::{envoy, ports, wait};
+use gateway_trace::request::Request;
 use kubectl_gateway::exit::Exit;
 use kubectl_gateway::render::style::Environment;
 

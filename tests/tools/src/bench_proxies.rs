@@ -5,10 +5,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, ensure};
 use futures::future::try_join_all;
-use gateway_shared::xds::table::ResourceType;
 use gateway_tests::agent::{configuration, write};
 use gateway_tests::benchmark::endpoint_slice;
 use gateway_tests::{ports, wait};
+use gateway_xds::table::ResourceType;
 use tempfile::TempDir;
 use tokio::time::sleep;
 

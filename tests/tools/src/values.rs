@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 use std::time::Instant;
 
 use clap::Parser;
-use gateway_shared::values::substitution_format::{check_body_format, check_log_format};
-use gateway_shared::values::{RegularExpression, SubstitutionFormat, cel, tls_parameters};
-use gateway_shared::xds::message::json::from_json;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_ir::values::substitution_format::{check_body_format, check_log_format};
+use gateway_ir::values::{RegularExpression, SubstitutionFormat, cel, tls_parameters};
 use gateway_tests::certificates::TestCa;
 use gateway_tests::envoy;
 use gateway_tests::envoy_validator::EnvoyValidator;
 use gateway_tests::rng::SeededRng;
 use gateway_tests::value_fragments::{CONDITIONS, EXPRESSIONS, FORMATS};
+use gateway_xds::message::json::from_json;
+use gateway_xds::table::{ResourceType, XdsResources};
 use serde_json::{Value, json};
 
 /// How many values are served at once. Envoy accepts or rejects each one separately.

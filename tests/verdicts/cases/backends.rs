@@ -3,7 +3,7 @@
 use std::net::Ipv4Addr;
 
 use anyhow::{Context as _, Result, ensure};
-use gateway_shared::reports::status::ObjectState::{Broken, Warning};
+use gateway_reports::status::ObjectState::{Broken, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::Http1;
 use gateway_tests::traffic::dns::DnsServer;

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use gateway_shared::reports::status::ObjectState::Warning;
+use gateway_reports::status::ObjectState::Warning;
 use gateway_tests::client::get;
 use gateway_tests::oidc::{cookies, provider};
 use gateway_tests::traffic::server::{Behavior, Reply};

@@ -4,9 +4,9 @@ use std::cell::{Cell, RefCell};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_shared::reports::fix::Action;
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::ObjectState;
+use gateway_findings::fix::Action;
+use gateway_findings::report::Report;
+use gateway_reports::status::ObjectState;
 use gateway_tests::ports;
 use gateway_tests::traffic::client::{AttemptResult, Client, Protocol, summary};
 use gateway_tests::traffic::server::{Behavior, Server};

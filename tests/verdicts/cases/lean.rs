@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
-use gateway_shared::inspect::traffic::Traffic;
-use gateway_shared::reports::status::ObjectState::{Broken, Serving, Warning};
+use gateway_inspect::traffic::Traffic;
+use gateway_reports::status::ObjectState::{Broken, Serving, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::Http1;
 use gateway_tests::traffic::server::Reply::{Slow, Status, Success};

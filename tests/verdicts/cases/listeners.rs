@@ -3,8 +3,8 @@
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Result, ensure};
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::ObjectState::{Broken, Serving, Warning};
+use gateway_findings::report::Report;
+use gateway_reports::status::ObjectState::{Broken, Serving, Warning};
 use gateway_tests::certificates::{CertAndKey, TestCa, config_map, secret};
 use gateway_tests::oidc::ANN_TOKEN;
 use gateway_tests::ports;

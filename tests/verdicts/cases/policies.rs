@@ -4,7 +4,7 @@ use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use gateway_shared::reports::status::ObjectState::{Broken, Serving, Warning};
+use gateway_reports::status::ObjectState::{Broken, Serving, Warning};
 use gateway_tests::oidc::ANN_TOKEN;
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Preflight};

@@ -5,7 +5,7 @@ use std::net::{Ipv4Addr, TcpStream};
 use std::sync::Arc;
 
 use anyhow::{Result, ensure};
-use gateway_shared::reports::status::ObjectState::{Broken, Warning};
+use gateway_reports::status::ObjectState::{Broken, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Http1, Http2, Tcp, WebSocket};
 use gateway_tests::traffic::server::{Behavior, Reply};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
-use gateway_shared::reports::status::ObjectState::Broken;
+use gateway_reports::status::ObjectState::Broken;
 use gateway_tests::certificates::TestCa;
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::{Grpc, Http1, Tcp, Udp, WebSocket};

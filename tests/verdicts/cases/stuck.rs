@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use gateway_agent::infra::host::launch::InstanceDir;
-use gateway_shared::reports::status::ObjectState::{Broken, Serving, Warning};
+use gateway_reports::status::ObjectState::{Broken, Serving, Warning};
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::client::Protocol::Http1;
 use gateway_tests::traffic::server::Reply::{Slow, Status, Success};

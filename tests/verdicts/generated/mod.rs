@@ -7,8 +7,8 @@ use std::ops::Range;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_shared::reports::findings::ROUTES_FAIL;
-use gateway_shared::reports::status::ObjectState;
+use gateway_findings::catalogue::ROUTES_FAIL;
+use gateway_reports::status::ObjectState;
 use gateway_tests::traffic::client::{AttemptResult, summary};
 use gateway_tests::wait;
 

@@ -8,9 +8,9 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
-use gateway_shared::reports::findings::SLOWER;
-use gateway_shared::reports::report::Report;
-use gateway_shared::reports::status::ObjectState;
+use gateway_findings::catalogue::SLOWER;
+use gateway_findings::report::Report;
+use gateway_reports::status::ObjectState;
 use gateway_tests::traffic::client::Client;
 use gateway_tests::traffic::server::{Behavior, Server};
 use gateway_tests::{ports, wait};

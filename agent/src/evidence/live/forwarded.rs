@@ -3,10 +3,10 @@
 use std::net::Ipv4Addr;
 use std::time::Duration;
 
+use gateway_evidence::admin::responses::stat_value;
+use gateway_evidence::admin::stats::{self, StatType};
 use gateway_probe::client::failure;
-use gateway_shared::inspect::admin::responses::stat_value;
-use gateway_shared::inspect::admin::stats::{self, StatType};
-use gateway_shared::trace::live::Reply;
+use gateway_trace::live::Reply;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::UdpSocket;
 use tokio::time::{Instant, timeout};

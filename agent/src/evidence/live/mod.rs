@@ -6,13 +6,13 @@ use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime};
 
+use gateway_pipeline::PipelineOutput;
 pub use gateway_probe::client::ProbeClient;
 use gateway_probe::client::alpn_protocols;
 use gateway_probe::http;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::trace::live::access_log::{AccessLog, AccessLogEntry};
-use gateway_shared::trace::live::{LiveProbe, LiveTarget, ProbeResult, Reply};
-use gateway_shared::trace::report::{Response, ServedChain};
+use gateway_trace::live::access_log::{AccessLog, AccessLogEntry};
+use gateway_trace::live::{LiveProbe, LiveTarget, ProbeResult, Reply};
+use gateway_trace::report::{Response, ServedChain};
 use tokio::io::{AsyncReadExt as _, AsyncSeekExt as _};
 use tokio::time::{Instant, timeout_at};
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::reports::facts::evidence::{InfraFacts, MaybeKnown, ProxyFacts};
+use gateway_evidence::live::{InfraFacts, MaybeKnown, ProxyFacts};
 use k8s_openapi::api::discovery::v1::Endpoint;
 
 /// Whether an endpoint gets traffic. One without the condition does.

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
 use futures::future::join_all;
-use gateway_shared::names::{
+use gateway_api::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
-use gateway_shared::reports::facts::evidence::MaybeKnown;
-use gateway_shared::reports::facts::service::{ServiceObjects, ServiceState, ready_pods, service_of, slice_selector};
+use gateway_evidence::live::MaybeKnown;
+use gateway_evidence::service::{ServiceObjects, ServiceState, ready_pods, service_of, slice_selector};
 use k8s_openapi::api::core::v1::{Event, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::api::{ApiResource, DynamicObject, ListParams};

@@ -1,9 +1,9 @@
 //! Reads why a change of a fleet's objects isn't applied. Only the leader gets the API server's error, so every replica,
 //! the leader too, takes it from the status of the fleet's Gateways.
 
-use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::status::live::unapplied_change;
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_api::status::live::unapplied_change;
+use gateway_pipeline::PipelineOutput;
 
 use crate::provider::kube::StatusCache;
 

@@ -3,10 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::reports::facts::processes::{
-    HangEvidence, ProcessLocation, ProxyExit, ProxyProcess, RestartSeries,
-};
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_evidence::processes::{HangEvidence, ProcessLocation, ProxyExit, ProxyProcess, RestartSeries};
 use serde_json::Value;
 
 use crate::evidence::pods::ENVOY;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use gateway_shared::reports::facts::processes::{HangEvidence, ProcessLocation, ProxyProcess, RestartSeries};
+use gateway_evidence::processes::{HangEvidence, ProcessLocation, ProxyProcess, RestartSeries};
 
 use crate::infra::admin_client::{AdminAddress, AdminClient, AdminError};
 use crate::infra::host::guard_protocol::Phase;

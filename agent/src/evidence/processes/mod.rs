@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::reports::facts::concern::{ClusterSelection, EvidenceScope};
-use gateway_shared::reports::facts::evidence::{FleetEvidence, MaybeKnown};
-use gateway_shared::reports::facts::processes::ProxyExit;
+use gateway_evidence::live::{FleetEvidence, MaybeKnown};
+use gateway_evidence::processes::ProxyExit;
+use gateway_reports::facts::evidence_scope::{ClusterSelection, EvidenceScope};
 
 use self::containers::FleetContainers;
 use super::EvidenceSources;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use gateway_shared::names::DISCOVERY_CONFIG_MAP;
-use gateway_shared::resources::externals::{FetchRequests, OidcEndpoints};
-use gateway_shared::resources::fetch_requests::Issuer;
+use gateway_api::names::DISCOVERY_CONFIG_MAP;
+use gateway_resources::externals::{FetchRequests, OidcEndpoints};
+use gateway_resources::fetch_requests::Issuer;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::Api;
 use kube::api::{Patch, PatchParams, PostParams};

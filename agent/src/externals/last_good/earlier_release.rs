@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::resources::externals::OidcEndpoints;
-use gateway_shared::resources::fetch_requests::{ModuleSource, OCI_SCHEME};
+use gateway_resources::externals::OidcEndpoints;
+use gateway_resources::fetch_requests::{ModuleSource, OCI_SCHEME};
 use serde::Deserialize;
 use serde_json::Value;
 

@@ -5,8 +5,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
-use gateway_shared::resources::externals::OidcEndpoints;
-use gateway_shared::resources::fetch_requests::{Issuer, ModuleSource};
+use gateway_resources::externals::OidcEndpoints;
+use gateway_resources::fetch_requests::{Issuer, ModuleSource};
 use hyper::StatusCode;
 use tokio::sync::{Mutex, watch};
 use tracing::{debug, warn};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
-use gateway_shared::inspect::admin::stats::{StatType, text_path};
+use gateway_evidence::admin::stats::{StatType, text_path};
 use tracing::warn;
 
 use super::steering::ConnectionSteering;

@@ -4,7 +4,7 @@ use std::ffi::OsStr;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use gateway_shared::names::ENVOY_VERSION;
+use gateway_api::names::ENVOY_VERSION;
 
 /// An Envoy binary and the version it reported.
 #[derive(Clone, Debug, PartialEq, Eq)]

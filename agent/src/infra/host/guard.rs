@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
 use anyhow::Context as _;
-use gateway_shared::reports::facts::processes::ProxyExit;
+use gateway_evidence::processes::ProxyExit;
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, BufReader};
 use tokio::net::{UnixListener, UnixStream};
 use tokio::process::Child;

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use gateway_shared::reports::facts::processes::ProxyExit;
+use gateway_evidence::processes::ProxyExit;
 use serde::{Deserialize, Serialize};
 use tokio::io::{AsyncBufReadExt as _, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader, Lines};
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};

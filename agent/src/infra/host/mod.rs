@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tracing::{error, info, warn};

@@ -3,12 +3,12 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use gateway_shared::api::envoy_gateway::behavior::Conventions;
-use gateway_shared::api::envoy_proxy::{EnvoyProxySpec, IpFamily};
-use gateway_shared::infra::bootstrap::tuning::{ProxyTuning, SKIP_FIELD_SEARCH};
-use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, customize, lean, telemetry};
-use gateway_shared::infra::{LogLevels, log_levels};
-use gateway_shared::ir::infra::ProxyInfra;
+use gateway_api::envoy_gateway::behavior::Conventions;
+use gateway_api::envoy_proxy::{EnvoyProxySpec, IpFamily};
+use gateway_infra::bootstrap::tuning::{ProxyTuning, SKIP_FIELD_SEARCH};
+use gateway_infra::bootstrap::{BootstrapOptions, bootstrap, customize, lean, telemetry};
+use gateway_infra::{LogLevels, log_levels};
+use gateway_ir::infra::ProxyInfra;
 
 use super::proxy::HostProxy;
 
@@ -81,10 +81,11 @@ fn configured_drain_timeout(spec: &EnvoyProxySpec) -> Option<Duration> {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use gateway_shared::api::envoy_gateway::behavior::Behavior;
-    use gateway_shared::api::envoy_proxy::envoy_version::EnvoyVersion;
+    use gateway_api::envoy_gateway::behavior::Behavior;
+    use gateway_api::envoy_proxy::envoy_version::EnvoyVersion;
     use serde_json::json;
+
+    use super::*;
 
     fn planned(spec: serde_json::Value) -> (HostProxy, Vec<String>) {
         let fleet = json!({

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use envoy_types::pb::envoy::config::core::v3::address::Address;
 use envoy_types::pb::envoy::config::core::v3::socket_address::{PortSpecifier, Protocol};
 use envoy_types::pb::envoy::config::listener::v3::Listener;
-use gateway_shared::pipeline::Snapshot;
-use gateway_shared::xds::XdsProblem;
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_pipeline::Snapshot;
+use gateway_xds::XdsProblem;
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use prost::Message as _;
 use tracing::warn;
 

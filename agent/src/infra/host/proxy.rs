@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
-use gateway_shared::infra::bootstrap::{BootstrapOptions, bootstrap, to_yaml};
+use gateway_infra::bootstrap::log_layer::with_log_layer;
+use gateway_infra::bootstrap::{BootstrapOptions, bootstrap, to_yaml};
 
 use super::envoy_binary::EnvoyBinary;
 use super::launch::Launch;

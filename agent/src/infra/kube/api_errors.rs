@@ -91,7 +91,7 @@ pub(super) fn watch_failed(what: &str, error: &kube::runtime::watcher::Error) ->
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::infra::object::InfraKind;
+    use gateway_infra::object::InfraKind;
     use serde_json::json;
 
     use super::*;

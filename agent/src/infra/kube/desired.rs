@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_proxy::EnvoyProxySpec;
-use gateway_shared::config::Config;
-use gateway_shared::infra::bootstrap::log_layer::with_log_layer;
-use gateway_shared::infra::object::{InfraKind, InfraObject, bootstrap_argument};
-use gateway_shared::infra::render::render;
-use gateway_shared::infra::settings::InfraSettings;
-use gateway_shared::infra::tune_workload;
-use gateway_shared::ir::infra::ProxyInfra;
-use gateway_shared::translate::fleets::classes::ClassDecision;
-use gateway_shared::translate::fleets::fleet::Fleet;
+use gateway_api::config::Config;
+use gateway_api::envoy_proxy::EnvoyProxySpec;
+use gateway_infra::bootstrap::log_layer::with_log_layer;
+use gateway_infra::object::{InfraKind, InfraObject, bootstrap_argument};
+use gateway_infra::render::render;
+use gateway_infra::settings::InfraSettings;
+use gateway_infra::tune_workload;
+use gateway_ir::infra::ProxyInfra;
+use gateway_translate::fleets::classes::ClassDecision;
+use gateway_translate::fleets::fleet::Fleet;
 use serde_json::{Value, json};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -167,7 +167,7 @@ fn owner(proxy: &ProxyInfra, fleet: &Fleet, class: Option<&ClassDecision>) -> Op
     }))
 }
 
-fn unrenderable(faults: &[gateway_shared::diagnostic::Diagnostic]) -> String {
+fn unrenderable(faults: &[gateway_api::diagnostic::Diagnostic]) -> String {
     let messages: Vec<String> = faults.iter().map(ToString::to_string).collect();
     format!(
         "the proxy infrastructure is not updated because its settings are invalid: {}",

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::infra::object::InfraKind;
+use gateway_infra::object::InfraKind;
 use serde_json::Value;
 
 use super::desired::{DesiredState, RenderedObject};

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::infra::rollout::UnfinishedWorkload;
-use gateway_shared::status::live::{LiveAddress, LiveFleet, LiveService};
+use gateway_api::status::live::{LiveAddress, LiveFleet, LiveService};
+use gateway_infra::rollout::UnfinishedWorkload;
 
 use super::kinds::InfraObjectId;
 use super::live_objects::{LiveObjects, ServiceFacts, StatusFields};

@@ -3,7 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-use gateway_shared::infra::object::{InfraKind, InfraObject};
+use gateway_infra::object::{InfraKind, InfraObject};
 use kube::core::{ApiResource, GroupVersionKind};
 
 /// Every kind, in the order it is applied: pods need their ServiceAccount and ConfigMap to start.
@@ -90,7 +90,7 @@ pub(super) fn resource(kind: InfraKind) -> ApiResource {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::rbac::table::{RBAC_REQUIREMENTS, RbacScope};
+    use gateway_install::rbac::table::{RBAC_REQUIREMENTS, RbacScope};
 
     use super::*;
 

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::infra::object::InfraKind;
-use gateway_shared::infra::rollout::UnfinishedWorkload;
-use gateway_shared::names::{
+use gateway_api::names::{
     FLEET_COMPONENT, FLEET_MANAGED_BY, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
-use gateway_shared::status::live::{LiveAddress, LiveWorkload};
+use gateway_api::status::live::{LiveAddress, LiveWorkload};
+use gateway_infra::object::InfraKind;
+use gateway_infra::rollout::UnfinishedWorkload;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ManagedFieldsEntry;
 use kube::core::DynamicObject;
 use serde_json::{Map, Value, json};

@@ -26,8 +26,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::infra::settings::InfraSettings;
-use gateway_shared::status::live::LiveFleets;
+use gateway_api::status::live::LiveFleets;
+use gateway_infra::settings::InfraSettings;
 use kube::Client;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{self, JoinError, JoinSet};

@@ -3,7 +3,7 @@
 //! A Gateway can also be missing from a translation because the watched namespaces changed or a watch fails. Deleting
 //! its fleet then would cause an outage.
 
-use gateway_shared::api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::label_selector::LabelSelector;
 use kube::Client;
 use kube::api::Api;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};

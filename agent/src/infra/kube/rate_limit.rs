@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::infra::object::{InfraKind, InfraObject};
-use gateway_shared::infra::rate_limit::{LABELS, render};
-use gateway_shared::infra::settings::InfraSettings;
+use gateway_infra::object::{InfraKind, InfraObject};
+use gateway_infra::rate_limit::{LABELS, render};
+use gateway_infra::settings::InfraSettings;
 use kube::Client;
 use kube::api::{Api, ListParams};
 use kube::core::DynamicObject;

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::pin::pin;
 
-use gateway_shared::infra::object::InfraKind;
-use gateway_shared::names::PROXY_SECRET;
-use gateway_shared::names::{FLEET_COMPONENT, FLEET_MANAGED_BY};
+use gateway_api::names::PROXY_SECRET;
+use gateway_api::names::{FLEET_COMPONENT, FLEET_MANAGED_BY};
+use gateway_infra::object::InfraKind;
 use kube::Client;
 use kube::api::Api;
 use kube::core::{ApiResource, DynamicObject, GroupVersionKind};

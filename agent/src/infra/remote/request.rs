@@ -1,11 +1,11 @@
 //! Converts the infrastructure IR of a fleet to the provider's request.
 
 use bytes::Bytes;
-use gateway_shared::api::gateway_api::http_route_rule_filter::HttpHeader;
-use gateway_shared::ir::destination::{DestinationEndpoint, DestinationSetting};
-use gateway_shared::ir::infra::{InfraMetadata, ListenerPort, ProxyInfra, ProxyListener, ResolvedMetricSink};
-use gateway_shared::ir::metadata::{MapEntry, PolicyMetadata, ResourceMetadata};
-use gateway_shared::proto::remote_infra as wire;
+use gateway_api::gateway_api::http_route_rule_filter::HttpHeader;
+use gateway_ir::destination::{DestinationEndpoint, DestinationSetting};
+use gateway_ir::infra::{InfraMetadata, ListenerPort, ProxyInfra, ProxyListener, ResolvedMetricSink};
+use gateway_ir::metadata::{MapEntry, PolicyMetadata, ResourceMetadata};
+use gateway_proto::remote_infra as wire;
 use prost::Message as _;
 
 /// The encoded request about `fleet`. The requests to update and to delete a fleet have the same fields.

@@ -1,7 +1,7 @@
 //! The settings of the remote infrastructure provider, validated at startup.
 
 use anyhow::Context as _;
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::EnvoyGateway;
 
 use crate::extension_servers::settings::ServerSettings;
 

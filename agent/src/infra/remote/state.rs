@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use gateway_shared::ir::infra::Infra;
-use gateway_shared::translate::translate::Translation;
+use gateway_ir::infra::Infra;
+use gateway_translate::translate::Translation;
 use tracing::{info, warn};
 
 use super::request;
@@ -277,12 +277,12 @@ impl ProviderState {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::any_object::AnyObject;
-    use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-    use gateway_shared::api::gateway_api::gateway::Gateway;
-    use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-    use gateway_shared::config::Config;
-    use gateway_shared::pipeline;
+    use gateway_api::any_object::AnyObject;
+    use gateway_api::config::Config;
+    use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+    use gateway_api::gateway_api::gateway::Gateway;
+    use gateway_api::gateway_api::gateway_class::GatewayClass;
+    use gateway_pipeline as pipeline;
     use serde_json::json;
 
     use super::*;

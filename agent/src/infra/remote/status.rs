@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_shared::status::live::LiveFleets;
+use gateway_api::status::live::LiveFleets;
 use tokio::sync::watch;
 
 use crate::program::tasks::Tasks;
@@ -56,7 +56,7 @@ fn merged(observed: &LiveFleets, results: &RemoteResults) -> LiveFleets {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::status::live::LiveFleet;
+    use gateway_api::status::live::LiveFleet;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! The log level and format in the configuration file.
 
-use gateway_shared::api::envoy_gateway::telemetry::LogLevel;
-use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayLogEncoder};
+use gateway_api::envoy_gateway::telemetry::LogLevel;
+use gateway_api::envoy_gateway::{EnvoyGateway, EnvoyGatewayLogEncoder};
 
 use crate::program::args::LogFormat;
 

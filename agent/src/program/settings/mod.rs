@@ -11,15 +11,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
-use gateway_shared::api::envoy_gateway::{EnvoyGateway, EnvoyGatewayAdminAddress};
-use gateway_shared::api::kubernetes::quantity::Quantity;
-use gateway_shared::config::{Config, MODULE_PORT};
-use gateway_shared::infra::rate_limit::{CONFIGURATION_PORT, check, render};
-use gateway_shared::install::API_PORT;
-use gateway_shared::install::values::DEFAULT_IMAGE;
-use gateway_shared::names::HOST_STATE;
-use gateway_shared::resources::decode::{self, DecodedConfig, ManifestFinding};
-use gateway_shared::translate::policies::cluster_settings::of_rate_limit_service;
+use gateway_api::config::{Config, MODULE_PORT};
+use gateway_api::envoy_gateway::{EnvoyGateway, EnvoyGatewayAdminAddress};
+use gateway_api::kubernetes::quantity::Quantity;
+use gateway_api::names::HOST_STATE;
+use gateway_infra::rate_limit::{CONFIGURATION_PORT, check, render};
+use gateway_install::API_PORT;
+use gateway_install::values::DEFAULT_IMAGE;
+use gateway_resources::decode::{self, DecodedConfig, ManifestFinding};
+use gateway_translate::policies::cluster_settings::of_rate_limit_service;
 
 use self::logging::{log_format, log_level};
 pub use self::providers::HostSettings;

@@ -4,11 +4,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use anyhow::bail;
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::envoy_gateway::provider::{
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::provider::{
     EnvoyGatewayHostInfrastructureProvider, InfrastructureProviderType, ProviderType, ResourceProviderType,
 };
-use gateway_shared::names::HOST_STATE;
+use gateway_api::names::HOST_STATE;
 
 use crate::program::args::Args;
 

@@ -12,7 +12,7 @@ mod whole_edit;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
 pub use last_valid::LastValidFiles;
 pub use scans::ScanRequests;
 use tokio::sync::watch::{Receiver, channel};

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{self, DecodedFile, DecodedObject, ManifestFinding};
+use gateway_api::any_object::AnyObject;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_resources::Resources;
+use gateway_resources::decode::{self, DecodedFile, DecodedObject, ManifestFinding};
 use imbl::OrdMap;
 
 use crate::provider::{LoadedObjects, ObjectIdentity, Origin};

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use tokio::sync::watch::{Receiver, channel};
 use tokio_util::sync::{CancellationToken, DropGuard};
 

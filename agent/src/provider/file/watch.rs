@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::resources::Resources;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_resources::Resources;
 use notify::event::{AccessKind, AccessMode, EventKind, ModifyKind};
 use notify::{RecommendedWatcher, RecursiveMode, Watcher as _};
 use tokio::sync::{mpsc, watch};

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::SystemTime;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::api::raw_object::extension_key;
-use gateway_shared::resources::decode::{self, ObjectDecodeError};
-use gateway_shared::resources::references::referenced_by_manifest;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_api::raw_object::extension_key;
+use gateway_resources::decode::{self, ObjectDecodeError};
+use gateway_resources::references::referenced_by_manifest;
 use serde_json::Value;
 
 use super::ordering::state::Attachment;

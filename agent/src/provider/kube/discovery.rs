@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::resources::decode::ManifestFinding;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_resources::decode::ManifestFinding;
 use kube::api::ListParams;
 use kube::{Client, Error};
 

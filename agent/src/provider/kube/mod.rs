@@ -23,10 +23,10 @@ mod watch;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::kubernetes::label_selector::LabelSelector;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::config::Config;
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use kube::Client;
 use tokio::sync::mpsc;
 use tokio::sync::watch::{Receiver, channel};

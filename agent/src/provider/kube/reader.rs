@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures::StreamExt as _;
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::references::referenced_by_object;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::secret::Secret;
+use gateway_resources::Resources;
+use gateway_resources::references::referenced_by_object;
 use kube::Client;
 use tokio::sync::{Semaphore, mpsc};
 
@@ -226,7 +226,7 @@ async fn read(client: &Client, watched: &WatchedKind, key: &ObjectKey, health: &
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::gateway_api::gateway::Gateway;
+    use gateway_api::gateway_api::gateway::Gateway;
     use serde_json::{Value, json};
 
     use super::*;

@@ -2,9 +2,9 @@
 
 use std::sync::{Arc, LazyLock};
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API, KindNames, ObjectKind};
-use gateway_shared::reports::suppression::SUPPRESS;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API, KindNames, ObjectKind};
+use gateway_findings::suppression::SUPPRESS;
 use kube::core::{ApiResource, DynamicResourceScope};
 use kube::{Api, Client, Resource};
 use serde_json::Value;
@@ -255,7 +255,7 @@ fn trim_config_map(map: &mut Value) {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::rbac::table::{RBAC_REQUIREMENTS, RbacScope};
+    use gateway_install::rbac::table::{RBAC_REQUIREMENTS, RbacScope};
     use serde_json::json;
 
     use super::*;

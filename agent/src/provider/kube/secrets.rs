@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
 
 use crate::provider::ObjectIdentity;
 

@@ -3,12 +3,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_proxy::EnvoyProxy;
-use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-use gateway_shared::api::kubernetes::label_selector::LabelSelector;
-use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_shared::api::kubernetes::namespace::Namespace;
-use gateway_shared::resources::Resources;
+use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::kubernetes::namespace::Namespace;
+use gateway_resources::Resources;
 
 use super::registry::INFRASTRUCTURE;
 

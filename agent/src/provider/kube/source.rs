@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
 
 /// One watch: the objects of a kind, everywhere or in one namespace.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]

@@ -3,8 +3,8 @@
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard, Weak};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::stale::ObservedGenerations;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_reports::facts::stale::ObservedGenerations;
 use serde_json::Value;
 use tokio::sync::Notify;
 

@@ -3,15 +3,15 @@
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::envoy_proxy::EnvoyProxy;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::label_selector::LabelSelector;
-use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
-use gateway_shared::api::kubernetes::secret::Secret;
-use gateway_shared::names::{OIDC_HMAC_SECRET, PROXY_SECRET};
-use gateway_shared::resources::Resources;
-use gateway_shared::resources::decode::{ManifestFinding, ObjectDecodeError};
+use gateway_api::any_object::AnyObject;
+use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey, ObjectMeta};
+use gateway_api::kubernetes::secret::Secret;
+use gateway_api::names::{OIDC_HMAC_SECRET, PROXY_SECRET};
+use gateway_resources::Resources;
+use gateway_resources::decode::{ManifestFinding, ObjectDecodeError};
 
 use super::decode::WatchedObject;
 use super::ordering::state::{Change, Condition, ListRequest, Listing, Ordering};

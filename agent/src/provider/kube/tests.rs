@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_gateway::extension::GroupVersionKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::raw_object::extension_key;
+use gateway_api::envoy_gateway::extension::GroupVersionKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::extension_key;
 use serde_json::{Value, json};
 
 use super::decode::{WatchedObject, decode};

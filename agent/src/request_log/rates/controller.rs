@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::request_log::{LogWeights, SamplingClass};
+use gateway_xds::request_log::{LogWeights, SamplingClass};
 
 use super::meter::Meter;
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::request_log::SamplingClass;
+use gateway_xds::request_log::SamplingClass;
 
 /// For how many seconds' worth of its budget a complete log may be ahead: 2,000 entries, with the full budget.
 const COMPLETE_BURST_SECONDS: f64 = 20.0;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use gateway_shared::xds::request_log::LogWeights;
+use gateway_xds::request_log::LogWeights;
 use tokio::sync::{Notify, watch};
 
 use super::controller::{ClassCounts, Controller, ProxyId};
@@ -121,7 +121,7 @@ impl LogRates {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::request_log::SamplingClass;
+    use gateway_xds::request_log::SamplingClass;
 
     use super::super::controller::WISH_LIFETIME;
     use super::*;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::request_log::LogWeights;
+use gateway_xds::request_log::LogWeights;
 use tokio::sync::watch;
 
 use super::controller::{ProxyId, WISH_LIFETIME};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::xds::request_log::{LogWeights, SamplingClass};
+use gateway_xds::request_log::{LogWeights, SamplingClass};
 use serde::{Deserialize, Serialize};
 
 use super::controller::ProxyId;

@@ -95,8 +95,8 @@ fn second_half(mut suspects: Vec<Suspect>) -> Vec<Suspect> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::api::kinds::ObjectKind;
-    use gateway_shared::api::kubernetes::metadata::{AdmissionError, ObjectKey};
+    use gateway_api::kinds::ObjectKind;
+    use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
     use serde_json::Value;
 
     use super::*;

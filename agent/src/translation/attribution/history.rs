@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use gateway_shared::reports::layers::nack::taken_address;
-use gateway_shared::resources::Resources;
-use gateway_shared::xds::plain_name;
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_reports::layers::nack::taken_address;
+use gateway_resources::Resources;
+use gateway_xds::plain_name;
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 
 use crate::translation::PublishedTranslation;
 use crate::xds::ledger::{Ledger, RejectedResource};

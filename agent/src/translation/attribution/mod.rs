@@ -8,7 +8,7 @@ mod suspects;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use gateway_shared::pipeline::PipelineOutput;
+use gateway_pipeline::PipelineOutput;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::{AdmissionError, ObjectKey};
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::layers::nack::{culprit, objects_in_fleet};
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::decision::RouteKind;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::{Capability, ObjectKind};
+use gateway_api::kubernetes::metadata::{AdmissionError, ObjectKey};
+use gateway_pipeline::PipelineOutput;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::layers::nack::{culprit, objects_in_fleet};
+use gateway_resources::Resources;
+use gateway_translate::decision::RouteKind;
 use serde_json::Value;
 
 use super::history::Rejection;

@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::raw_object::{RawId, RawKind};
-use gateway_shared::pipeline::{Cache, PipelineOutput};
-use gateway_shared::resources::{LookupKey, LookupKind};
-use gateway_shared::translate::decision::{ParentOutcome, RouteKind};
-use gateway_shared::translate::engine::assembly::RouteId;
-use gateway_shared::translate::engine::policy_index::Decider;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::{RawId, RawKind};
+use gateway_pipeline::{Cache, PipelineOutput};
+use gateway_resources::{LookupKey, LookupKind};
+use gateway_translate::decision::{ParentOutcome, RouteKind};
+use gateway_translate::engine::assembly::RouteId;
+use gateway_translate::engine::policy_index::Decider;
 
 /// The Routes and fleets that a change concerns.
 #[derive(Clone, Debug, PartialEq, Eq)]

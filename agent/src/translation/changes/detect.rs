@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::endpoint_slice::{SERVICE_IMPORT_NAME_LABEL, SERVICE_NAME_LABEL};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::history::EventDetail;
-use gateway_shared::resources::{LookupKey, OWNER_LABELS, Resources, ServiceOwner};
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::endpoint_slice::{SERVICE_IMPORT_NAME_LABEL, SERVICE_NAME_LABEL};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::history::EventDetail;
+use gateway_resources::{LookupKey, OWNER_LABELS, Resources, ServiceOwner};
 
 use super::concerned::{Concerned, Transition};
 use super::fields::changed_fields;

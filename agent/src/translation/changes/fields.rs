@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
 use serde_json::Value;
 
 /// If more fields below one differ, only that one is named.

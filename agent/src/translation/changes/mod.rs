@@ -9,15 +9,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::raw_object::split_extension_key;
-use gateway_shared::reports::facts::history::{EventDetail, HISTORY_SECONDS, HistoryEvent};
-use gateway_shared::reports::facts::requests::{RequestScope, RuleId};
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::decision::RouteKind;
-use gateway_shared::translate::engine::assembly::RouteId;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::split_extension_key;
+use gateway_evidence::history::{EventDetail, HISTORY_SECONDS, HistoryEvent};
+use gateway_evidence::requests::{RequestScope, RuleId};
+use gateway_findings::report::ReportedObject;
+use gateway_resources::Resources;
+use gateway_translate::decision::RouteKind;
+use gateway_translate::engine::assembly::RouteId;
 
 use self::clock::HistoryClock;
 use self::concerned::Concerned;

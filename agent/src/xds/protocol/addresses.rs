@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use envoy_types::pb::envoy::config::listener::v3::Listener;
-use gateway_shared::xds::table::{Resource, ResourcesOfType};
+use gateway_xds::table::{Resource, ResourcesOfType};
 use prost::Message as _;
 
 /// What has to happen before listeners can be sent.

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3::DeltaDiscoveryRequest;
-use gateway_shared::xds::table::{Resource, ResourceType};
+use gateway_xds::table::{Resource, ResourceType};
 
 use crate::xds::protocol::stream::{ProxyReply, TypeState, XdsStream};
 

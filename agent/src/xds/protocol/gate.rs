@@ -9,8 +9,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType};
-use gateway_shared::xds::{HASH_MARK, usual_name};
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
+use gateway_xds::{HASH_MARK, usual_name};
 
 use crate::xds::cache::Snapshot;
 use crate::xds::protocol::hold::{Hold, HoldReason};

@@ -4,8 +4,8 @@ use std::fmt;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::xds::plain_name;
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::plain_name;
+use gateway_xds::table::ResourceType;
 
 /// Why a change is not sent yet.
 #[derive(Clone, Debug, PartialEq, Eq)]

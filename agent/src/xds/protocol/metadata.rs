@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType};
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::xds::cache::Snapshot;
 use crate::xds::protocol::hold::{Hold, HoldReason};

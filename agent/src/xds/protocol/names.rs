@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::xds::table::{ResourcesOfType, XdsResourceChange};
+use gateway_xds::table::{ResourcesOfType, XdsResourceChange};
 
 /// The names of `table`, with `more` and without `fewer`.
 #[derive(Clone, Debug, Default)]
@@ -83,7 +83,7 @@ impl NameSet {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::xds::table::Resource;
+    use gateway_xds::table::Resource;
     use proptest::prelude::{any, proptest};
 
     use super::*;

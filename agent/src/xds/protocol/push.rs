@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType};
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType};
 
 use crate::xds::cache::Snapshot;
 use crate::xds::protocol::addresses::{AddressConflicts, address_conflicts};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_shared::reports::layers::nack::taken_address;
+use gateway_reports::layers::nack::taken_address;
 
 /// What can be read from the text of a rejection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

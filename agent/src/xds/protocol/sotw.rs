@@ -4,7 +4,7 @@
 use std::time::Instant;
 
 use envoy_types::pb::envoy::service::discovery::v3::DiscoveryRequest;
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 
 use crate::xds::protocol::stream::{ProxyReply, XdsStream};
 

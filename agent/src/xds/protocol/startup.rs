@@ -8,8 +8,8 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Resource, ResourcesOfType};
-use gateway_shared::xds::without_dns_wait;
+use gateway_xds::table::{Resource, ResourcesOfType};
+use gateway_xds::without_dns_wait;
 
 /// How long a starting proxy waits for DNS. Envoy repeats a lost query after 5 s.
 pub(in crate::xds) const DNS_WAIT: Duration = Duration::from_secs(6);

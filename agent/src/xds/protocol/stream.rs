@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
+use gateway_xds::table::{Resource, ResourceType, ResourcesOfType, XdsResourceChange};
 
 use crate::xds::cache::{Names, Snapshot};
 use crate::xds::protocol::hold::Hold;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::xds::table::{ResourceType, ResourcesOfType};
+use gateway_xds::table::{ResourceType, ResourcesOfType};
 
 use super::names::NameSet;
 

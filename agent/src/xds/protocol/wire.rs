@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use envoy_types::pb::envoy::service::discovery::v3::{DeltaDiscoveryResponse, DiscoveryResponse};
-use gateway_shared::xds::message::encode::{field_len, put_field, put_field_head};
-use gateway_shared::xds::table::{Resource, ResourceType};
+use gateway_xds::message::encode::{field_len, put_field, put_field_head};
+use gateway_xds::table::{Resource, ResourceType};
 use prost::Message as _;
 
 use super::push::Push;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_xds::table::{ResourceType, XdsResources};
 use proptest::prelude::*;
 
 use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, HOLD_LIMIT, Listener, Route, table};

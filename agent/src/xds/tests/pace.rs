@@ -6,7 +6,7 @@ use std::time::{Duration, SystemTime};
 use envoy_types::pb::envoy::config::core::v3::{DataSource, Locality, Metadata, data_source};
 use envoy_types::pb::envoy::config::endpoint::v3::{ClusterLoadAssignment, LocalityLbEndpoints};
 use envoy_types::pb::envoy::extensions::transport_sockets::tls::v3 as tls;
-use gateway_shared::xds::table::{Resource, XdsResources};
+use gateway_xds::table::{Resource, XdsResources};
 use prost::Message as _;
 
 use super::super::fake_envoy::{Cluster, Endpoints, FakeEnvoy, Route, Secret, table};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_shared::xds::message::json::from_json;
+use gateway_xds::message::json::from_json;
 use serde_json::json;
 
 use super::super::fake_envoy::{Cluster, FakeEnvoy, Listener, table};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use gateway_shared::api::duration;
+use gateway_api::duration;
 
 use crate::args::output::Format;
 use crate::args::selection::NamespaceFlag;

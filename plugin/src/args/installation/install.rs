@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Args, ValueEnum};
-use gateway_shared::api::duration;
+use gateway_api::duration;
 
 use crate::args::connection::ConnectionFlags;
 use crate::args::output::DocumentFormat;

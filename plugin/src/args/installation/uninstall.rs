@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use gateway_shared::api::duration;
+use gateway_api::duration;
 
 use crate::args::connection::ConnectionFlags;
 use crate::args::source::CONTROL_PLANE_NAMESPACE;

@@ -6,11 +6,11 @@ mod service;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::findings::{NO_READY_ENDPOINTS, POLICY_UNFIT, SERVICE_BYPASSED, SERVICE_UNAVAILABLE};
-use gateway_shared::reports::report::{Fact, Finding, Report};
-use gateway_shared::trace::report::Trace;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue::{NO_READY_ENDPOINTS, POLICY_UNFIT, SERVICE_BYPASSED, SERVICE_UNAVAILABLE};
+use gateway_findings::report::{Fact, Finding, Report};
+use gateway_trace::report::Trace;
 use serde_json::Value;
 
 use self::service::{Diagnosis, ServicePort};

@@ -1,7 +1,7 @@
 //! Describes why a backend's pod isn't ready, and what to do about it.
 
-use gateway_shared::infra::rollout::{ContainerReason, PodState, UnreadyContainer, pod_readiness};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
+use gateway_infra::rollout::{ContainerReason, PodState, UnreadyContainer, pod_readiness};
 use k8s_openapi::api::core::v1::{Container, Pod, Probe};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 

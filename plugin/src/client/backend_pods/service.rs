@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reading::read;
-use gateway_shared::reports::fix::Fix;
-use gateway_shared::reports::report::{Fact, ReportedObject};
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::reports::words::list;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_documents::reading::read;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::{Fact, ReportedObject};
+use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::list;
 use k8s_openapi::api::core::v1::{self as core, ContainerPort, Pod, Service, ServiceSpec};
 use k8s_openapi::apimachinery::pkg::util::intstr::IntOrString;
 use kube::api::{ApiResource, GroupVersionKind, ListParams};

@@ -1,7 +1,7 @@
 //! Tests from the objects of a fake API server to the finding.
 
-use gateway_shared::reports::findings::FindingType;
-use gateway_shared::reports::report::ReportedObject;
+use gateway_findings::catalogue::FindingType;
+use gateway_findings::report::ReportedObject;
 use serde_json::json;
 
 use super::*;
@@ -235,7 +235,7 @@ async fn unknown_port_name_is_reported_at_the_target_port_also_through_a_backend
         );
         assert_eq!(
             found.fix[0],
-            gateway_shared::reports::fix::Fix::set(&found.object, "spec.ports[1].targetPort", 3000)
+            gateway_findings::fix::Fix::set(&found.object, "spec.ports[1].targetPort", 3000)
         );
     }
 }

@@ -1,9 +1,9 @@
 //! How far cert-manager is with a Secret: its Certificate, the latest CertificateRequest, and ACME's Order and Challenges.
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::fix::Fix;
-use gateway_shared::reports::report::Fact;
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::fix::Fix;
+use gateway_findings::report::Fact;
+use gateway_findings::shell::ShellCommand;
 use kube::ResourceExt as _;
 use kube::api::{ApiResource, DynamicObject, GroupVersionKind, ListParams};
 use serde_json::Value;

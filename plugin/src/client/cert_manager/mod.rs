@@ -6,14 +6,14 @@ mod similar_secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::certificate::{ISSUER_ANNOTATION, VALID_FROM};
-use gateway_shared::reports::findings::{CERTIFICATE_EXPIRES, CERTIFICATE_INVALID, NO_SUCH_CERTIFICATE, has_code};
-use gateway_shared::reports::fix::Action;
-use gateway_shared::reports::report::{Fact, Finding, Report};
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::trace::report::Trace;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::certificate::{ISSUER_ANNOTATION, VALID_FROM};
+use gateway_findings::catalogue::{CERTIFICATE_EXPIRES, CERTIFICATE_INVALID, NO_SUCH_CERTIFICATE, has_code};
+use gateway_findings::fix::Action;
+use gateway_findings::report::{Fact, Finding, Report};
+use gateway_findings::shell::ShellCommand;
+use gateway_trace::report::Trace;
 use serde_json::Value;
 
 use self::issuance::{ISSUANCE, Issuance, SecretIssuer};

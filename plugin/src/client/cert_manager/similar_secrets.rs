@@ -2,12 +2,12 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::certificate::{covers, in_pem};
-use gateway_shared::reports::findings::{NO_SUCH_CERTIFICATE, has_code};
-use gateway_shared::reports::fix::{Fix, candidates};
-use gateway_shared::reports::report::Finding;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::certificate::{covers, in_pem};
+use gateway_findings::catalogue::{NO_SUCH_CERTIFICATE, has_code};
+use gateway_findings::fix::{Fix, candidates};
+use gateway_findings::report::Finding;
 use k8s_openapi::api::core::v1::Secret;
 use kube::ResourceExt;
 use kube::api::{ApiResource, ListParams};

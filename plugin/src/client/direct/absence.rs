@@ -1,8 +1,8 @@
 //! Finds out whether a cluster has an agent that can be queried, and why not.
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::names::{AUTHORITY_CONFIG_MAP, CONTROL_PLANE};
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::names::{AUTHORITY_CONFIG_MAP, CONTROL_PLANE};
 
 use crate::cluster::Cluster;
 use crate::exit::{Exit, Failure};

@@ -13,38 +13,38 @@ use std::net::IpAddr;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::{Capability, ObjectKind};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::inspect::levels::LogLevelList;
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::ir::values::regular_expression::cache::ExpressionCache;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::preview::report::Preview;
-use gateway_shared::proto::v1::{
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::{Capability, ObjectKind};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::{
+    FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, RateLimitFacts, SnapshotFacts,
+};
+use gateway_findings::extension_kind::parse_type_and_name;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::{Report, ReportSource, ReportedObject};
+use gateway_findings::words::list;
+use gateway_graph::{Graph, ReadableObjects, Selection};
+use gateway_inspect::levels::LogLevelList;
+use gateway_inspect::resources::ResourceList;
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_ir::values::regular_expression::cache::ExpressionCache;
+use gateway_offline::cluster::preview::preview;
+use gateway_offline::cluster::trace::with_uncertainty;
+use gateway_offline::other_controllers;
+use gateway_pipeline::PipelineOutput;
+use gateway_preview::report::Preview;
+use gateway_proto::v1::{
     BootstrapRequest, GraphRequest, LogLevelsRequest, ProxiesRequest, RepresentationRequest, ResourcesRequest,
     StatusRequest, Target, VersionResponse,
 };
-use gateway_shared::reports::direct::preview::preview;
-use gateway_shared::reports::direct::reading::{ClusterRead, ObjectId};
-use gateway_shared::reports::extension_kind::parse_type_and_name;
-use gateway_shared::reports::facts::concern::{self, EvidenceScope};
-use gateway_shared::reports::facts::evidence::{
-    FleetEvidence, InfraFacts, LiveEvidence, MaybeKnown, ProxyFacts, RateLimitFacts, SnapshotFacts,
-};
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::graph::{Graph, ReadableObjects, Selection};
-use gateway_shared::reports::other_controllers;
-use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::{Report, ReportSource, ReportedObject};
-use gateway_shared::reports::status::{StatusList, StatusRow, status};
-use gateway_shared::reports::words::list;
-use gateway_shared::reports::{explain, resolve};
-use gateway_shared::trace::direct::with_uncertainty;
-use gateway_shared::trace::report::Trace;
-use gateway_shared::trace::request::Request;
+use gateway_reports::direct::reading::{ClusterRead, ObjectId};
+use gateway_reports::facts::evidence_scope::{self as concern, EvidenceScope};
+use gateway_reports::filter::Filter;
+use gateway_reports::proxies::ProxyList;
+use gateway_reports::status::{StatusList, StatusRow, status};
+use gateway_reports::{explain, resolve};
+use gateway_trace::report::Trace;
+use gateway_trace::request::Request;
 use serde_json::Value;
 
 use self::absence::AgentAbsence;

@@ -3,23 +3,23 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{Object as _, ObjectKey};
-use gateway_shared::infra::rollout::pod_failure;
-use gateway_shared::inspect::admin::clusters::ClusterStatuses;
-use gateway_shared::inspect::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
-use gateway_shared::inspect::admin::responses::{is_empty_dump, stat_value};
-use gateway_shared::inspect::admin::stats::gauge_path;
-use gateway_shared::names::{
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{Object as _, ObjectKey};
+use gateway_api::names::{
     FLEET_COMPONENT, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
-use gateway_shared::reports::direct::presence::with_our_resource_names;
-use gateway_shared::reports::direct::translation::key_of;
-use gateway_shared::reports::facts::evidence::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
-use gateway_shared::reports::facts::requests::RuleId;
-use gateway_shared::status::live::unapplied_change;
-use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_api::status::live::unapplied_change;
+use gateway_evidence::admin::clusters::ClusterStatuses;
+use gateway_evidence::admin::config_dump::{ALL_ROUTES, ConfigDump, LISTENERS, WARMING_CLUSTERS, admin_facts};
+use gateway_evidence::admin::responses::{is_empty_dump, stat_value};
+use gateway_evidence::admin::stats::gauge_path;
+use gateway_evidence::live::{AdminFacts, DetachedProxy, InfraFacts, MaybeKnown, ProxyFacts};
+use gateway_evidence::requests::RuleId;
+use gateway_infra::rollout::pod_failure;
+use gateway_offline::cluster::translation::key_of;
+use gateway_reports::direct::presence::with_our_resource_names;
+use gateway_translate::fleets::fleet::Fleet;
+use gateway_xds::table::{ResourceType, XdsResources};
 use http_body_util::{BodyExt as _, Empty, Limited};
 use hyper::body::Bytes;
 use hyper::client::conn::http1::{SendRequest, handshake};
@@ -386,7 +386,7 @@ async fn get(sender: &mut SendRequest<Empty<Bytes>>, path: &str) -> Result<Strin
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::facts::evidence::{EndpointCount, EndpointFailure};
+    use gateway_evidence::live::{EndpointCount, EndpointFailure};
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;

@@ -1,7 +1,7 @@
 //! Reads the Service in front of a fleet's pods, with the user's permissions.
 
-use gateway_shared::reports::facts::evidence::MaybeKnown;
-use gateway_shared::reports::facts::service::{ServiceObjects, ServiceState, slice_selector};
+use gateway_evidence::live::MaybeKnown;
+use gateway_evidence::service::{ServiceObjects, ServiceState, slice_selector};
 use k8s_openapi::api::core::v1::{Event, Pod, Service};
 use k8s_openapi::api::discovery::v1::EndpointSlice;
 use kube::Api;

@@ -1,7 +1,7 @@
 //! Answers in a cluster that runs Istio or Cilium, and has neither an agent nor Envoy Gateway's CRDs.
 
-use gateway_shared::reports::report::{Severity, Verdict};
-use gateway_shared::reports::status::ObjectState;
+use gateway_findings::report::{Severity, Verdict};
+use gateway_reports::status::ObjectState;
 use serde_json::json;
 
 use super::*;

@@ -1,14 +1,14 @@
 //! One reading of a cluster: its configuration and objects, and their translation.
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::install::CONFIG_MAP;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::reports::direct::reading::UnlistedKind;
-use gateway_shared::reports::direct::translation::translate_cluster;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::evidence::LiveEvidence;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::other_controllers::{self, OtherControllers};
+use gateway_api::kinds::ObjectKind;
+use gateway_evidence::live::LiveEvidence;
+use gateway_install::CONFIG_MAP;
+use gateway_offline::cluster::translation::translate_cluster;
+use gateway_offline::other_controllers::{self, OtherControllers};
+use gateway_pipeline::PipelineOutput;
+use gateway_reports::direct::reading::UnlistedKind;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
 use serde_json::Value;
 
 use crate::cluster::Cluster;

@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::gateway_api::references::ParentReference;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::words;
-use gateway_shared::translate::decision::RouteKind;
+use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::ReportedObject;
+use gateway_findings::words;
+use gateway_translate::decision::RouteKind;
 use serde_json::Value;
 
 use super::denials::{Denial, GatewayNetwork};

@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::findings::{FindingType, NETWORK_POLICY_BLOCKS_BACKEND, NETWORK_POLICY_BLOCKS_CLIENTS};
-use gateway_shared::reports::fix::{Fix, flow_yaml};
-use gateway_shared::reports::report::{Finding, ReportedObject};
-use gateway_shared::reports::words::list;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue::{FindingType, NETWORK_POLICY_BLOCKS_BACKEND, NETWORK_POLICY_BLOCKS_CLIENTS};
+use gateway_findings::fix::{Fix, flow_yaml};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
 use serde_json::{Value, json};
 
 use super::objects::{NetworkObjects, PolicyType, Transport, reported};

@@ -13,11 +13,11 @@ use std::cell::{Ref, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant, UNIX_EPOCH};
 
-use gateway_shared::reports::facts::requests::WINDOW_SECONDS;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::{LayerCode, LayerName, Report, ReportedObject, Verdict};
-use gateway_shared::reports::status::{self, ObjectState, StatusRow};
-use gateway_shared::trace::report::Trace;
+use gateway_evidence::requests::WINDOW_SECONDS;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::{LayerCode, LayerName, Report, ReportedObject, Verdict};
+use gateway_reports::status::{self, ObjectState, StatusRow};
+use gateway_trace::report::Trace;
 
 use self::blocks::{BlocksBySubject, TrafficBlock, find_blocks};
 use self::objects::SubjectId;

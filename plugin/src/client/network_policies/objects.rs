@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_shared::api::gateway_api::references::ParentReference;
-use gateway_shared::api::kubernetes::label_selector::LabelSelector;
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::suppression::{SUPPRESS, lists};
+use gateway_api::gateway_api::references::ParentReference;
+use gateway_api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::ReportedObject;
+use gateway_findings::suppression::{SUPPRESS, lists};
 use serde::Deserialize;
 
 /// A Gateway, a ListenerSet or a Route.

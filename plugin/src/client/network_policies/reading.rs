@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::names::FLEET_COMPONENT;
-use gateway_shared::reports::question::ExplainKind;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::names::FLEET_COMPONENT;
+use gateway_findings::query::ExplainKind;
 use kube::api::{ApiResource, GroupVersionKind, ListParams};
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde_json::Value;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_shared::api::kubernetes::label_selector::{LabelSelector, LabelSelectorOperator, LabelSelectorRequirement};
+use gateway_api::kubernetes::label_selector::{LabelSelector, LabelSelectorOperator, LabelSelectorRequirement};
 
 use super::objects::{
     ClusterObject, DeclaredPort, IpBlock, NumberOrName, PolicyPeer, PolicyPort, PolicyRule, PolicySpec, PolicyType,

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::findings::NO_CONNECTION;
-use gateway_shared::reports::report::{Layer, Severity};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue::NO_CONNECTION;
+use gateway_findings::report::{Layer, Severity};
 use serde_json::{Value, json};
 
 use super::objects::reported;

@@ -1,13 +1,13 @@
 //! Adds blocks to reports, status rows and traces, unless traffic that succeeds contradicts them.
 
-use gateway_shared::reports::findings::{
+use gateway_findings::catalogue::{
     ENDPOINT_FAILS, FindingType, NO_CONNECTION, NO_HEALTHY_ENDPOINT, NO_REPLY, REQUESTS_HANG, REQUESTS_QUEUE, TIMEOUT,
     has_code,
 };
-use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity};
-use gateway_shared::reports::status::{ObjectState, StatusRow};
-use gateway_shared::trace::report::{LiveResult, Rating, Trace};
-use gateway_shared::trace::request::Protocol;
+use gateway_findings::report::{Finding, Layer, LayerName, Report, ReportedObject, Severity};
+use gateway_reports::status::{ObjectState, StatusRow};
+use gateway_trace::report::{LiveResult, Rating, Trace};
+use gateway_trace::request::Protocol;
 
 use super::blocks::{BlockedHop, TrafficBlock};
 use super::objects::Transport;

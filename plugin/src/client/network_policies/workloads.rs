@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::names::{
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::names::{
     FLEET_COMPONENT, FLEET_LABELS, OWNING_GATEWAY_CLASS, OWNING_GATEWAY_NAME, OWNING_GATEWAY_NAMESPACE, label_value,
 };
-use gateway_shared::reports::question::ExplainKind;
+use gateway_findings::query::ExplainKind;
 
 use super::objects::{
     BackendReference, BackendSpec, ClusterObject, NetworkObjects, NumberOrName, ObjectMetadata, PodSpec, PortMapping,

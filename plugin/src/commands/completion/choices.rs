@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Arg, ArgAction, Command};
-use gateway_shared::reports::question::ExplainKind;
+use gateway_findings::query::ExplainKind;
 use k8s_openapi::api::core::v1::Namespace;
 use kube::api::{ApiResource, ListParams};
 

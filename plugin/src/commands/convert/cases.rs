@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::convert::proof::Expectation;
-use gateway_shared::convert::proof::outcome::Outcome;
-use gateway_shared::convert::proof::requests::Probe;
+use gateway_convert::proof::Expectation;
+use gateway_convert::proof::outcome::Outcome;
+use gateway_convert::proof::requests::Probe;
 use serde_json::{Value, json};
 
 use crate::exit::{Exit, Failure};

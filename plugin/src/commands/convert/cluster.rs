@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::convert::input::{Input, is_controller_config};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_convert::input::{Input, is_controller_config};
 use k8s_openapi::api::apps::v1::{DaemonSet, Deployment};
 use k8s_openapi::api::core::v1::{ConfigMap, Namespace, Secret, Service};
 use k8s_openapi::api::networking::v1::{Ingress, IngressClass};

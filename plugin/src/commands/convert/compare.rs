@@ -7,11 +7,11 @@ use std::time::Duration;
 use std::{fmt, io};
 
 use futures::StreamExt as _;
-use gateway_shared::convert::conversion::Conversion;
-use gateway_shared::convert::proof::Proof;
-use gateway_shared::convert::proof::outcome::{KnownDifference, Outcome, ServerName, TestRequest};
-use gateway_shared::convert::proof::requests::Probe;
-use gateway_shared::reports::report::API_VERSION;
+use gateway_convert::conversion::Conversion;
+use gateway_convert::proof::Proof;
+use gateway_convert::proof::outcome::{KnownDifference, Outcome, ServerName, TestRequest};
+use gateway_convert::proof::requests::Probe;
+use gateway_findings::report::API_VERSION;
 use http_body_util::Empty;
 use hyper::body::Bytes;
 use hyper::header::{HOST, HeaderValue, LOCATION, USER_AGENT};

@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::convert::manifests::objects::Manifest;
-use gateway_shared::reports::words::count;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_convert::manifests::objects::Manifest;
+use gateway_findings::words::count;
 use serde_json::{Value, json};
 
 use super::names::{is_dns_label, is_label_value};

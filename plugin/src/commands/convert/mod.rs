@@ -8,13 +8,13 @@ mod names;
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::convert::conversion::{Conversion, convert};
-use gateway_shared::convert::input::SelectionError;
-use gateway_shared::convert::options::Options;
-use gateway_shared::convert::proof::stand_ins::StandInCertificate;
-use gateway_shared::convert::proof::{Proof, prove_with_progress};
-use gateway_shared::convert::report::ConversionReport;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_convert::conversion::{Conversion, convert};
+use gateway_convert::input::SelectionError;
+use gateway_convert::options::Options;
+use gateway_convert::proof::stand_ins::StandInCertificate;
+use gateway_convert::proof::{Proof, prove_with_progress};
+use gateway_convert::report::ConversionReport;
 use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::args::convert::Convert;

@@ -1,14 +1,14 @@
 //! Checks a fix against what is running, with the preview that `diff` uses. A fix that can't be checked is refused.
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::merge;
-use gateway_shared::preview::report::{FindingState, Preview, PreviewFinding};
-use gateway_shared::reports::findings::CERTIFICATE_FOR_ANOTHER_NAME;
-use gateway_shared::reports::fix::{Action, Fix};
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::words::list;
-use gateway_shared::resources::decode;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_findings::catalogue::CERTIFICATE_FOR_ANOTHER_NAME;
+use gateway_findings::fix::{Action, Fix};
+use gateway_findings::report::ReportedObject;
+use gateway_findings::words::list;
+use gateway_ir::merge;
+use gateway_preview::report::{FindingState, Preview, PreviewFinding};
+use gateway_resources::decode;
 use serde_json::Value;
 
 use super::objects;

@@ -3,10 +3,11 @@
 pub(super) mod live;
 mod objects;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::fix::{Action, Fix, Patch, edit};
-use gateway_shared::reports::report::{Report, ReportedObject, Verdict};
-use gateway_shared::reports::words::list;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::fix::{Action, Fix, Patch};
+use gateway_findings::report::{Report, ReportedObject, Verdict};
+use gateway_findings::words::list;
+use gateway_yaml_edit as edit;
 
 use self::live::LiveCheck;
 use self::objects::string_at;

@@ -1,6 +1,6 @@
 //! Reads and writes the object of a fix through the API server.
 
-use gateway_shared::reports::fix::{Action, Patch};
+use gateway_findings::fix::{Action, Patch};
 use kube::Api;
 use kube::api::{DynamicObject, GroupVersionKind, Patch as KubePatch, PatchParams, PostParams};
 use serde_json::{Value, json};

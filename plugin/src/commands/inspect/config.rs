@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::inspect::resources::{ResourceList, ResourceState};
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::proto::v1::{BootstrapRequest, ResourcesRequest};
-use gateway_shared::xds::table::ResourceType;
+use gateway_inspect::resources::{ResourceList, ResourceState};
+use gateway_inspect::traffic::UnresponsiveProxy;
+use gateway_proto::v1::{BootstrapRequest, ResourcesRequest};
+use gateway_xds::table::ResourceType;
 use serde_json::Value;
 
 use super::{query_gateway_or_proxy, require_visible_proxies};

@@ -1,10 +1,10 @@
 //! `ir`: the intermediate representation, from a running agent or translated from files.
 
-use gateway_shared::inspect::representation::representation;
-use gateway_shared::proto::v1::RepresentationRequest;
-use gateway_shared::redaction;
-use gateway_shared::reports::escape;
-use gateway_shared::reports::facts::ExplainContext;
+use gateway_findings::escape;
+use gateway_inspect::representation::representation;
+use gateway_proto::v1::RepresentationRequest;
+use gateway_redaction as redaction;
+use gateway_reports::facts::ExplainContext;
 use serde_json::Value;
 
 use super::selected_fleets;

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use gateway_shared::inspect::levels::{LEVELS, LogLevelList};
-use gateway_shared::proto::v1::LogLevelsRequest;
+use gateway_inspect::levels::{LEVELS, LogLevelList};
+use gateway_proto::v1::LogLevelsRequest;
 
 use super::{query_gateway_or_proxy, require_visible_proxies};
 use crate::args::inspect::log_level::LogLevel;

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use futures::stream::{BoxStream, select_all};
 use futures::{AsyncBufReadExt as _, StreamExt as _};
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection};
-use gateway_shared::proto::v1::logs_response::What;
-use gateway_shared::proto::v1::{LogLines, LogsRequest, Pods, Target};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::shell::ShellCommand;
+use gateway_inspect::access_log::{AccessLogReader, AccessLogRequest, AccessLogSetup, LogSelection};
+use gateway_proto::v1::logs_response::What;
+use gateway_proto::v1::{LogLines, LogsRequest, Pods, Target};
 use k8s_openapi::api::core::v1::Pod;
 use kube::Api;
 use kube::api::LogParams;

@@ -9,10 +9,10 @@ pub mod stats;
 
 use std::sync::Arc;
 
-use gateway_shared::inspect::resources::ResourceList;
-use gateway_shared::proto::v1::{ProxiesRequest, Target};
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::proxies::GatewaySelector;
+use gateway_inspect::resources::ResourceList;
+use gateway_proto::v1::{ProxiesRequest, Target};
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::proxies::GatewaySelector;
 
 use crate::args::selection::{ObjectArgument, ScopeFlags, targets};
 use crate::client::QueryClient;

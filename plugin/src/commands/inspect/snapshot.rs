@@ -1,10 +1,10 @@
 //! `snapshot`: the resources served to proxies, with their versions, from a running agent or from files.
 
-use gateway_shared::inspect::resources::{ResourceItem, ResourceList, served};
-use gateway_shared::pipeline::{Cache, run_for_proxies};
-use gateway_shared::proto::v1::ResourcesRequest;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::xds::table::ResourceType;
+use gateway_inspect::resources::{ResourceItem, ResourceList, served};
+use gateway_pipeline::{Cache, run_for_proxies};
+use gateway_proto::v1::ResourcesRequest;
+use gateway_reports::facts::ExplainContext;
+use gateway_xds::table::ResourceType;
 
 use super::selected_fleets;
 use crate::args::inspect::snapshot::Snapshot;

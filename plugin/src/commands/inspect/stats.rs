@@ -4,15 +4,15 @@ use std::collections::{BTreeSet, VecDeque};
 use std::ops::ControlFlow;
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::access_log::{AccessLogReader, LogSelection, by_path};
-use gateway_shared::inspect::timeline::RowKind;
-use gateway_shared::inspect::traffic::{Sample, Traffic};
-use gateway_shared::inspect::trends::{self, Trends};
-use gateway_shared::proto::v1::{LogsRequest, Target};
-use gateway_shared::reports::facts::history::HISTORY_SECONDS;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::reports::status::StatusRow;
-use gateway_shared::reports::words::age;
+use gateway_evidence::history::HISTORY_SECONDS;
+use gateway_findings::report::ReportedObject;
+use gateway_findings::words::age;
+use gateway_inspect::access_log::{AccessLogReader, LogSelection, by_path};
+use gateway_inspect::timeline::RowKind;
+use gateway_inspect::traffic::{Sample, Traffic};
+use gateway_inspect::trends::{self, Trends};
+use gateway_proto::v1::{LogsRequest, Target};
+use gateway_reports::status::StatusRow;
 
 use super::{logs, single_target};
 use crate::args::inspect::stats::{Breakdown, Stats};

@@ -1,7 +1,7 @@
 //! `check`: whether an installation is healthy, or whether an install or upgrade would succeed.
 
-use gateway_shared::proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
-use gateway_shared::reports::proxies::ProxyList;
+use gateway_proto::v1::{ProxiesRequest, StatusRequest, VersionResponse};
+use gateway_reports::proxies::ProxyList;
 
 use super::install::{InstallMode, PreparedInstall};
 use crate::args::installation::check::Check;

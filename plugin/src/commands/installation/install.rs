@@ -1,8 +1,8 @@
 //! `install`: installs the agent in a cluster and waits until it is ready.
 
-use gateway_shared::api::kinds::ENVOY_GATEWAY;
-use gateway_shared::install::{self, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, NAME};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_api::kinds::ENVOY_GATEWAY;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{self as install, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, NAME};
 use kube::api::ListParams;
 use serde_json::{Value, json};
 
@@ -434,7 +434,7 @@ fn is_kept(object: &InstallObject, facts: &ClusterState, replace: bool) -> bool 
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::{InstallStep, MANAGED_BY, MANAGER};
+    use gateway_install::{InstallStep, MANAGED_BY, MANAGER};
 
     use super::*;
     use crate::installation::fake_cluster::{response, with_handler};

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
-use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME};
-use gateway_shared::names::FLEET_MANAGED_BY;
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
+use gateway_api::names::FLEET_MANAGED_BY;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{CONFIG_MAP, InstallKind, InstallObject, NAME};
 use kube::api::{Patch, PatchParams};
 use serde_json::{Value, json};
 use tokio::time::Instant;
@@ -470,7 +470,7 @@ async fn restore_envoy_gateway(
     printer.note(&format!(
         "Will restore {} as it was before the take-over: {}",
         saved_image(&saved),
-        gateway_shared::install::summary(&saved)
+        gateway_install::summary(&saved)
     ));
     if args.dry_run {
         return Ok(Exit::Success);
@@ -527,9 +527,9 @@ async fn restore_and_wait(
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::configuration::ConfigFile;
-    use gateway_shared::install::values::Values;
-    use gateway_shared::install::{self, INSTANCE, InstallOptions, InstallStep, MANAGED_BY, MANAGER};
+    use gateway_install::configuration::ConfigFile;
+    use gateway_install::values::Values;
+    use gateway_install::{self as install, INSTANCE, InstallOptions, InstallStep, MANAGED_BY, MANAGER};
     use k8s_openapi::ByteString;
 
     use super::*;

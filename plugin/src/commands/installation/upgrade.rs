@@ -1,7 +1,7 @@
 //! `upgrade`: shows the changes per object, then runs the same steps as `install`.
 
-use gateway_shared::install::changes::changes;
-use gateway_shared::install::{InstallKind, NAME};
+use gateway_install::changes::changes;
+use gateway_install::{InstallKind, NAME};
 
 use super::install::{InstallMode, PreparedInstall};
 use crate::args::installation::install::{ApplyFlags, DryRun, Upgrade};

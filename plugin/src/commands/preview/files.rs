@@ -3,16 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::preview::report::{
-    CheckedCluster, Coverage, FindingState, Preview, PreviewFinding, SUPPRESS, Suppression,
-};
-use gateway_shared::preview::revisions::{Revision, compare};
-use gateway_shared::preview::same_mistake;
-use gateway_shared::reports::facts::sources::{Sources, file_findings};
-use gateway_shared::reports::report::{Finding, ReportedObject};
-use gateway_shared::resources::decode::ManifestFinding;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_offline::revisions::{Revision, compare};
+use gateway_preview::report::{CheckedCluster, Coverage, FindingState, Preview, PreviewFinding, SUPPRESS, Suppression};
+use gateway_preview::same_mistake;
+use gateway_reports::facts::sources::{Sources, file_findings};
+use gateway_resources::decode::ManifestFinding;
 
 use super::relevance;
 use crate::args::source::FileFlags;
@@ -103,7 +101,7 @@ fn is_suppressed_by_annotation(finding: &Finding, cluster: &TreeCluster) -> bool
     let Some(codes) = annotations.and_then(|annotations| annotations.get(SUPPRESS)?.as_str()) else {
         return false;
     };
-    gateway_shared::reports::suppression::lists(codes, &finding.code)
+    gateway_findings::suppression::lists(codes, &finding.code)
 }
 
 /// `cluster` as one side of a comparison, and the findings about its files.

@@ -6,10 +6,10 @@ mod relevance;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use gateway_shared::preview::report::{ChangeKind, FindingState, Migration, Preview, PreviewFinding};
-use gateway_shared::reports::findings::{CATALOGUE, FILE_BROKEN};
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
-use gateway_shared::reports::words::list;
+use gateway_findings::catalogue::{CATALOGUE, FILE_BROKEN};
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::words::list;
+use gateway_preview::report::{ChangeKind, FindingState, Migration, Preview, PreviewFinding};
 
 use self::files::EarlierTree;
 use crate::args::output::{DocumentFormat, FailOn};
@@ -26,7 +26,6 @@ use crate::render::preview::{changes, findings, full_cause};
 use crate::render::printer::Printer;
 use crate::render::sarif::sarif;
 use crate::render::style::Style;
-
 use crate::tree::cluster::TreeCluster;
 use crate::tree::translation::TreeInput;
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::preview::report::{ChangeKind, Preview};
+use gateway_api::any_object::AnyObject;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_preview::report::{ChangeKind, Preview};
 
 use crate::tree::cluster::TreeCluster;
 use crate::tree::document::Document;

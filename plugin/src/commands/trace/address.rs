@@ -5,15 +5,15 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr, ToSocketAddrs as _};
 use std::sync::mpsc;
 use std::time::Duration;
 
+use gateway_findings::catalogue::{NO_ADDRESS, NO_SERVICE, has_code};
 use gateway_probe::client::{ByteStream, HTTP1, HTTP2, ProbeClient, failure};
 use gateway_probe::http::exchange;
-use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::reports::findings::{NO_ADDRESS, NO_SERVICE, has_code};
-use gateway_shared::trace::live::{
+use gateway_proto::v1::ClientTls;
+use gateway_trace::live::{
     AddressFailure, ProbeResult, Reply, check_sendable, with_address_failure, with_address_result,
 };
-use gateway_shared::trace::report::{HostResolution, Response, ServedChain, Trace};
-use gateway_shared::trace::request::{Protocol, Request};
+use gateway_trace::report::{HostResolution, Response, ServedChain, Trace};
+use gateway_trace::request::{Protocol, Request};
 use tokio::io::AsyncReadExt as _;
 use tokio::net::{TcpStream, UdpSocket};
 use tokio::time::{Instant, timeout, timeout_at};
@@ -273,7 +273,7 @@ async fn datagram(address: SocketAddr) -> Result<Reply, AddressFailure> {
 mod tests {
     use std::net::TcpListener;
 
-    use gateway_shared::reports::report::ReportedObject;
+    use gateway_findings::report::ReportedObject;
 
     use super::*;
 

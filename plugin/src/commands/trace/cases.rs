@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 
-use gateway_shared::trace::report::{LiveResult, Trace};
-use gateway_shared::trace::request::Request;
+use gateway_trace::report::{LiveResult, Trace};
+use gateway_trace::request::Request;
 use serde::{Deserialize, Serialize};
 
 /// One request of a file.

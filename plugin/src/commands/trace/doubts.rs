@@ -1,8 +1,8 @@
 //! Decides whether a trace through files is undetermined, because it rests on a partial result or an assumption.
 
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::report::ReportedObject;
-use gateway_shared::trace::report::{ExpectedResponse, Trace};
+use gateway_findings::report::ReportedObject;
+use gateway_reports::facts::ExplainContext;
+use gateway_trace::report::{ExpectedResponse, Trace};
 
 use crate::tree::document::strings_at;
 

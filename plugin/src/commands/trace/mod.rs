@@ -8,12 +8,12 @@ mod object_changes;
 use std::net::IpAddr;
 use std::path::Path;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::trace::report::{LiveResult, Rating, Trace as Report};
-use gateway_shared::trace::request::Request;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
+use gateway_proto::v1::ClientTls;
+use gateway_reports::facts::ExplainContext;
+use gateway_trace::report::{LiveResult, Rating, Trace as Report};
+use gateway_trace::request::Request;
 
 use self::cases::{Expectation, TraceCase, TraceCaseResult};
 use crate::args::output::{DocumentFormat, Format};
@@ -177,7 +177,7 @@ impl TraceQuery {
 
 fn read_cases(path: &Path, reader: &mut Reader<'_>) -> Result<Vec<TraceCase>, Failure> {
     let file = reader.file(path)?;
-    gateway_shared::yaml::file::<Vec<TraceCase>>(&file.text)
+    gateway_documents::yaml::file::<Vec<TraceCase>>(&file.text)
         .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))
 }
 

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::trace::journey::{Journey, Propagation, Step};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::query::ExplainKind;
+use gateway_inspect::journey::{Journey, Propagation, Step};
 
 use crate::args::output::{DocumentFormat, Format};
 use crate::args::selection::NamespaceFlag;
@@ -161,7 +161,7 @@ fn print(journey: &Journey, followed: bool, format: Format, printer: &mut Printe
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::report::ReportedObject;
+    use gateway_findings::report::ReportedObject;
 
     use super::*;
 

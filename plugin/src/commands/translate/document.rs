@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use gateway_shared::ir::listener::http::HttpListener;
-use gateway_shared::ir::xds::Xds;
-use gateway_shared::translate::translate::Translation;
-use gateway_shared::xds;
-use gateway_shared::xds::message::json::{to_json, virtual_host_json};
-use gateway_shared::xds::table::route_configuration::{hosts, with_hosts};
-use gateway_shared::xds::table::{Resource, ResourceType, XdsResources};
+use gateway_ir::listener::http::HttpListener;
+use gateway_ir::xds::Xds;
+use gateway_translate::translate::Translation;
+use gateway_xds as xds;
+use gateway_xds::message::json::{to_json, virtual_host_json};
+use gateway_xds::table::route_configuration::{hosts, with_hosts};
+use gateway_xds::table::{Resource, ResourceType, XdsResources};
 use serde_json::Value;
 
 use crate::args::translate::XdsTypeFilter;

@@ -7,14 +7,16 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;
 
-use gateway_shared::extension_server::{HookRequest, HookResponses};
-use gateway_shared::infra::render::render;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::translate::fleets::fleet::{Fleet, GatewayContext};
-use gateway_shared::translate::status::object::each_object_status;
-use gateway_shared::translate::status::policies::patched_status;
-use gateway_shared::translate::translate::Translation;
-use gateway_shared::{ir, pipeline, xds};
+use gateway_api::extension_server::{HookRequest, HookResponses};
+use gateway_infra::render::render;
+use gateway_ir as ir;
+use gateway_pipeline as pipeline;
+use gateway_reports::facts::sources::Sources;
+use gateway_translate::fleets::fleet::{Fleet, GatewayContext};
+use gateway_translate::status::object::each_object_status;
+use gateway_translate::status::policies::patched_status;
+use gateway_translate::translate::Translation;
+use gateway_xds as xds;
 use serde_json::Value;
 
 use crate::args::output::DocumentFormat;

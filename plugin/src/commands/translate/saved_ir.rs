@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::sync::Arc;
 
-use gateway_shared::reading::read;
+use gateway_documents::reading::read;
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -31,7 +31,7 @@ fn read_file<T: DeserializeOwned + Default>(
     file: &SourceFile,
     field_names: [&str; 2],
 ) -> Result<IrByFleet<T>, Failure> {
-    let documents = gateway_shared::yaml::documents(&file.text)
+    let documents = gateway_documents::yaml::documents(&file.text)
         .map_err(|error| Failure::new(Exit::BadInput, format!("{}: {error}", file.name)))?;
 
     let mut fleets = IrByFleet::new();

@@ -1,10 +1,10 @@
 //! `graph`: the dependencies between objects, as a tree, an SVG picture, Mermaid or DOT.
 
-use gateway_shared::proto::v1::GraphRequest;
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::graph::{Graph as Drawn, Node, picture};
-use gateway_shared::reports::report::LayerName;
-use gateway_shared::reports::status::ObjectState;
+use gateway_findings::report::LayerName;
+use gateway_graph::{Graph as Drawn, Node, picture};
+use gateway_proto::v1::GraphRequest;
+use gateway_reports::filter::Filter;
+use gateway_reports::status::ObjectState;
 
 use crate::args::output::DocumentFormat;
 use crate::args::visual::graph::{Graph, GraphFormat};

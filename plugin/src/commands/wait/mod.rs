@@ -7,8 +7,8 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::report::{Finding, LayerName, Report, Severity};
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_findings::report::{Finding, LayerName, Report, Severity};
 use kube::api::ApiResource;
 use serde::Deserialize as _;
 use serde_yaml::Value;
@@ -464,7 +464,7 @@ fn objects_in_files(files: &[SourceFile], default_namespace: &str) -> Result<Vec
 fn manifests_in(file: &SourceFile) -> Result<Vec<Value>, Failure> {
     let invalid = |error: &dyn std::fmt::Display| Failure::new(Exit::BadInput, format!("{}: {error}", file.name));
     let mut manifests = Vec::new();
-    for document in gateway_shared::yaml::documents(&file.text).map_err(|error| invalid(&error))? {
+    for document in gateway_documents::yaml::documents(&file.text).map_err(|error| invalid(&error))? {
         let document = Value::deserialize(document).map_err(|error| invalid(&error))?;
         match document.get("items").and_then(Value::as_sequence) {
             Some(items) => manifests.extend_from_slice(items),

@@ -2,10 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use gateway_shared::inspect::timeline::{Observation, ObservedPeriod, ObservedResult};
-use gateway_shared::proto::v1::ObserveRequest;
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::reports::words::{age, count};
+use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::{age, count};
+use gateway_inspect::timeline::{Observation, ObservedPeriod, ObservedResult};
+use gateway_proto::v1::ObserveRequest;
 
 use super::progress::WaitTarget;
 use crate::client::{RunningAgent, target};

@@ -1,10 +1,10 @@
 //! Decides from an object's report whether `wait` is done, continues or fails.
 
-use gateway_shared::reports::findings::{self, FindingType};
-use gateway_shared::reports::question::ExplainQuery;
-use gateway_shared::reports::report::{Finding, Layer, LayerName, Report, Severity};
-use gateway_shared::reports::status::{ObjectState, state_of};
-use gateway_shared::reports::words::without_ages;
+use gateway_findings::catalogue::{self as findings, FindingType};
+use gateway_findings::query::ExplainQuery;
+use gateway_findings::report::{Finding, Layer, LayerName, Report, Severity};
+use gateway_findings::words::without_ages;
+use gateway_reports::status::{ObjectState, state_of};
 
 use crate::args::output::FailOn;
 use crate::args::wait::Goal;
@@ -190,8 +190,8 @@ fn errors_are_transient(layer: &Layer) -> bool {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use gateway_shared::reports::question::ExplainKind;
-    use gateway_shared::reports::report::{ReportedObject, Verdict};
+    use gateway_findings::query::ExplainKind;
+    use gateway_findings::report::{ReportedObject, Verdict};
 
     use super::*;
 

@@ -1,8 +1,8 @@
 //! Whether the plugin, the API server and the proxies trust the CA in the agent's Secret.
 
-use gateway_shared::install::{AUTHORITY_CONFIG_MAP, InstallKind, NAME};
-use gateway_shared::names::{PROXY_SECRET, RATE_LIMIT_SECRET};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_api::names::{PROXY_SECRET, RATE_LIMIT_SECRET};
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{AUTHORITY_CONFIG_MAP, InstallKind, NAME};
 
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;

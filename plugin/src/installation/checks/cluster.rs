@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::install::{InstallKind, InstallObject};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{InstallKind, InstallObject};
 
 use crate::installation::checks::{InstallCheck, InstallPlan};
 use crate::installation::facts::permissions::RequiredPermission;

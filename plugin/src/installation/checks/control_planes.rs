@@ -1,7 +1,7 @@
 //! Checks for other control planes in our namespace, or with our controller name.
 
-use gateway_shared::api::envoy_gateway::behavior::Behavior;
-use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
+use gateway_api::envoy_gateway::behavior::Behavior;
+use gateway_install::{CONFIG_MAP, InstallKind, NAME};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::manager::AgentManager;

@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::kinds::ENVOY_GATEWAY;
-use gateway_shared::install::{InstallKind, InstallObject, MANAGER};
+use gateway_api::kinds::ENVOY_GATEWAY;
+use gateway_install::{InstallKind, InstallObject, MANAGER};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::{ClusterState, InstalledCrd};

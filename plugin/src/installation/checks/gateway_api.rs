@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kinds::{GATEWAY_API, ObjectKind};
+use gateway_api::kinds::{GATEWAY_API, ObjectKind};
 
 use super::{InstallCheck, InstallPlan, managers};
 use crate::args::installation::install::Channel;

@@ -1,6 +1,6 @@
 //! Finds the control plane that runs now, and warns if a tool would revert a change to it.
 
-use gateway_shared::install::{CONFIG_MAP, InstallKind, NAME};
+use gateway_install::{CONFIG_MAP, InstallKind, NAME};
 use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan};

@@ -12,13 +12,12 @@ pub mod server;
 mod sizing;
 mod upgrade;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::install::{InstallObject, InstallOptions};
-use gateway_shared::reports::installation_check::{
-    CheckResult, CheckResultState, InstallationCheck, MigrationDifference,
-};
-use gateway_shared::reports::report::{API_VERSION, ReportedObject};
-use gateway_shared::translate::status::differences::Difference;
+use gateway_findings::installation_check::{CheckResult, CheckResultState, InstallationCheck, MigrationDifference};
+use gateway_findings::report::{API_VERSION, ReportedObject};
+use gateway_install::{InstallObject, InstallOptions};
+use gateway_translate::status::differences::Difference;
+
+use gateway_api::kubernetes::metadata::ObjectKey;
 
 pub use super::differences::Differences;
 use super::facts::ClusterState;

@@ -1,6 +1,6 @@
 //! Checks that the values suit the cluster's platform.
 
-use gateway_shared::install::values::Values;
+use gateway_install::values::Values;
 
 use super::{InstallCheck, InstallPlan};
 use crate::installation::facts::ClusterState;

@@ -1,13 +1,13 @@
 //! The health checks of a running installation. Each failure may be the cause of those that follow.
 
-use gateway_shared::install::{CONFIG_MAP, InstallKind, InstallObject, NAME, Validity};
-use gateway_shared::names::CERTGEN_SUFFIX;
-use gateway_shared::reports::findings::UNSAFE_FORWARD_AUTH;
-use gateway_shared::reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
-use gateway_shared::reports::report::LayerName;
-use gateway_shared::reports::shell::ShellCommand;
-use gateway_shared::reports::status::{ObjectState, StatusRow};
-use gateway_shared::reports::words::{age, proxies};
+use gateway_api::names::CERTGEN_SUFFIX;
+use gateway_findings::catalogue::UNSAFE_FORWARD_AUTH;
+use gateway_findings::report::LayerName;
+use gateway_findings::shell::ShellCommand;
+use gateway_findings::words::{age, proxies};
+use gateway_install::{CONFIG_MAP, InstallKind, InstallObject, NAME, Validity};
+use gateway_reports::proxies::{ProxyFault, ProxyList, ProxyRow, ProxyState};
+use gateway_reports::status::{ObjectState, StatusRow};
 use serde_json::Value;
 
 use super::{InstallCheck, InstallPlan, authorities, managers, sizing};

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::envoy_proxy::profile::PROFILE_ANNOTATION;
-use gateway_shared::reports::proxies::FleetSize;
-use gateway_shared::reports::words::list;
+use gateway_api::envoy_proxy::profile::PROFILE_ANNOTATION;
+use gateway_findings::words::list;
+use gateway_reports::proxies::FleetSize;
 
 use super::InstallCheck;
 

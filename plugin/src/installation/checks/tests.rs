@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::install::configuration::ConfigFile;
-use gateway_shared::install::options::DEFAULT_INSTANCE;
-use gateway_shared::install::values::{NamespaceMode, Values};
-use gateway_shared::install::{self, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallStep, MANAGED_BY, MANAGER, Validity};
+use gateway_install::configuration::ConfigFile;
+use gateway_install::options::DEFAULT_INSTANCE;
+use gateway_install::values::{NamespaceMode, Values};
+use gateway_install::{
+    self as install, CONFIG_KEY, CONFIG_MAP, InstallKind, InstallStep, MANAGED_BY, MANAGER, Validity,
+};
 use serde_json::json;
 
 use super::*;
@@ -913,10 +915,10 @@ fn hint_names_installed_channel_and_safe_upgrades_blocks_experimental() {
 
 #[test]
 fn object_that_would_fail_closed_requires_accept_differences() {
-    use gateway_shared::api::kubernetes::metadata::ObjectKey;
-    use gateway_shared::api::raw_object::RawKind;
-    use gateway_shared::translate::status::differences::Difference;
-    use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+    use gateway_api::kubernetes::metadata::ObjectKey;
+    use gateway_api::raw_object::RawKind;
+    use gateway_translate::status::differences::Difference;
+    use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 
     let object = StatusSubject::new(
         StatusSubjectKind::Raw(RawKind::SecurityPolicy),

@@ -1,8 +1,8 @@
 //! Checks of what an installation would change about the control plane that runs now.
 
-use gateway_shared::install::{CONFIG_MAP, InstallKind, VALUES_ANNOTATION, VERSION};
-use gateway_shared::names::FLEET_MANAGED_BY;
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_api::names::FLEET_MANAGED_BY;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::{CONFIG_MAP, InstallKind, VALUES_ANNOTATION, VERSION};
 
 use crate::installation::checks::{InstallCheck, InstallPlan, managers};
 use crate::installation::facts::behavior::BehaviorNotice;

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
-use gateway_shared::install::{AUTHORITY_CONFIG_MAP, InstallKind, NAME};
-use gateway_shared::names::{PROXY_SECRET, RATE_LIMIT_SECRET};
-use gateway_shared::reports::certificate::in_pem;
+use gateway_api::names::{PROXY_SECRET, RATE_LIMIT_SECRET};
+use gateway_evidence::certificate::in_pem;
+use gateway_install::{AUTHORITY_CONFIG_MAP, InstallKind, NAME};
 use serde_json::Value;
 
 use crate::cluster::Cluster;

@@ -1,6 +1,6 @@
 //! Finds the objects that use a feature whose traffic differs on purpose from Envoy Gateway's.
 
-use gateway_shared::api::kinds::ObjectKind;
+use gateway_api::kinds::ObjectKind;
 use serde_json::Value;
 
 use crate::installation::objects::string_at;

@@ -1,13 +1,13 @@
 //! The health of an installation: its agents, leader, certificates and proxies.
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::{ObjectKey, Timestamp};
-use gateway_shared::infra::rollout::{PodState, pod_readiness};
-use gateway_shared::install::{InstallKind, NAME, SECRETS, Validity, validity};
-use gateway_shared::reading::read;
-use gateway_shared::reports::proxies::ProxyList;
-use gateway_shared::resources::decode;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::{ObjectKey, Timestamp};
+use gateway_documents::reading::read;
+use gateway_infra::rollout::{PodState, pod_readiness};
+use gateway_install::{InstallKind, NAME, SECRETS, Validity, validity};
+use gateway_reports::proxies::ProxyList;
+use gateway_resources::decode;
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use gateway_shared::install::{InstallKind, MANAGED_BY, NAME};
+use gateway_install::{InstallKind, MANAGED_BY, NAME};
 use serde_json::Value;
 
 use crate::cluster::Cluster;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-use gateway_shared::api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
-use gateway_shared::install::{
+use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+use gateway_api::kinds::{ENVOY_GATEWAY, GATEWAY_API};
+use gateway_install::{
     AUTHORITY_CONFIG_MAP, AUTHORITY_KEY, CONFIG_MAP, InstallKind, InstallObject, InstallOptions, MANAGED_BY, MANAGER,
     REFUSED_CONFIG_MAP, SECRETS, VERSION,
 };
@@ -327,7 +327,7 @@ impl ControlPlane {
 
 /// The controller name in a control plane's ConfigMap; `None` if that has no valid YAML.
 fn controller_name(config_map: &Value) -> Option<String> {
-    let file: serde_yaml::Value = gateway_shared::yaml::embedded(config_text(config_map)?).ok()?;
+    let file: serde_yaml::Value = gateway_documents::yaml::embedded(config_text(config_map)?).ok()?;
     let configured = file
         .get("gateway")
         .and_then(|gateway| gateway.get("controllerName")?.as_str());
@@ -425,9 +425,9 @@ async fn safe_upgrades(cluster: &Cluster) -> Result<bool, Failure> {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use gateway_shared::install;
-    use gateway_shared::install::configuration::ConfigFile;
-    use gateway_shared::install::values::{NamespaceMode, Values};
+    use gateway_install as install;
+    use gateway_install::configuration::ConfigFile;
+    use gateway_install::values::{NamespaceMode, Values};
 
     use super::*;
     use crate::installation::objects::KINDS;

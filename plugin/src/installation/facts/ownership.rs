@@ -4,9 +4,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::install::configuration::ConfigFile;
-use gateway_shared::install::{CONFIG_MAP, INSTANCE, InstallKind, MANAGED_BY, MANAGER, NAME};
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_install::configuration::ConfigFile;
+use gateway_install::{CONFIG_MAP, INSTANCE, InstallKind, MANAGED_BY, MANAGER, NAME};
 use serde_json::Value;
 
 use crate::cluster::Cluster;
@@ -232,8 +232,8 @@ pub fn configuration(config_map: &Value) -> Option<Arc<EnvoyGateway>> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install::values::{NamespaceMode, Values};
-    use gateway_shared::install::{self, InstallOptions};
+    use gateway_install::values::{NamespaceMode, Values};
+    use gateway_install::{self as install, InstallOptions};
 
     use super::*;
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::install::{InstallKind, InstallObject};
+use gateway_install::{InstallKind, InstallObject};
 use k8s_openapi::api::authorization::v1::{ResourceAttributes, SelfSubjectAccessReview, SelfSubjectAccessReviewSpec};
 use kube::api::{Api, PostParams};
 
@@ -119,8 +119,8 @@ pub(super) async fn is_allowed(cluster: &Cluster, permission: &RequiredPermissio
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::install;
-    use gateway_shared::install::values::NamespaceMode;
+    use gateway_install as install;
+    use gateway_install::values::NamespaceMode;
 
     use super::*;
     use crate::installation::facts::tests::options;

@@ -4,9 +4,9 @@ use std::cell::Cell;
 use std::future::Future;
 use std::time::Duration;
 
-use gateway_shared::install::values::{DEFAULT_IMAGE, RELEASED_IMAGE};
-use gateway_shared::install::{InstallKind, InstallObject, NAME};
-use gateway_shared::reports::shell::ShellCommand;
+use gateway_findings::shell::ShellCommand;
+use gateway_install::values::{DEFAULT_IMAGE, RELEASED_IMAGE};
+use gateway_install::{InstallKind, InstallObject, NAME};
 use k8s_openapi::api::apps::v1::Deployment;
 use k8s_openapi::api::batch::v1::{Job, JobCondition};
 use k8s_openapi::api::core::v1::Pod;

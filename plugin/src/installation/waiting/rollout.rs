@@ -1,6 +1,6 @@
 //! A Deployment's rollout progress, and why its pods aren't ready, derived from their statuses.
 
-use gateway_shared::infra::rollout::{ContainerReason, PodReadiness, PodState, UnreadyContainer, pod_readiness};
+use gateway_infra::rollout::{ContainerReason, PodReadiness, PodState, UnreadyContainer, pod_readiness};
 use k8s_openapi::api::apps::v1::{Deployment, DeploymentStatus};
 use k8s_openapi::api::core::v1::Pod;
 

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use gateway_shared::convert::summary::{IngressSummary, Note, Treatment};
+use gateway_convert::summary::{IngressSummary, Note, Treatment};
 
 /// A note without its details.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]

@@ -1,6 +1,6 @@
 //! Renders converted objects as YAML.
 
-use gateway_shared::convert::manifests::objects::Manifest;
+use gateway_convert::manifests::objects::Manifest;
 
 use crate::exit::Failure;
 use crate::render::escape::line;

@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::convert::proof::{Difference, Proof};
-use gateway_shared::convert::report::ConversionReport;
-use gateway_shared::convert::summary::{IngressSummary, Notes, Summary, Treatment};
-use gateway_shared::reports::words::{count, list};
+use gateway_convert::proof::{Difference, Proof};
+use gateway_convert::report::ConversionReport;
+use gateway_convert::summary::{IngressSummary, Notes, Summary, Treatment};
+use gateway_findings::words::{count, list};
 
 use super::groups::{self, NoteGroup, NoteHeading};
 use crate::render::escape::line;

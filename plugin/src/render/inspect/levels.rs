@@ -1,8 +1,8 @@
 //! Renders the log levels of proxies, one line per proxy.
 
 use comfy_table::Cell;
-use gateway_shared::inspect::levels::{LogLevelList, ProxyLevels};
-use gateway_shared::reports::words::age;
+use gateway_findings::words::age;
+use gateway_inspect::levels::{LogLevelList, ProxyLevels};
 
 use super::resources::unresponsive_lines;
 use crate::render::style::Style;
@@ -53,7 +53,7 @@ fn cells(item: &ProxyLevels, wide: bool) -> Vec<Cell> {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::inspect::traffic::UnresponsiveProxy;
+    use gateway_inspect::traffic::UnresponsiveProxy;
 
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};

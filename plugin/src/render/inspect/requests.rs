@@ -1,8 +1,8 @@
 //! Renders the failed requests of access logs, one line each.
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::inspect::access_log::{AccessLogRequest, LogCoverage};
-use gateway_shared::reports::words::{age, count};
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::words::{age, count};
+use gateway_inspect::access_log::{AccessLogRequest, LogCoverage};
 
 use crate::render::journey::duration;
 use crate::render::style::{Style, Tone};
@@ -90,7 +90,7 @@ pub(super) fn period(from: Timestamp, to: Timestamp) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::reports::traffic::cause::Cause;
+    use gateway_evidence::cause::Cause;
 
     use super::*;
 

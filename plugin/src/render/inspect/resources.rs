@@ -1,12 +1,11 @@
 //! Renders Envoy resources: what proxies have loaded, in which versions, and how it differs from what is served.
 
 use comfy_table::Cell;
-
-use gateway_shared::inspect::parts::ResourcePart;
-use gateway_shared::inspect::resources::{Difference, ResourceItem, ResourceList, ResourceState, leaves};
-use gateway_shared::inspect::traffic::UnresponsiveProxy;
-use gateway_shared::reports::certificate::Certificate;
-use gateway_shared::reports::words::proxies;
+use gateway_evidence::certificate::Certificate;
+use gateway_findings::words::proxies;
+use gateway_inspect::parts::ResourcePart;
+use gateway_inspect::resources::{Difference, ResourceItem, ResourceList, ResourceState, leaves};
+use gateway_inspect::traffic::UnresponsiveProxy;
 use serde_json::Value;
 
 use crate::args::inspect::config::ConfigResourceType;

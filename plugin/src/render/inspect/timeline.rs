@@ -1,9 +1,9 @@
 //! Renders a timeline: sparklines of the traffic, and the changes and incidents in order.
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::inspect::timeline::{Incident, IncidentKind, Timeline, TrafficStep};
-use gateway_shared::inspect::traffic::{Latency, Unit};
-use gateway_shared::reports::words::age;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_findings::words::age;
+use gateway_inspect::timeline::{Incident, IncidentKind, Timeline, TrafficStep};
+use gateway_inspect::traffic::{Latency, Unit};
 
 use crate::render::journey::duration;
 use crate::render::style::{Mark, Style, Tone};
@@ -162,7 +162,7 @@ fn share_of(part: u64, whole: u64) -> String {
     if part == 0 {
         return "none".to_owned();
     }
-    format!("{part} ({})", gateway_shared::inspect::traffic::share(part, whole))
+    format!("{part} ({})", gateway_inspect::traffic::share(part, whole))
 }
 
 /// One sparkline. Its summary moves to the next line on a narrow terminal.

@@ -1,11 +1,11 @@
 //! Renders traffic stats: one line per Gateway, Route, backend, endpoint or path.
 
 use comfy_table::Cell;
-use gateway_shared::inspect::timeline::{RowKind, TrafficStep};
-use gateway_shared::inspect::traffic::{Flow, Latency, PathFlow, Traffic, Unit, share};
-use gateway_shared::inspect::trends::Trends;
-use gateway_shared::reports::traffic::questions::describe_milliseconds;
-use gateway_shared::reports::words::{count, list};
+use gateway_evidence::questions::describe_milliseconds;
+use gateway_findings::words::{count, list};
+use gateway_inspect::timeline::{RowKind, TrafficStep};
+use gateway_inspect::traffic::{Flow, Latency, PathFlow, Traffic, Unit, share};
+use gateway_inspect::trends::Trends;
 
 use super::requests::{period, shortened};
 use super::resources::unresponsive_lines;
@@ -356,9 +356,9 @@ fn decimal(value: f64) -> String {
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::inspect::traffic::{TrafficPoint, UnresponsiveProxy};
-    use gateway_shared::reports::report::ReportedObject;
-    use gateway_shared::reports::status::ObjectState;
+    use gateway_findings::report::ReportedObject;
+    use gateway_inspect::traffic::{TrafficPoint, UnresponsiveProxy};
+    use gateway_reports::status::ObjectState;
 
     use super::*;
     use crate::render::snapshots::{check, check_wide, documents};

@@ -1,6 +1,6 @@
 //! Renders the changes of a preview, as `diff` prints them.
 
-use gateway_shared::preview::report::{
+use gateway_preview::report::{
     AppliedObject, ChangeKind, FindingState, Preview, PreviewFinding, PreviewOutcome, RequestChange, ResourceChange,
     StatusChange,
 };

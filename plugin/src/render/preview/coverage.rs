@@ -1,7 +1,7 @@
 //! Says what a preview covers: what was checked, assumed, not checked and skipped.
 
-use gateway_shared::preview::report::{CheckedCluster, Coverage, Preview, UncheckedFiles};
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
+use gateway_preview::report::{CheckedCluster, Coverage, Preview, UncheckedFiles};
 
 /// The lines on what `preview` covers.
 pub fn coverage(preview: &Preview) -> Vec<String> {

@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::preview::report::{FindingState, Migration, Preview, PreviewFinding};
-use gateway_shared::preview::same_mistake::ALSO;
-use gateway_shared::reports::findings::{FIELD_NOT_READ, FILE_BROKEN};
-use gateway_shared::reports::installation_check::MigrationDifference;
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
-use gateway_shared::reports::words::list;
+use gateway_findings::catalogue::{FIELD_NOT_READ, FILE_BROKEN};
+use gateway_findings::installation_check::MigrationDifference;
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::words::list;
+use gateway_preview::report::{FindingState, Migration, Preview, PreviewFinding};
+use gateway_preview::same_mistake::ALSO;
 
 use super::coverage::routes_checked;
 use super::page::{Page, in_clusters, mark_and_word};

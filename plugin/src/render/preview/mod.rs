@@ -11,7 +11,7 @@ pub(crate) use self::finding_list::full_cause;
 
 #[cfg(test)]
 mod tests {
-    use gateway_shared::preview::report::Preview;
+    use gateway_preview::report::Preview;
     use serde_json::json;
 
     use super::{changes, findings};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::preview::report::{FieldChange, FindingState, IN_CLUSTER, PreviewFinding};
-use gateway_shared::preview::same_mistake::ALSO;
-use gateway_shared::reports::report::{Finding, Severity};
-use gateway_shared::reports::words::list;
+use gateway_findings::report::{Finding, Severity};
+use gateway_findings::words::list;
+use gateway_preview::report::{FieldChange, FindingState, IN_CLUSTER, PreviewFinding};
+use gateway_preview::same_mistake::ALSO;
 
 use crate::render::style::{Mark, Style, Tone};
 use crate::render::text::wrap;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::reports::question::ExplainKind;
-use gateway_shared::reports::report::{LayerName, ReportedObject};
-use gateway_shared::reports::status::StatusRow;
+use gateway_findings::query::ExplainKind;
+use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_reports::status::StatusRow;
 
 /// A finding's code and cause.
 type Cause<'l> = (&'l str, &'l str);

@@ -5,9 +5,9 @@ mod causes;
 use std::collections::{BTreeMap, BTreeSet};
 
 use comfy_table::Cell;
-use gateway_shared::reports::escape::one_line;
-use gateway_shared::reports::report::{LayerName, ReportedObject};
-use gateway_shared::reports::status::{BASED_ON_FILES, ObjectState, StatusList, StatusRow};
+use gateway_findings::escape::one_line;
+use gateway_findings::report::{LayerName, ReportedObject};
+use gateway_reports::status::{BASED_ON_FILES, ObjectState, StatusList, StatusRow};
 
 use self::causes::SharedCauses;
 use super::style::{Mark, Style, Tone};

@@ -6,7 +6,7 @@ mod lines;
 use std::cell::RefCell;
 use std::io::Write;
 
-use gateway_shared::reports::escape::json;
+use gateway_findings::escape::json;
 use serde::ser::{Error as _, SerializeSeq as _};
 use serde::{Serialize, Serializer};
 use serde_json::Value;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_shared::resources::decode;
+use gateway_resources::decode;
 use serde_json::{Value, json};
 
 use super::templates::resolve_text;

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 
-use gateway_shared::preview::report::{AppliedObject, ChangeKind, FieldChange};
-use gateway_shared::reports::facts::sources::{ApproximateRoute, KindAndKey};
-use gateway_shared::reports::report::ReportedObject;
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::report::ReportedObject;
+use gateway_preview::report::{AppliedObject, ChangeKind, FieldChange};
+use gateway_reports::facts::sources::ApproximateRoute;
 use serde_json::Value;
 
 use super::blocks::ValuesBlock;

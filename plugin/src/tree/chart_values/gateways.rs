@@ -1,6 +1,6 @@
 //! Whether a chart that wasn't rendered makes a Gateway from its values.
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
 
 use super::blocks::{ValuesBlock, ValuesBlockKind, is_disabled, is_enabled};
 use super::names::is_named_after;

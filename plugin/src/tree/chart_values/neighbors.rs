@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::sources::KindAndKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::KindAndKey;
 use serde_json::Value;
 
 use crate::tree::document::{Document, first_non_empty, items_at, string_at};

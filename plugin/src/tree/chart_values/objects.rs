@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::sources::ApproximateRoute;
-use gateway_shared::reports::findings::FIELD_NOT_READ;
-use gateway_shared::reports::words::list;
-use gateway_shared::resources::decode::{self, ManifestFinding};
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::catalogue::FIELD_NOT_READ;
+use gateway_findings::words::list;
+use gateway_reports::facts::sources::ApproximateRoute;
+use gateway_resources::decode::{self, ManifestFinding};
 use serde_json::{Value, json};
 
 use super::blocks::{ParentInValues, ValuesBlock, ValuesBlockKind, blocks_of, parent_refs};

@@ -1,6 +1,6 @@
 //! Keeps approximate objects away from a running cluster, which has the real ones.
 
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
 
 use crate::tree::cluster::TreeCluster;
 

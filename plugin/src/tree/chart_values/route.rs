@@ -1,7 +1,7 @@
 //! Makes the manifest of an approximate Route from one block of values.
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::preview::report::SUPPRESS;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_preview::report::SUPPRESS;
 use serde_json::{Map, Value, json};
 
 use super::blocks::{HOST_KEYS, ParentInValues, ValuesBlock, entries, is_set};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::reports::facts::sources::weaken;
-use gateway_shared::reports::findings::NO_SUCH_BACKEND;
-use gateway_shared::reports::report::{Finding, Severity};
-use gateway_shared::reports::words::list;
+use gateway_findings::catalogue::NO_SUCH_BACKEND;
+use gateway_findings::report::{Finding, Severity};
+use gateway_findings::words::list;
+use gateway_reports::facts::sources::weaken;
 use serde_json::Value;
 
 use super::blocks::is_disabled;

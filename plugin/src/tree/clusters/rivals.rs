@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
 use serde_json::Value;
 
 use super::part::{DeployedPart, steps};

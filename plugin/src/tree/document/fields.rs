@@ -97,7 +97,7 @@ pub(crate) fn parse(text: &str) -> Option<Value> {
     {
         return Some(value);
     }
-    let mut value: serde_yaml::Value = gateway_shared::yaml::file(text).ok()?;
+    let mut value: serde_yaml::Value = gateway_documents::yaml::file(text).ok()?;
     value.apply_merge().ok()?;
     serde_json::to_value(value).ok()
 }

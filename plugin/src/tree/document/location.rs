@@ -1,7 +1,7 @@
 //! Finds the file and line that set a field of a document: in its source, its template, a patch or a values file.
 
-use gateway_shared::reports::fix::edit;
-use gateway_shared::reports::report::ReportedObject;
+use gateway_findings::report::ReportedObject;
+use gateway_yaml_edit as edit;
 use serde_json::Value;
 
 use super::Document;

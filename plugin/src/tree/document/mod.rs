@@ -10,8 +10,8 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::{Arc, OnceLock};
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::resources::decode;
+use gateway_api::kinds::ObjectKind;
+use gateway_resources::decode;
 use serde_json::Value;
 
 pub(crate) use self::fields::{

@@ -1,8 +1,8 @@
 //! Decides whether a part of the tree that is unread or partial might create an object that the files lack.
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::words::list;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::words::list;
 
 use super::releases::is_named_after;
 use crate::tree::content::Content;

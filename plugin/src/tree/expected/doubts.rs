@@ -4,13 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns};
-use gateway_shared::reports::findings::{
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::catalogue::{
     CERTIFICATE_NOT_PERMITTED, FindingType, KIND_NOT_ALLOWED, NAMESPACE_NOT_ALLOWED, NO_COMMON_HOSTNAME,
     PATCH_NOT_APPLIED, POLICY_UNFIT, REFERENCE_NOT_PERMITTED, SHADOWED,
 };
+use gateway_reports::facts::sources::Unknowns;
 use serde_json::Value;
 
 use super::absent::{is_in, unread_anywhere, why_it_may_differ};

@@ -15,20 +15,21 @@ pub(super) mod templates;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::assumed::placeholder_endpoint_slice;
-use gateway_shared::config::Config;
-use gateway_shared::reports::facts::sources::{KindAndKey, Unknowns, weaken};
-use gateway_shared::reports::findings::{
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::assumed::placeholder_endpoint_slice;
+use gateway_evidence::live::KindAndKey;
+use gateway_findings::catalogue::{
     BACKEND_INVALID, BACKEND_NOT_IN_FILES, FILTER_NOT_RESOLVED, LISTENER_CONFLICT, NO_SUCH_BACKEND,
     NO_SUCH_CERTIFICATE, RULE_NOT_USED,
 };
-use gateway_shared::reports::other_controllers::UNKNOWN_CONTROLLER;
-use gateway_shared::reports::report::{Finding, ReportedObject};
-use gateway_shared::reports::words::list;
-use gateway_shared::resources::decode::{self, DecodedObject, ManifestFinding};
+use gateway_findings::report::{Finding, ReportedObject};
+use gateway_findings::words::list;
+use gateway_offline::other_controllers::UNKNOWN_CONTROLLER;
+use gateway_reports::facts::sources::{Unknowns, weaken};
+use gateway_resources::decode::{self, DecodedObject, ManifestFinding};
 use serde_json::{Value, json};
 
 use self::doubts::{Doubts, NAME_LABEL, OF_GRANTS, is_parent, is_route, labels_from_argo};

@@ -1,9 +1,9 @@
 //! Lists the references in the objects of the Gateway API and of Envoy Gateway, each with its field.
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::facts::sources::KindAndKey;
+use gateway_api::any_object::AnyObject;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::live::KindAndKey;
 use serde_json::Value;
 
 use crate::tree::document::{field_name, field_or_null, first_non_empty, string_at, walk};

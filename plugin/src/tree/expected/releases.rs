@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::words::list;
+use gateway_api::kinds::ObjectKind;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_findings::words::list;
 use serde_json::Value;
 
 use crate::tree::chart_values::blocks::{ValuesBlock, blocks_of};
@@ -108,7 +108,7 @@ impl Release {
 
 /// Whether `name` is nearly `other`.
 pub(super) fn is_misspelling(name: &str, other: &str) -> bool {
-    name != other && !gateway_shared::similar::similar(name, [other]).is_empty()
+    name != other && !gateway_documents::similar::similar(name, [other]).is_empty()
 }
 
 /// The sentences on releases and remote sources that weren't checked.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::{LazyLock, Mutex, PoisonError};
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use rcgen::{CertificateParams, DistinguishedName, DnType, KeyPair};
 use serde_json::{Map, Value, json};
 

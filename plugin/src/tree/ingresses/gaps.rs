@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::words::list;
+use gateway_findings::catalogue::BUILD_FAILS;
+use gateway_findings::words::list;
 
 use crate::tree::content::Content;
 use crate::tree::document::Document;

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use gateway_shared::convert::input::Input;
+use gateway_convert::input::Input;
 
 pub(crate) use self::gaps::InputGaps;
 use super::budget::RenderBudget;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::convert::input::Input;
-use gateway_shared::resources::decode;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_convert::input::Input;
+use gateway_resources::decode;
 use serde_json::Value;
 
 use super::gaps::{InputGaps, may_matter, names_controller};

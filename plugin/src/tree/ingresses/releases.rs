@@ -1,7 +1,7 @@
 //! The Helm releases of a conversion's input, also those that the loader doesn't follow: of k3s, and of single files.
 
-use gateway_shared::convert::input::ChartRelease;
-use gateway_shared::resources::decode;
+use gateway_convert::input::ChartRelease;
+use gateway_resources::decode;
 use serde_json::Value;
 
 use super::gaps::{InputGaps, names_controller};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
-use gateway_shared::preview::report::UncomparedFiles;
+use gateway_preview::report::UncomparedFiles;
 
 use super::FileCoverage;
 use super::format::Format;

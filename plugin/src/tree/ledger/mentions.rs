@@ -2,8 +2,8 @@
 //!
 //! A `kind` counts only beside the other fields of an object. That leaves out references, CRDs and RBAC rules.
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::resources::decode;
+use gateway_api::kinds::ObjectKind;
+use gateway_resources::decode;
 
 use super::format::Format;
 

@@ -17,8 +17,8 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use gateway_shared::preview::report::{Coverage, UncheckedFiles};
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
+use gateway_preview::report::{Coverage, UncheckedFiles};
 
 pub(super) use self::ingresses::ReadFiles;
 pub(super) use self::outcome::Outcome;

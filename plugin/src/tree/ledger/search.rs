@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use std::io::Read as _;
 use std::path::{Path, PathBuf};
 
-use gateway_shared::resources::decode;
+use gateway_resources::decode;
 
 use super::format::Format;
 use super::mentions::{self, Mention};

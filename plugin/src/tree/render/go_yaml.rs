@@ -16,7 +16,7 @@ pub(crate) fn parse(text: &str, budget: &RenderBudget) -> Option<Value> {
         return None;
     }
     // In a JSON value, the last of two equal keys replaces the first.
-    let value: Value = gateway_shared::yaml::file(&text).ok()?;
+    let value: Value = gateway_documents::yaml::file(&text).ok()?;
     budget.spend_value(&value);
     Some(value)
 }

@@ -1,6 +1,6 @@
 //! The placeholders that stand for variables without a value.
 
-use gateway_shared::resources::decode;
+use gateway_resources::decode;
 use serde_json::{Value, json};
 
 use crate::tree::document::field_name;

@@ -6,7 +6,7 @@ use std::net::{TcpListener, TcpStream};
 use std::process::Command;
 use std::sync::{Arc, Mutex};
 
-use gateway_shared::api::names::hash;
+use gateway_api::names::hash;
 use kubectl_gateway::exit::Exit;
 use serde_json::json;
 

@@ -2,14 +2,14 @@
 
 #![expect(clippy::expect_used, reason = "a test that can't go on has failed")]
 
+use gateway_api::config::Config;
+use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
-use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache, PipelineOutput};
-use gateway_shared::resources::{Resources, decode};
-use gateway_shared::translate::status::object::object_statuses;
-use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::ResourceType;
+use gateway_resources::{Resources, decode};
+use gateway_translate::status::object::object_statuses;
+use gateway_xds::message::json::to_json;
+use gateway_xds::table::ResourceType;
 use serde_json::Value;
 
 const OWN: &str = "httproute/shop/checkout/rule/0";
@@ -277,7 +277,7 @@ fn service_settings_configure_the_cluster_of_the_rate_limit_service() {
         "rateLimit: {global: {rules: [{limit: {requests: 5, unit: Hour}}]}}",
     );
     TranslatedRoute::new(configuration, &[&limit]).expect(
-        gateway_shared::xds::rate_limit_service::CLUSTER,
+        gateway_xds::rate_limit_service::CLUSTER,
         "{circuitBreakers: {thresholds: [{maxRequests: 7}]}, outlierDetection: {interval: 3s}}",
     );
 }

@@ -2,10 +2,10 @@
 
 #![expect(clippy::indexing_slicing, reason = "a test that can't go on has failed")]
 
+use gateway_api::envoy_proxy::profile::{PROFILE_ANNOTATION, ProxyProfile};
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::api::envoy_proxy::profile::{PROFILE_ANNOTATION, ProxyProfile};
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 
 const LEAN: &str = "proxyProfile: Lean\n";
 const EDGE: &str = "infra/edge";

@@ -3,7 +3,7 @@
 use gateway_pipeline_tests::certificates::{TestCa, secret};
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::{Pipeline, proxy_config_for};
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 
 const ROUTE: &str = "  rules: [{backendRefs: [{name: cart, namespace: stores, port: 80}]}]";
 

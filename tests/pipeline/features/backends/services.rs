@@ -29,7 +29,7 @@ endpoints: [{addresses: [10.0.0.3], conditions: {ready: false}}]
     );
     // An endpoint that isn't ready drains: its active requests may finish.
     gateway_pipeline_tests::contains::assert_contains(
-        proxy.resource(gateway_shared::xds::table::ResourceType::Endpoints, CLUSTER),
+        proxy.resource(gateway_xds::table::ResourceType::Endpoints, CLUSTER),
         "
 endpoints:
 - lbEndpoints:

@@ -1,10 +1,10 @@
 //! Fields from another version of the API, as a cluster with other CRDs stores them.
 
+use gateway_api::kinds::ObjectKind;
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::samples::unknown_fields::{FILTERS, TO_CART, home, objects, stored};
 use gateway_pipeline_tests::translated::{TranslatedManifests, translated, translated_as_stored};
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::resources::decode;
+use gateway_resources::decode;
 use serde_json::json;
 
 #[test]

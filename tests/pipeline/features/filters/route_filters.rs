@@ -1,11 +1,11 @@
 //! HTTPRouteFilters and Backends that can't be used, or have no effect: what the status and `explain` say.
 
+use gateway_ir::values::proto_descriptors::ProtoDescriptors;
 use gateway_pipeline_tests::manifests::{GATEWAY, filter_ref, http_route, route_filter, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
 use gateway_pipeline_tests::proto_descriptors::{
     BODY, GET, POST, RESPONSE_BODY, SERVICE, authorization, config_map, field,
 };
-use gateway_shared::values::proto_descriptors::ProtoDescriptors;
 
 const CART: &str = "{name: cart, port: 80}";
 

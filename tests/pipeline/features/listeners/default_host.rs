@@ -2,7 +2,7 @@
 
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::xds::table::ResourceType::Listener;
+use gateway_xds::table::ResourceType::Listener;
 
 const POLICY: &str = "
 apiVersion: gateway.envoyproxy.io/v1alpha1

@@ -4,7 +4,7 @@ use gateway_pipeline_tests::certificates::{CertAndKey, TestCa, secret};
 use gateway_pipeline_tests::contains::assert_contains;
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::{Pipeline, proxy_config_for};
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 
 fn gateway(listeners: &str) -> String {
     GATEWAY.replace(

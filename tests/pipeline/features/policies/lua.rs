@@ -2,7 +2,7 @@
 
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::xds::table::ResourceType::{Listener, Route};
+use gateway_xds::table::ResourceType::{Listener, Route};
 
 #[test]
 fn gateway_lua_script_is_sent_once_for_all_routes() {

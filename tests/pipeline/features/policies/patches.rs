@@ -1,9 +1,9 @@
 //! EnvoyPatchPolicy: a failed patch is reported, blocks no other policy, and applies once its resource exists.
 
+use gateway_pipeline::PipelineOutput;
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::pipeline::PipelineOutput;
-use gateway_shared::translate::status::object::{HeldFleets, Statuses};
+use gateway_translate::status::object::{HeldFleets, Statuses};
 
 /// A policy with one operation on the cluster of `route`.
 fn patch(name: &str, route: &str, operation: &str) -> String {

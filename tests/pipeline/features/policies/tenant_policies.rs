@@ -1,15 +1,15 @@
 //! What the owner of a route can't reach with policies and backends (docs/operating/security.md). These tests only read the
 //! generated configuration, and send no request.
 
+use gateway_api::config::Config;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::raw_object::RawKind;
 use gateway_pipeline_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_pipeline_tests::policies::OIDC_SECRETS;
 use gateway_pipeline_tests::translated::{TranslatedManifests, translated};
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::api::raw_object::RawKind;
-use gateway_shared::config::Config;
-use gateway_shared::resources::decode;
-use gateway_shared::translate::status::differences::takeover_differences;
-use gateway_shared::translate::status::subjects::{StatusSubject, StatusSubjectKind};
+use gateway_resources::decode;
+use gateway_translate::status::differences::takeover_differences;
+use gateway_translate::status::subjects::{StatusSubject, StatusSubjectKind};
 use serde_json::{Value, json};
 
 const BACKENDS: &str =

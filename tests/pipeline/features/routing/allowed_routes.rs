@@ -2,7 +2,7 @@
 
 use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
 use gateway_pipeline_tests::pipeline::{Pipeline, proxy_config_for};
-use gateway_shared::xds::table::ResourceType::Cluster;
+use gateway_xds::table::ResourceType::Cluster;
 
 fn gateway(namespaces: &str) -> String {
     GATEWAY.replace("namespaces: {from: All}", &format!("namespaces: {namespaces}"))

@@ -1,6 +1,6 @@
 //! `backendRefs[].weight`: shares of the requests.
 
-use gateway_shared::xds::table::ResourceType;
+use gateway_xds::table::ResourceType;
 
 use crate::serve_route;
 

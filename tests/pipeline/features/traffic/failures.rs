@@ -1,7 +1,7 @@
 //! Does the gateway or a backend fail requests?
 
-use gateway_shared::reports::facts::history::EventDetail;
-use gateway_shared::reports::report::Verdict;
+use gateway_evidence::history::EventDetail;
+use gateway_findings::report::Verdict;
 
 use super::recording::{
     CANARY, CART, ERROR, OK, REFUSED, Recording, problems_in, shop, traffic_layer, verdict_of, write_route,

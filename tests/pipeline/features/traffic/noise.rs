@@ -1,6 +1,6 @@
 //! Seeded simulations: how often noisy healthy traffic gets a warning, and how often a steady fault doesn't.
 
-use gateway_shared::reports::traffic::cause::Cause;
+use gateway_evidence::cause::Cause;
 
 use super::recording::{CART, Dice, ERROR, NOT_FOUND, OK, Recording, shop};
 

@@ -3,25 +3,25 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
-use gateway_pipeline_tests::pipeline::Pipeline;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::reports::extension_kind::parse_type_and_name;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::counters::{Counters, LastIncrease};
-use gateway_shared::reports::facts::evidence::{
-    AdminFacts, Delivery, EndpointCount, FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
-};
-use gateway_shared::reports::facts::history::{
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_evidence::cause::{Cause, CauseEffect};
+use gateway_evidence::counters::{Counters, LastIncrease};
+use gateway_evidence::history::{
     EventDetail, HistoryEvent, OutcomeKey, RecordedRequest, RuleHistory, TimeSpent, TrafficHistory,
 };
-use gateway_shared::reports::facts::requests::{OutcomeGroup, RuleId, RuleRequests, Streak, WINDOW_SECONDS};
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::layers;
-use gateway_shared::reports::report::{Finding, Layer, ReportedObject, Severity};
-use gateway_shared::reports::traffic::cause::{Cause, CauseEffect};
-use gateway_shared::reports::traffic::rule_findings;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_evidence::live::{
+    AdminFacts, Delivery, EndpointCount, FleetEvidence, LiveEvidence, MaybeKnown, ProxyFacts, SnapshotFacts,
+};
+use gateway_evidence::requests::{OutcomeGroup, RuleId, RuleRequests, Streak, WINDOW_SECONDS};
+use gateway_findings::extension_kind::parse_type_and_name;
+use gateway_findings::report::{Finding, Layer, ReportedObject, Severity};
+use gateway_pipeline_tests::manifests::{GATEWAY, http_route, service};
+use gateway_pipeline_tests::pipeline::Pipeline;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::layers;
+use gateway_reports::traffic::findings::rule_findings;
+use gateway_xds::table::{ResourceType, XdsResources};
 
 const FLEET: &str = "infra/edge";
 const RULE: &str = "httproute/shop/checkout/rule/0";

@@ -1,7 +1,7 @@
 //! Is the traffic worse than before?
 
-use gateway_shared::reports::facts::history::{EventDetail, TimeSpent};
-use gateway_shared::reports::traffic::cause::Cause;
+use gateway_evidence::cause::Cause;
+use gateway_evidence::history::{EventDetail, TimeSpent};
 
 use super::recording::{
     CANARY, CART, NOT_FOUND, OK, REFUSED, Recording, Reply, problems_in, shop, traffic_layer, verdict_of,

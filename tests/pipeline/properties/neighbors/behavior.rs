@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
-use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache};
-use gateway_shared::resources::Resources;
-use gateway_shared::xds::message::json::to_json;
-use gateway_shared::xds::table::{ResourceType, XdsResources};
+use gateway_api::config::Config;
+use gateway_pipeline::{self as pipeline, Cache};
+use gateway_resources::Resources;
+use gateway_xds::message::json::to_json;
+use gateway_xds::table::{ResourceType, XdsResources};
 use serde_json::{Value, json};
 
 /// Filters that are enabled for all routes, but do nothing without a route's own config.
@@ -191,7 +191,7 @@ impl Proxy {
         filters.retain(|(_, config)| {
             config["cluster"]
                 .as_str()
-                .is_some_and(|cluster| cluster != gateway_shared::xds::EMPTY_CLUSTER)
+                .is_some_and(|cluster| cluster != gateway_xds::EMPTY_CLUSTER)
         });
         filters
     }

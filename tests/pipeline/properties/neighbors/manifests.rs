@@ -6,7 +6,7 @@ use std::sync::LazyLock;
 use gateway_pipeline_tests::certificates::{TestCa, config_map, secret};
 use gateway_pipeline_tests::manifests::{file, filter_ref, route_filter, service};
 use gateway_pipeline_tests::proto_descriptors::{self, GET, authorization};
-use gateway_shared::resources::{Resources, decode};
+use gateway_resources::{Resources, decode};
 
 /// The `spec` of the Gateway's EnvoyProxy.
 pub(super) const FLEETS: &[&str] = &["", "mergeBackends: {}"];

@@ -12,12 +12,12 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context as _, anyhow};
 use gateway_agent::translation::journal::Journal;
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::config::Config;
-use gateway_shared::pipeline::{self, Cache, PipelineOutput};
-use gateway_shared::resources::{Resources, decode};
-use gateway_shared::xds::table::{ResourceType, XdsResourceChange};
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_pipeline::{self as pipeline, Cache, PipelineOutput};
+use gateway_resources::{Resources, decode};
 use gateway_tests::benchmark::{BASE_OBJECTS, endpoint_slice, median, millis, route, service};
+use gateway_xds::table::{ResourceType, XdsResourceChange};
 use rustix::time::{ClockId, clock_gettime};
 
 const SIZES: &[usize] = &[1_000, 5_000, 20_000];

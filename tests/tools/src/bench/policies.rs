@@ -4,11 +4,11 @@
 
 use std::time::Duration;
 
-use gateway_shared::config::Config;
-use gateway_shared::ir::build_report::XdsBuildReport;
-use gateway_shared::pipeline::{Cache, PipelineOutput};
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::status::object::{HeldFleets, Statuses, object_statuses};
+use gateway_api::config::Config;
+use gateway_ir::build_report::XdsBuildReport;
+use gateway_pipeline::{Cache, PipelineOutput};
+use gateway_resources::Resources;
+use gateway_translate::status::object::{HeldFleets, Statuses, object_statuses};
 
 use super::{cpu, endpoint_slice, median, millis, object, route, service, timed};
 

@@ -2,21 +2,21 @@
 
 use std::sync::Arc;
 
-use gateway_shared::api::kubernetes::metadata::Object as _;
-use gateway_shared::pipeline::{self, PipelineOutput};
-use gateway_shared::reports::explain;
-use gateway_shared::reports::facts::ExplainContext;
-use gateway_shared::reports::facts::sources::Sources;
-use gateway_shared::reports::filter::Filter;
-use gateway_shared::reports::question::{ExplainKind, ExplainQuery};
-use gateway_shared::reports::status::status;
-use gateway_shared::trace::request::Request;
-use gateway_shared::trace::trace;
-use gateway_shared::xds::table::{ResourceType, XdsResourceChange};
+use gateway_api::kubernetes::metadata::Object as _;
+use gateway_findings::query::{ExplainKind, ExplainQuery};
+use gateway_pipeline::{self as pipeline, PipelineOutput};
+use gateway_reports::explain;
+use gateway_reports::facts::ExplainContext;
+use gateway_reports::facts::sources::Sources;
+use gateway_reports::filter::Filter;
+use gateway_reports::status::status;
 use gateway_tests::cases::TranslationCase;
 use gateway_tests::cases::mutants::mutant;
 use gateway_tests::invariants;
 use gateway_tests::rng::SeededRng;
+use gateway_trace::request::Request;
+use gateway_trace::trace;
+use gateway_xds::table::{ResourceType, XdsResourceChange};
 
 /// The most changes to one case.
 const CHANGES: usize = 6;

@@ -6,16 +6,16 @@ use anyhow::ensure;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use gateway_agent::externals::discovery;
-use gateway_shared::config::Config;
-use gateway_shared::pipeline;
-use gateway_shared::resources::externals::Externals;
-use gateway_shared::resources::{Resources, decode};
-use gateway_shared::translate::status::object::object_statuses;
-use gateway_shared::xds::table::XdsResources;
+use gateway_api::config::Config;
+use gateway_pipeline as pipeline;
+use gateway_resources::externals::Externals;
+use gateway_resources::{Resources, decode};
 use gateway_tests::certificates::{CertAndKey, TestCa};
 use gateway_tests::manifests::{GATEWAY, file, http_route, service};
 use gateway_tests::rng::SeededRng;
 use gateway_tests::value_fragments::CONDITIONS;
+use gateway_translate::status::object::object_statuses;
+use gateway_xds::table::XdsResources;
 use serde_json::{Value, json};
 
 /// So many inputs that passed are kept to be broken further, if they are no longer than this.
@@ -211,7 +211,7 @@ impl FuzzTarget {
                     secret("infra", "it", &keys),
                     secret(
                         &self.config.controller_namespace,
-                        gateway_shared::names::OIDC_HMAC_SECRET,
+                        gateway_api::names::OIDC_HMAC_SECRET,
                         &keys,
                     ),
                 ]

@@ -1,7 +1,7 @@
 //! A failed action, and the user's settings behind the fields that the API server refuses.
 
-use gateway_shared::infra::object::InfraKind;
-use gateway_shared::ir::infra::ProxyInfra;
+use gateway_infra::object::InfraKind;
+use gateway_ir::infra::ProxyInfra;
 use serde_json::Value;
 
 use super::transition::ImmutableChange;

@@ -6,7 +6,7 @@ mod transition;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::infra::object::InfraKind;
+use gateway_infra::object::InfraKind;
 use kube::Client;
 use kube::api::{Api, DeleteParams, Patch, PatchParams, Preconditions};
 use kube::core::DynamicObject;

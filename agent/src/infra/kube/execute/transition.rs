@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use gateway_shared::infra::object::InfraKind;
+use gateway_infra::object::InfraKind;
 use kube::core::DynamicObject;
 use serde_json::{Value, json};
 

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 use std::time::{Duration, UNIX_EPOCH};
 
-use gateway_shared::infra::rollout::{Observation, decode_event, decode_pod};
-use gateway_shared::reading::ReadError;
-use gateway_shared::status::rollout::RolloutFailure;
+use gateway_api::status::rollout::RolloutFailure;
+use gateway_documents::reading::ReadError;
+use gateway_infra::rollout::{Observation, decode_event, decode_pod};
 use k8s_openapi::api::core::v1::{Event, Pod};
 use kube::api::{ApiResource, DynamicObject, ListParams};
 use kube::{Api, Client, Resource};

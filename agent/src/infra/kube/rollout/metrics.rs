@@ -2,7 +2,7 @@
 
 use std::collections::HashSet;
 
-use gateway_shared::status::live::LiveFleets;
+use gateway_api::status::live::LiveFleets;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;

@@ -11,8 +11,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::status::live::{LiveFleet, LiveFleets};
-use gateway_shared::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
+use gateway_api::status::live::{LiveFleet, LiveFleets};
+use gateway_api::status::rollout::{FailureReason, RolloutFailure, StuckRollout};
 
 pub(super) use self::lookup::{Lookup, LookupResult};
 pub(super) use self::metrics::RolloutMetrics;

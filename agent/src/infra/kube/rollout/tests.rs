@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::infra::object::InfraKind;
-use gateway_shared::infra::rollout::UnfinishedWorkload;
-use gateway_shared::status::live::{LiveFleet, LiveFleets, LiveWorkload};
-use gateway_shared::status::rollout::{FailureReason, RolloutFailure};
+use gateway_api::status::live::{LiveFleet, LiveFleets, LiveWorkload};
+use gateway_api::status::rollout::{FailureReason, RolloutFailure};
+use gateway_infra::object::InfraKind;
+use gateway_infra::rollout::UnfinishedWorkload;
 use serde_json::json;
 
 use super::{Lookup, LookupResult, MAX_LOOKUPS, ROUND, Rollouts};

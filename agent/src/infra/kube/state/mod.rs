@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
-use gateway_shared::infra::object::InfraKind;
-use gateway_shared::status::live::{LiveFleet, LiveFleets};
-use gateway_shared::translate::fleets::fleet::Fleet;
-use gateway_shared::translate::translate::Translation;
+use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_api::kubernetes::metadata::ObjectKey;
+use gateway_api::status::live::{LiveFleet, LiveFleets};
+use gateway_infra::object::InfraKind;
+use gateway_translate::fleets::fleet::Fleet;
+use gateway_translate::translate::Translation;
 
 use super::desired::{DesiredState, RenderContext, desired_state};
 use super::diff::{self, Action, ApplyReason, DiffInput, FleetActions, LastApplied};

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use gateway_shared::api::any_object::AnyObject;
-use gateway_shared::api::envoy_gateway::EnvoyGateway;
-use gateway_shared::api::envoy_gateway::defaults::CONTROLLER_NAME;
-use gateway_shared::api::envoy_proxy::EnvoyProxy;
-use gateway_shared::api::gateway_api::gateway::Gateway;
-use gateway_shared::api::gateway_api::gateway_class::GatewayClass;
-use gateway_shared::config::Config;
-use gateway_shared::infra::object::InfraKind;
-use gateway_shared::infra::settings::InfraSettings;
-use gateway_shared::resources::Resources;
-use gateway_shared::translate::translate::{self, translate};
+use gateway_api::any_object::AnyObject;
+use gateway_api::config::Config;
+use gateway_api::envoy_gateway::EnvoyGateway;
+use gateway_api::envoy_gateway::defaults::CONTROLLER_NAME;
+use gateway_api::envoy_proxy::EnvoyProxy;
+use gateway_api::gateway_api::gateway::Gateway;
+use gateway_api::gateway_api::gateway_class::GatewayClass;
+use gateway_infra::object::InfraKind;
+use gateway_infra::settings::InfraSettings;
+use gateway_resources::Resources;
+use gateway_translate::translate::{self, translate};
 use serde_json::json;
 
 use crate::infra::kube::desired::RenderContext;

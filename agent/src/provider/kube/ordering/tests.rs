@@ -1,6 +1,6 @@
 //! Tests of the order of changes, driven by watch events and lists.
 
-use gateway_shared::api::kubernetes::metadata::ObjectKey;
+use gateway_api::kubernetes::metadata::ObjectKey;
 use serde_json::{Value, json};
 
 use super::state::{Condition, Listing, Revision};

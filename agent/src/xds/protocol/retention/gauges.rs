@@ -13,8 +13,8 @@ use envoy_types::pb::envoy::config::core::v3::Metadata;
 use envoy_types::pb::envoy::config::endpoint::v3::ClusterLoadAssignment;
 use envoy_types::pb::envoy::config::endpoint::v3::cluster_load_assignment::Policy;
 use envoy_types::pb::google::protobuf::Struct;
-use gateway_shared::xds::table::{Resource, ResourceType};
-use gateway_shared::xds::{can_be_rebuilt, usual_name};
+use gateway_xds::table::{Resource, ResourceType};
+use gateway_xds::{can_be_rebuilt, usual_name};
 use prost::Message as _;
 
 use crate::xds::protocol::stream::XdsStream;

@@ -12,8 +12,8 @@ mod users;
 use std::sync::Arc;
 use std::time::Instant;
 
-use gateway_shared::xds::table::ResourceType;
-use gateway_shared::xds::usual_name;
+use gateway_xds::table::ResourceType;
+use gateway_xds::usual_name;
 
 use crate::xds::protocol::metadata::DRAIN_MARGIN;
 use crate::xds::protocol::stream::{RESUME_PAUSE, RetentionPhase, XdsStream};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use gateway_shared::xds::table::{Resource, ResourceType};
+use gateway_xds::table::{Resource, ResourceType};
 
 use crate::xds::protocol::references::{may_mention, mentioned};
 use crate::xds::protocol::stream::{TypeState, XdsStream};

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use gateway_shared::api::kubernetes::label_selector::LabelSelector;
-use gateway_shared::api::kubernetes::labels::Labels;
+use gateway_api::kubernetes::label_selector::LabelSelector;
+use gateway_api::kubernetes::labels::Labels;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use gateway_shared::reports::findings::{BUILD_FAILS, UNDEFINED_VARIABLE};
-use gateway_shared::reports::report::{Finding, Severity};
+use gateway_findings::catalogue::{BUILD_FAILS, UNDEFINED_VARIABLE};
+use gateway_findings::report::{Finding, Severity};
 use serde_json::Value;
 
 use super::kustomization::{is_kustomization, place};

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::Finding;
+use gateway_findings::catalogue::BUILD_FAILS;
+use gateway_findings::report::Finding;
 use serde_json::Value;
 
 use super::data::{data_entries, may_have_other_entries};

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-use gateway_shared::reports::words::list;
+use gateway_findings::words::list;
 use serde_json::Value;
 
 use super::download::{paths_in, spend_file};

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use flate2::read::GzDecoder;
-use gateway_shared::api::names;
+use gateway_api::names;
 
 use super::program::{HelmError, failed, run_helm};
 use crate::tree::budget::{FILE_BYTES, MAX_TOOL_OUTPUT, RenderBudget};

@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Command;
 
 use flate2::read::GzDecoder;
-use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::{Finding, Severity};
+use gateway_findings::catalogue::BUILD_FAILS;
+use gateway_findings::report::{Finding, Severity};
 
 use super::download::paths_in;
 use super::job::Plan;

@@ -4,8 +4,8 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use gateway_shared::api::kinds::ObjectKind;
-use gateway_shared::resources::decode;
+use gateway_api::kinds::ObjectKind;
+use gateway_resources::decode;
 use serde_json::Value;
 
 use super::copy::copy_directory;

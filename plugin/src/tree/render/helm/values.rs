@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use gateway_shared::resources::decode;
+use gateway_resources::decode;
 use serde_json::{Value, json};
 
 use crate::tree::budget::{RenderBudget, VALUE_BYTES};

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use gateway_shared::reports::report::Severity;
+use gateway_findings::report::Severity;
 use serde_json::Value;
 
 use super::job::KustomizeJob;

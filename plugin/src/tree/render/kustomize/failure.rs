@@ -1,6 +1,6 @@
 //! Decides whether the original of a kustomization fails: by the failure of its copy, or by what the copy lacks.
 
-use gateway_shared::reports::report::{Finding, Severity};
+use gateway_findings::report::{Finding, Severity};
 use serde_json::{Value, json};
 
 use super::job::{KustomizeJob, build};

@@ -5,10 +5,10 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::sync::Arc;
 
-use gateway_shared::reports::findings::BUILD_FAILS;
-use gateway_shared::reports::report::{Finding, ReportedObject, Severity};
-use gateway_shared::reports::words::list;
-use gateway_shared::resources::decode;
+use gateway_findings::catalogue::BUILD_FAILS;
+use gateway_findings::report::{Finding, ReportedObject, Severity};
+use gateway_findings::words::list;
+use gateway_resources::decode;
 use serde_json::Value;
 
 use crate::input::SourceFile;

@@ -3,8 +3,8 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use gateway_shared::reports::report::Severity;
-use gateway_shared::resources::decode;
+use gateway_findings::report::Severity;
+use gateway_resources::decode;
 use serde_json::{Map, Value};
 
 use super::job::KustomizeJob;

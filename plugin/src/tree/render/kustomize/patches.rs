@@ -1,6 +1,6 @@
 //! Copies the patches and replacements of a kustomization or a transformer, so that no copy names a file of the tree.
 
-use gateway_shared::resources::decode;
+use gateway_resources::decode;
 use serde_json::{Map, Value, json};
 
 use super::job::KustomizeJob;

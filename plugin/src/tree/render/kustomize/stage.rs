@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use gateway_shared::reports::report::Severity;
+use gateway_findings::report::Severity;
 use serde_json::{Value, json};
 
 use super::data_generators::{DataKind, copy_generators};

@@ -19,9 +19,7 @@ use schemars::{JsonSchema, schema_for};
 
 /// Holds the schema of `T` to the file that documents it; `BLESS=1` writes it.
 fn assert_schema<T: JsonSchema>(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
-        .join("../../docs/schema")
-        .join(name);
+    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/schema").join(name);
     let schema = serde_json::to_string_pretty(&schema_for!(T)).unwrap() + "\n";
     if std::env::var_os("BLESS").is_some() {
         std::fs::write(&path, &schema).unwrap();

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use gateway_shared::trace::live::Reply;
-use gateway_shared::trace::report::Response;
-use gateway_shared::trace::request::Request as Asked;
+use gateway_trace::live::Reply;
+use gateway_trace::report::Response;
+use gateway_trace::request::Request as Asked;
 use http_body_util::{BodyExt as _, Full};
 use hyper::body::{Bytes, Incoming};
 use hyper::client::conn::{http1, http2};

@@ -1,8 +1,9 @@
-//! This crate as `gateway-shared` exports it: with the earlier names of renamed items. The workspace uses none of them.
+//! `gateway-xds`, with the earlier names of renamed items.
 
-#![expect(missing_docs, reason = "the modules only repeat those of the crate")]
+pub use gateway_xds::*;
 
-pub use crate::*;
+#[doc(hidden)]
+pub use crate::xds as aliases;
 
 #[deprecated]
 #[doc(hidden)]
@@ -24,10 +25,10 @@ pub type Draft = DraftXds;
 pub type Translated = TranslatedXds;
 
 pub mod message {
-    pub use crate::message::*;
+    pub use gateway_xds::message::*;
 
     pub mod json {
-        pub use crate::message::json::*;
+        pub use gateway_xds::message::json::*;
 
         #[deprecated]
         #[doc(hidden)]
@@ -37,7 +38,9 @@ pub mod message {
 
 #[expect(deprecated, reason = "the deprecated items refer to each other")]
 pub mod request_log {
-    pub use crate::request_log::*;
+    use envoy_types::pb::envoy::r#type::v3::TokenBucket;
+    use envoy_types::pb::google::protobuf::{Any, Duration, UInt32Value};
+    pub use gateway_xds::request_log::*;
 
     #[deprecated]
     #[doc(hidden)]
@@ -112,23 +115,22 @@ pub mod request_log {
             }
         }
 
-        pub fn bucket(self) -> crate::message::pb::wkt::Any {
-            use crate::message::values::{seconds, uint32};
+        pub fn bucket(self) -> Any {
             let per_second = match self {
                 Self::ClientError | Self::Failure | Self::FlaggedConnection => 50,
                 Self::Success | Self::Connection => 15,
             };
-            crate::message::encode::pack(&crate::message::pb::types::TokenBucket {
+            gateway_xds::message::encode::pack(&TokenBucket {
                 max_tokens: 2_000,
-                tokens_per_fill: Some(uint32(per_second)),
-                fill_interval: Some(seconds(1)),
+                tokens_per_fill: Some(UInt32Value { value: per_second }),
+                fill_interval: Some(Duration { seconds: 1, nanos: 0 }),
             })
         }
     }
 }
 
 pub mod table {
-    pub use crate::table::*;
+    pub use gateway_xds::table::*;
 
     #[deprecated]
     #[doc(hidden)]

@@ -6,10 +6,10 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use gateway_shared::proto::v1::ClientTls;
-use gateway_shared::trace::live::{LiveProbe, LiveTarget, Reply};
-use gateway_shared::trace::report::ServedChain;
-use gateway_shared::trace::request::Request;
+use gateway_proto::v1::ClientTls;
+use gateway_trace::live::{LiveProbe, LiveTarget, Reply};
+use gateway_trace::report::ServedChain;
+use gateway_trace::request::Request;
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt as _};
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use gateway_shared::api::kubernetes::metadata::Timestamp;
-use gateway_shared::translate::secrets::starts_too_late;
+use gateway_api::kubernetes::metadata::Timestamp;
+use gateway_translate::secrets::starts_too_late;
 use tokio_rustls::rustls::client::danger::HandshakeSignatureValid;
 use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::pki_types::{CertificateDer, UnixTime};

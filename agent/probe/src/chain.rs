@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 use std::sync::LazyLock;
 
-use gateway_shared::reports::certificate::certificate;
-use gateway_shared::reports::report::Verdict;
-use gateway_shared::trace::report::ServedChain;
-use gateway_shared::trace::request::Request;
-use gateway_shared::translate::secrets::starts_too_late;
+use gateway_evidence::certificate::certificate;
+use gateway_findings::report::Verdict;
+use gateway_trace::report::ServedChain;
+use gateway_trace::request::Request;
+use gateway_translate::secrets::starts_too_late;
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};

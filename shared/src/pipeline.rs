@@ -1,0 +1,10 @@
+//! `gateway-pipeline`, with the earlier names of renamed items.
+
+pub use gateway_pipeline::*;
+
+#[doc(hidden)]
+pub use crate::pipeline as aliases;
+
+#[deprecated]
+#[doc(hidden)]
+pub type Outcome = PipelineOutput;
